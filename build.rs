@@ -1,4 +1,5 @@
-//! Finds out which commit is built, for `--version`, and makes name resolution safe in a static program.
+//! Finds out which commit is built, for `--version`, and makes name resolution safe in a static
+//! program.
 
 use std::path::Path;
 use std::process::Command;
@@ -20,7 +21,10 @@ fn main() {
     if links_glibc_statically() {
         println!("cargo:rerun-if-changed=src/static_nss.c");
         // Nothing refers to its constructor, so the linker would leave it out.
-        cc::Build::new().file("src/static_nss.c").link_lib_modifier("+whole-archive").compile("static_nss");
+        cc::Build::new()
+            .file("src/static_nss.c")
+            .link_lib_modifier("+whole-archive")
+            .compile("static_nss");
     }
 }
 

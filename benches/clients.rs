@@ -1,6 +1,7 @@
 //! What long-lived clients notice of each planned change, compared with a careful restart by hand.
 //!
-//! `cargo bench --profile dev --bench clients` needs root, Go, a test bed and an image (`ETCD_WARDEN_IMAGE`).
+//! `cargo bench --profile dev --bench clients` needs root, Go, a test bed and an image
+//! (`ETCD_WARDEN_IMAGE`).
 //!
 //! | variable | default | sets |
 //! |---|---|---|
@@ -8,7 +9,13 @@
 //! | `CHANGES` | all | the changes, such as `restart,drain` |
 //! | `MEGABYTES` | 1000 | the size of the database that is defragmented |
 //! | `MANIFESTS` | `manifests/standalone` | the manifests, for the image of an earlier release |
-#![allow(missing_docs, unreachable_pub, dead_code, unused_imports, reason = "the harness is that of tests")]
+#![allow(
+    missing_docs,
+    unreachable_pub,
+    dead_code,
+    unused_imports,
+    reason = "the harness is that of tests"
+)]
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -16,7 +23,12 @@
     clippy::indexing_slicing,
     reason = "a benchmark"
 )]
-#![allow(clippy::print_stdout, clippy::print_stderr, clippy::explicit_write, reason = "a benchmark")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    clippy::explicit_write,
+    reason = "a benchmark"
+)]
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -45,8 +57,12 @@ fn setting(name: &str, default: &str) -> String {
 fn main() {
     let installed = Installed::start_unhurried(&setting("MANIFESTS", &manifests("standalone")));
     Clients::load(&installed.bed);
-    println!("| cluster | change | seconds | failed writes | longest pause | ÷ by hand | lost | elections |");
-    let runs: Vec<bool> = (0..setting("RUNS", "5").parse().unwrap()).map(|_: u32| run(&installed)).collect();
+    println!(
+        "| cluster | change | seconds | failed writes | longest pause | ÷ by hand | lost | \
+         elections |"
+    );
+    let runs: Vec<bool> =
+        (0..setting("RUNS", "5").parse().unwrap()).map(|_: u32| run(&installed)).collect();
     assert!(
         !runs.contains(&false),
         "a goal is missed: the clients' logs are in {}",
@@ -56,16 +72,19 @@ fn main() {
 
 /// Returns whether all goals are met.
 fn run(installed: &Installed) -> bool {
-    let (changes, shops) = (setting("CHANGES", CHANGES), [installed.namespace(), installed.namespace()]);
+    let (changes, shops) =
+        (setting("CHANGES", CHANGES), [installed.namespace(), installed.namespace()]);
     let members = if changes.contains("scale-in") { 5 } else { 3 };
-    let lanes =
-        [(&shops[0], "http", spec(members, IMAGE_3_5)), (&shops[1], "https", secure(members, IMAGE_3_5))];
-    let lanes = lanes.map(|(shop, scheme, spec)| (scheme, Etcd::create(shop, "main", &roomy(spec)))).map(
-        |(scheme, etcd)| {
+    let lanes = [
+        (&shops[0], "http", spec(members, IMAGE_3_5)),
+        (&shops[1], "https", secure(members, IMAGE_3_5)),
+    ];
+    let lanes = lanes
+        .map(|(shop, scheme, spec)| (scheme, Etcd::create(shop, "main", &roomy(spec))))
+        .map(|(scheme, etcd)| {
             until_at_rest(&etcd);
             (scheme, Clients::start(etcd.shop, "main", scheme, members), etcd)
-        },
-    );
+        });
 
     let baseline = Some(by_hand(&installed.namespace()));
     let once = |(scheme, clients, etcd): &(&str, Clients, Etcd<'_>), change: &str| {
@@ -93,7 +112,8 @@ fn run(installed: &Installed) -> bool {
     is_met
 }
 
-/// Prints what the worse client has noticed. Returns its longest pause, and whether the goals are met.
+/// Prints what the worse client has noticed. Returns its longest pause, and whether the goals are
+/// met.
 fn measure(
     shop: &Namespace<'_>,
     clients: &Clients,
@@ -113,22 +133,30 @@ fn measure(
     let (pause, elections) = (service.pause.max(names.pause), service.elections);
     let ratio = pause / baseline.unwrap_or(pause);
     println!(
-        "| {scheme} | {change} | {seconds} | {failed} | {pause:.2} | {ratio:.1} | {lost} | {elections} |"
+        "| {scheme} | {change} | {seconds} | {failed} | {pause:.2} | {ratio:.1} | {lost} | \
+         {elections} |"
     );
 
     let is_met = failed <= usize::from(elections > 0) && lost == 0 && ratio <= RATIO_MAX;
     if !is_met {
-        let log = shop.kubectl(&["logs", "clients", &format!("--since={}s", began.elapsed().as_secs())]).ok();
+        let log = shop
+            .kubectl(&["logs", "clients", &format!("--since={}s", began.elapsed().as_secs())])
+            .ok();
         let now = jiff::Timestamp::now().strftime("%Y%m%d-%H%M");
-        std::fs::write(format!("{}/clients-{now}-{scheme}-{change}.log", env!("CARGO_TARGET_TMPDIR")), log)
-            .unwrap();
+        std::fs::write(
+            format!("{}/clients-{now}-{scheme}-{change}.log", env!("CARGO_TARGET_TMPDIR")),
+            log,
+        )
+        .unwrap();
     }
     (pause, is_met)
 }
 
-/// Restarts a plain StatefulSet with a `preStop` of 5 s, one transfer of leadership, and 15 s between members.
+/// Restarts a plain StatefulSet with a `preStop` of 5 s, one transfer of leadership, and 15 s
+/// between members.
 fn by_hand(shop: &Namespace<'_>) -> f64 {
-    let careful = "command: [etcd]\n        lifecycle: {preStop: {sleep: {seconds: 5}}}\n        resources: {requests: {cpu: 100m}}";
+    let careful = "command: [etcd]\n        lifecycle: {preStop: {sleep: {seconds: 5}}}\n        \
+                   resources: {requests: {cpu: 100m}}";
     shop.apply(
         &include_str!("../tests/cluster/manifests/etcd.yaml")
             .replace("Seconds: 5", "Seconds: 60")

@@ -1,8 +1,8 @@
 //! The decision in process, each beside a bare borrowed parse of the same bytes.
 //!
-//! `cargo bench --bench decision` prints for each body: `decide` (bytes in, answer out), `parse` (the same bytes
-//! into a tree that borrows from them, and nothing else) and `skip` (the same bytes checked to be JSON: the
-//! floor).
+//! `cargo bench --bench decision` prints for each body: `decide` (bytes in, answer out), `parse`
+//! (the same bytes into a tree that borrows from them, and nothing else) and `skip` (the same bytes
+//! checked to be JSON: the floor).
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -95,7 +95,8 @@ fn main() {
 
         let ratio = decide.div_duration_f64(parse);
         println!(
-            "{name}: decide {decide:.1?}, parse {parse:.1?}, skip {skip:.1?}; decide ÷ parse {ratio:.2}"
+            "{name}: decide {decide:.1?}, parse {parse:.1?}, skip {skip:.1?}; decide ÷ parse \
+             {ratio:.2}"
         );
     }
 }

@@ -1,9 +1,11 @@
-//! One controller brings up 200 and 2,000 Etcds of three members with TLS and authentication, on a real API server with 10,000
-//! unrelated Secrets. A script takes the place of the StatefulSet controller, the kubelets and the agents.
+//! One controller brings up 200 and 2,000 Etcds of three members with TLS and authentication, on a
+//! real API server with 10,000 unrelated Secrets. A script takes the place of the StatefulSet
+//! controller, the kubelets and the agents.
 //!
-//! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, its requests while the agents only renew their
-//! reports, how soon it notices a password, the cost of a restart, and the admission server's memory. `ETCDS=20,200` sets the sizes,
-//! and `SECRETS` the number of unrelated Secrets. It needs root, 16 GiB of memory and `tests/cluster/bed build`.
+//! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, its requests while
+//! the agents only renew their reports, how soon it notices a password, the cost of a restart, and
+//! the admission server's memory. `ETCDS=20,200` sets the sizes, and `SECRETS` the number of
+//! unrelated Secrets. It needs root, 16 GiB of memory and `tests/cluster/bed build`.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -12,7 +14,12 @@
     clippy::panic,
     reason = "a benchmark"
 )]
-#![allow(clippy::expect_used, clippy::indexing_slicing, clippy::print_stdout, reason = "a benchmark")]
+#![allow(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::print_stdout,
+    reason = "a benchmark"
+)]
 // The harness is that of tests.
 #![allow(unused_imports, clippy::print_stderr, clippy::explicit_write, reason = "a benchmark")]
 
@@ -43,7 +50,8 @@ const BATCH: usize = 5;
 const IDLE: Duration = Duration::from_mins(1);
 /// The controller's user, by which the audit log tells its requests from the script's.
 const USER: &str = "fleet-controller";
-/// The goals: mebibytes, CPU time per Etcd as a multiple of that in the smallest fleet, and idle requests a second.
+/// The goals: mebibytes, CPU time per Etcd as a multiple of that in the smallest fleet, and idle
+/// requests a second.
 const MEMORY_MAX: u32 = 300;
 const RATIO_MAX: f64 = 1.2;
 const RATE_MAX: f64 = 2.0;
@@ -69,11 +77,17 @@ fn main() {
     assert!(ratio <= RATIO_MAX, "a goal is missed");
 }
 
-/// Starts an API server that logs the controller's requests in `folder`. Returns the controller's kubeconfig, too.
+/// Starts an API server that logs the controller's requests in `folder`. Returns the controller's
+/// kubeconfig, too.
 fn start_bed(folder: &Path) -> (Bed, String) {
     let policy = json!({
-        "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": ["ResponseStarted", "ResponseComplete"],
-        "rules": [{"level": "Metadata", "users": [format!("system:serviceaccount:default:{USER}")]}],
+        "apiVersion": "audit.k8s.io/v1",
+        "kind": "Policy",
+        "omitStages": ["ResponseStarted", "ResponseComplete"],
+        "rules": [{
+            "level": "Metadata",
+            "users": [format!("system:serviceaccount:default:{USER}")]
+        }],
     });
     std::fs::write(folder.join("policy.json"), policy.to_string()).unwrap();
 
@@ -85,7 +99,8 @@ fn start_bed(folder: &Path) -> (Bed, String) {
         "--audit-log-maxsize=10000".to_owned(),
     ];
 
-    let bed = Bed::with_options(&Options { control_plane: true, apiserver_flags, ..Options::default() });
+    let bed =
+        Bed::with_options(&Options { control_plane: true, apiserver_flags, ..Options::default() });
     bed.kubectl(&["apply", "--kustomize", &manifests("crd")]).ok();
     eventually(SOON, "Etcds are served", || bed.kubectl(&["get", "etcds,etcdopstasks"]).attempt());
     bed.kubectl(&["create", "serviceaccount", USER]).ok();
@@ -100,7 +115,8 @@ fn start_bed(folder: &Path) -> (Bed, String) {
 
     let token = bed.kubectl(&["create", "token", USER, "--duration=10h"]).ok();
     let mut config: Value =
-        serde_json::from_str(&bed.kubectl(&["config", "view", "--flatten", "--output=json"]).ok()).unwrap();
+        serde_json::from_str(&bed.kubectl(&["config", "view", "--flatten", "--output=json"]).ok())
+            .unwrap();
     config["users"][0]["user"] = json!({"token": token.trim()});
 
     let path = format!("{}/kubeconfig", folder.display());
@@ -151,14 +167,19 @@ fn measure_idle(bed: &Bed, count: u32, controller: &Process, folder: &Path) -> f
     let rate = f64::from(requests.values().sum::<u32>()) / took.as_secs_f64();
     let cpu = cpu_seconds(controller) - cpu_before;
     println!(
-        "  idle for {took:.0?}, with one round of reports: {cpu:.1} CPU seconds, {rate:.2} requests a second: {requests:?}"
+        "  idle for {took:.0?}, with one round of reports: {cpu:.1} CPU seconds, {rate:.2} \
+         requests a second: {requests:?}"
     );
     rate
 }
 
 fn change_password(api: &Api) -> Duration {
     let began = Instant::now();
-    api.merge(&format!("{CORE}/secrets/etcd-0-root"), &json!({"stringData": {"password": "another"}})).ok();
+    api.merge(
+        &format!("{CORE}/secrets/etcd-0-root"),
+        &json!({"stringData": {"password": "another"}}),
+    )
+    .ok();
     eventually(SOON, "the password is noticed", || {
         !is_true(&api.get(&etcd_path("etcd-0")).body["status"], "AuthenticationReady")
     });
@@ -199,12 +220,16 @@ fn measure(count: u32) -> Figures {
     let controller = start();
     eventually(SOON, "all are reconciled again", || {
         let metrics = get(&controller, "/metrics").unwrap_or_default();
-        let done = metrics
-            .lines()
-            .find_map(|line| line.strip_prefix("etcd_warden_reconciles_total ")?.parse::<u32>().ok());
+        let done = metrics.lines().find_map(|line| {
+            line.strip_prefix("etcd_warden_reconciles_total ")?.parse::<u32>().ok()
+        });
         done >= Some(count)
     });
-    println!("  after a restart: {:.1} CPU seconds, {} MiB", cpu_seconds(&controller), peak(&controller));
+    println!(
+        "  after a restart: {:.1} CPU seconds, {} MiB",
+        cpu_seconds(&controller),
+        peak(&controller)
+    );
     let server = process::spawn(folder.path(), &["--kubeconfig", kubeconfig]);
     eventually(SOON, "the server has listed them", || {
         get(&server, "/metrics")
@@ -221,8 +246,11 @@ fn measure(count: u32) -> Figures {
 
 fn get(process: &Process, path: &str) -> Result<String, String> {
     let url = format!("http://{}{path}", process.probes);
-    Output::run(std::process::Command::new("curl").args(["--silent", "--fail", "--noproxy", "*", &url]), "")
-        .attempt()
+    Output::run(
+        std::process::Command::new("curl").args(["--silent", "--fail", "--noproxy", "*", &url]),
+        "",
+    )
+    .attempt()
 }
 
 fn cpu_seconds(process: &Process) -> f64 {
@@ -242,12 +270,20 @@ fn etcd_path(name: &str) -> String {
 }
 
 fn create_unrelated_secret(api: &Api, name: &str) {
-    let secret = json!({"metadata": {"name": format!("unrelated-{name}")}, "stringData": {"value": "x".repeat(20_000)}});
+    let secret = json!({
+        "metadata": {"name": format!("unrelated-{name}")},
+        "stringData": {"value": "x".repeat(20_000)}
+    });
     api.post(&format!("{CORE}/secrets"), &secret).ok();
 }
 
 fn create(api: &Api, name: &str) {
-    let etcd = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": name}, "spec": secure(3, IMAGE_3_6)});
+    let etcd = json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "Etcd",
+        "metadata": {"name": name},
+        "spec": secure(3, IMAGE_3_6)
+    });
     api.post(&etcd_path(""), &etcd).ok();
 }
 
@@ -257,18 +293,29 @@ fn report(api: &Api, pod: &str, etcd: &Value, mut report: Value) {
     let own = json!({"etcd": etcd, "started": STARTED, "name": pod, "etcdVersion": "3.6.16"});
     report.as_object_mut().unwrap().extend(own.as_object().unwrap().clone());
     let container = json!({
-        "name": "etcd", "image": IMAGE_3_6, "imageID": "", "ready": is_ready, "restartCount": 0, "state": {"running": {"startedAt": STARTED}},
+        "name": "etcd",
+        "image": IMAGE_3_6,
+        "imageID": "",
+        "ready": is_ready,
+        "restartCount": 0,
+        "state": {"running": {"startedAt": STARTED}},
     });
-    let status = json!({"phase": "Running", "containerStatuses": [container], "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}]});
-    let change = json!({"metadata": {"annotations": {MEMBER_REPORT: report.to_string()}}, "status": status});
+    let status = json!({
+        "phase": "Running",
+        "containerStatuses": [container],
+        "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}]
+    });
+    let change =
+        json!({"metadata": {"annotations": {MEMBER_REPORT: report.to_string()}}, "status": status});
     api.merge(&format!("{CORE}/pods/{pod}/status"), &change).ok();
 }
 
 fn start_pods(api: &Api, name: &str) {
     let path = format!("/apis/apps/v1/namespaces/default/statefulsets/{name}");
-    let set =
-        eventually(SOON, "it has a StatefulSet", || Some(api.get(&path)).filter(harness::api::Answer::is_ok))
-            .body;
+    let set = eventually(SOON, "it has a StatefulSet", || {
+        Some(api.get(&path)).filter(harness::api::Answer::is_ok)
+    })
+    .body;
     api.merge(
         &format!("{path}/status"),
         &json!({"status": {"observedGeneration": 1, "updateRevision": "first", "replicas": 3}}),
@@ -278,18 +325,32 @@ fn start_pods(api: &Api, name: &str) {
     for pod in (0..3).map(|ordinal| format!("{name}-{ordinal}")) {
         let (mut claim, mut whole) =
             (set["spec"]["volumeClaimTemplates"][0].clone(), set["spec"]["template"].clone());
-        claim["metadata"] =
-            json!({"name": format!("{name}-{pod}"), "labels": set["spec"]["selector"]["matchLabels"]});
+        claim["metadata"] = json!({
+            "name": format!("{name}-{pod}"),
+            "labels": set["spec"]["selector"]["matchLabels"]
+        });
         api.post(&format!("{CORE}/persistentvolumeclaims"), &claim).ok();
         whole["metadata"]["name"] = pod.as_str().into();
         whole["metadata"]["labels"]["controller-revision-hash"] = "first".into();
-        whole["metadata"]["ownerReferences"] = json!([{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": set["metadata"]["uid"], "controller": true}]);
+        whole["metadata"]["ownerReferences"] = json!([{
+            "apiVersion": "apps/v1",
+            "kind": "StatefulSet",
+            "name": name,
+            "uid": set["metadata"]["uid"],
+            "controller": true
+        }]);
 
-        let volume = json!({"name": name, "persistentVolumeClaim": {"claimName": claim["metadata"]["name"]}});
+        let volume = json!({
+            "name": name,
+            "persistentVolumeClaim": {"claimName": claim["metadata"]["name"]}
+        });
         whole["spec"]["volumes"].as_array_mut().unwrap().push(volume);
         api.post(&format!("{CORE}/pods"), &whole).ok();
-        let waiting =
-            json!({"why": "AwaitingBootstrap", "message": "waits for its permit", "since": STARTED});
+        let waiting = json!({
+            "why": "AwaitingBootstrap",
+            "message": "waits for its permit",
+            "since": STARTED
+        });
 
         report(
             api,
@@ -304,7 +365,8 @@ fn form(api: &Api, name: &str) {
     let pods = [0, 1, 2].map(|ordinal| format!("{name}-{ordinal}"));
     let permit: BootstrapPermit = eventually(SOON, "it has a permit", || {
         decode(
-            api.get(&format!("{CORE}/pods/{}", pods[2])).body["metadata"]["annotations"][BOOTSTRAP_PERMIT]
+            api.get(&format!("{CORE}/pods/{}", pods[2])).body["metadata"]["annotations"]
+                [BOOTSTRAP_PERMIT]
                 .as_str()?,
         )
         .ok()
@@ -313,7 +375,8 @@ fn form(api: &Api, name: &str) {
     let (etcd, cluster) = (json!(permit.token.split('/').next()), permit.cluster());
     let members = pods.each_ref().map(|pod| json!({"id": permit.member(pod), "name": pod}));
     for (pod, role) in pods.iter().zip(["leader", "voter", "voter"]) {
-        let volume = json!({"data": {"member": permit.member(pod), "cluster": cluster, "starts": 1}});
+        let volume =
+            json!({"data": {"member": permit.member(pod), "cluster": cluster, "starts": 1}});
         let voter = json!({"volume": volume, "id": permit.member(pod), "cluster": cluster, "role": role, "members": members, "took": permit.token,
             "security": {"authentication": "disabled", "logins": {}}});
         report(api, pod, &etcd, voter);
@@ -325,7 +388,8 @@ fn change_reports(api: &Api, name: &str, change: impl Fn(&mut Value, &Value)) {
     for ordinal in 0..3 {
         let path = format!("{CORE}/pods/{name}-{ordinal}");
         let annotations = api.get(&path).body["metadata"]["annotations"].take();
-        let mut report: Value = serde_json::from_str(annotations[MEMBER_REPORT].as_str().unwrap()).unwrap();
+        let mut report: Value =
+            serde_json::from_str(annotations[MEMBER_REPORT].as_str().unwrap()).unwrap();
         change(&mut report, &annotations);
         let change = json!({"metadata": {"annotations": {MEMBER_REPORT: report.to_string()}}});
         api.merge(&format!("{path}/status"), &change).ok();
@@ -336,28 +400,36 @@ fn enable_authentication(api: &Api, name: &str) {
     eventually(SOON, "a member is asked to create the users", || answer_request(api, name));
 }
 
-/// Reports that the users exist, if the first member is asked to create them. Returns whether it is.
+/// Reports that the users exist, if the first member is asked to create them. Returns whether it
+/// is.
 fn answer_request(api: &Api, name: &str) -> bool {
     let pod = api.get(&format!("{CORE}/pods/{name}-0")).body;
     let annotations = &pod["metadata"]["annotations"];
     let Some(request) = annotations[TASK_REQUEST].as_str() else { return false };
 
     let request: Value = serde_json::from_str(request).unwrap();
-    if annotations[MEMBER_REPORT].as_str().unwrap().contains(request["occasion"].as_str().unwrap()) {
+    if annotations[MEMBER_REPORT].as_str().unwrap().contains(request["occasion"].as_str().unwrap())
+    {
         return true;
     }
 
     change_reports(api, name, |report, annotations| {
-        let logins = json!({"revision": request["task"]["syncUsers"]["revision"], "authRevision": 10});
+        let logins =
+            json!({"revision": request["task"]["syncUsers"]["revision"], "authRevision": 10});
         report["security"] = json!({"authentication": "enabled", "logins": logins});
         if annotations[TASK_REQUEST].is_string() {
-            report["tasks"] = json!([{"kind": "syncUsers", "occasion": request["occasion"], "message": "authentication is enabled"}]);
+            report["tasks"] = json!([{
+                "kind": "syncUsers",
+                "occasion": request["occasion"],
+                "message": "authentication is enabled"
+            }]);
         }
     });
     true
 }
 
-/// Renews the members' reports. The first ones have no time, since this script is too slow to keep them valid.
+/// Renews the members' reports. The first ones have no time, since this script is too slow to keep
+/// them valid.
 fn renew(api: &Api, name: &str) {
     change_reports(api, name, |report, _| {
         report["stamp"] =

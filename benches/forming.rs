@@ -1,9 +1,12 @@
-//! A cluster of three is formed: by an Etcd, and beside it by a plain StatefulSet with a static configuration.
+//! A cluster of three is formed: by an Etcd, and beside it by a plain StatefulSet with a static
+//! configuration.
 //!
-//! `cargo bench --bench forming` prints for both, counted from the moment when all pods are there, when their etcd
-//! containers ran and when every member said that it is healthy, and the ratio of the whole. It does the same with TLS and
-//! authentication. With `ALONE=30`, it forms only the Etcd, that often, and compares the slowest run with the median. It needs what the scenarios on
-//! clusters need: root, `tests/cluster/bed build`, and the image that `manifests/image/build` makes.
+//! `cargo bench --bench forming` prints for both, counted from the moment when all pods are there,
+//! when their etcd containers ran and when every member said that it is healthy, and the ratio of
+//! the whole. It does the same with TLS and authentication. With `ALONE=30`, it forms only the
+//! Etcd, that often, and compares the slowest run with the median. It needs what the scenarios on
+//! clusters need: root, `tests/cluster/bed build`, and the image that `manifests/image/build`
+//! makes.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -12,7 +15,12 @@
     clippy::panic,
     reason = "a benchmark"
 )]
-#![allow(clippy::expect_used, clippy::indexing_slicing, clippy::print_stdout, reason = "a benchmark")]
+#![allow(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::print_stdout,
+    reason = "a benchmark"
+)]
 // The harness is that of tests.
 #![allow(unused_imports, clippy::print_stderr, clippy::explicit_write, reason = "a benchmark")]
 
@@ -60,7 +68,10 @@ fn main() {
             let etcd = undisturbed(&installed, |shop| by_etcd(shop, spec));
             let secure = undisturbed(&installed, |shop| by_etcd(shop, secure));
             println!("run {run}: StatefulSet {}; Etcd {}", shown(plain), shown(etcd.0));
-            println!("  from the manifest until Ready: plain {:.1} s, secure {:.1} s", etcd.1, secure.1);
+            println!(
+                "  from the manifest until Ready: plain {:.1} s, secure {:.1} s",
+                etcd.1, secure.1
+            );
             protected.push(secure.1 / etcd.1);
             let etcd = etcd.0;
             (etcd.healthy / plain.healthy, plain.healthy.mul_add(-RATIO_MAX, etcd.healthy))
@@ -69,7 +80,9 @@ fn main() {
 
     runs.sort_by(|one, other| one.0.total_cmp(&other.0));
     let (ratio, beyond) = runs[RUNS / 2];
-    println!("median: Etcd ÷ StatefulSet {ratio:.2}; beyond {RATIO_MAX} × StatefulSet: {beyond:.1} s");
+    println!(
+        "median: Etcd ÷ StatefulSet {ratio:.2}; beyond {RATIO_MAX} × StatefulSet: {beyond:.1} s"
+    );
     protected.sort_by(f64::total_cmp);
     println!("median: secure ÷ plain {:.2}", protected[RUNS / 2]);
 
@@ -91,8 +104,8 @@ fn spread(installed: &Installed, count: usize) {
     assert!(slowest <= SPREAD_MAX * median, "a cluster has formed slowly");
 }
 
-/// Repeats a measurement in which the kubelet got a pod before its claim was bound. The kubelet then waits up to
-/// 15 s, for any StatefulSet.
+/// Repeats a measurement in which the kubelet got a pod before its claim was bound. The kubelet
+/// then waits up to 15 s, for any StatefulSet.
 fn undisturbed<T>(installed: &Installed, measure: impl Fn(&Namespace<'_>) -> T) -> T {
     for _ in 0..5 {
         let shop = installed.namespace();
@@ -126,7 +139,11 @@ fn by_etcd(shop: &Namespace<'_>, spec: fn(u32, &str) -> Value) -> (Times, f64) {
 fn plain(shop: &Namespace<'_>) -> Times {
     let service = json!({
         "apiVersion": "v1", "kind": "Service", "metadata": {"name": "main"},
-        "spec": {"clusterIP": "None", "publishNotReadyAddresses": true, "selector": {"app": "plain"}},
+        "spec": {
+            "clusterIP": "None",
+            "publishNotReadyAddresses": true,
+            "selector": {"app": "plain"}
+        },
     });
     shop.apply(&service.to_string());
     shop.apply(&stateful_set().to_string());
@@ -142,8 +159,8 @@ fn stateful_set() -> Value {
     let script = format!(
         "exec etcd --name=$HOSTNAME --data-dir=/data/new --listen-client-urls=http://0.0.0.0:2379 \
          --advertise-client-urls=http://$HOSTNAME.main:2379 --listen-peer-urls=http://0.0.0.0:2380 \
-         --initial-advertise-peer-urls=http://$HOSTNAME.main:2380 --listen-metrics-urls=http://0.0.0.0:2381 \
-         --initial-cluster={}",
+         --initial-advertise-peer-urls=http://$HOSTNAME.main:2380 \
+         --listen-metrics-urls=http://0.0.0.0:2381 --initial-cluster={}",
         all.join(",")
     );
 
@@ -166,7 +183,10 @@ fn stateful_set() -> Value {
             },
             "volumeClaimTemplates": [{
                 "metadata": {"name": "data"},
-                "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}},
+                "spec": {
+                    "accessModes": ["ReadWriteOnce"],
+                    "resources": {"requests": {"storage": "64Mi"}}
+                },
             }],
         },
     })

@@ -36,7 +36,8 @@ async fn main() {
     if !env::args().any(|argument| argument == "--bench") {
         return;
     }
-    let programs = env::var_os("PROGRAMS").unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into());
+    let programs =
+        env::var_os("PROGRAMS").unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into());
 
     let mut first = None;
     for program in env::split_paths(&programs) {
@@ -55,7 +56,8 @@ async fn count_instructions(program: &Path) -> Vec<(&'static str, f64)> {
     let directory = tempfile::tempdir().unwrap();
     let mut command = process::isolated("valgrind", directory.path());
     command.args(["--tool=callgrind", "--callgrind-out-file=counts"]).arg(program);
-    let server = process::listen(command, directory.path(), "127.0.0.1", &["--audit-log", "audit.log"]);
+    let server =
+        process::listen(command, directory.path(), "127.0.0.1", &["--audit-log", "audit.log"]);
     let mut client = connect(server.https, &server.ca).await;
 
     let mut counts = Vec::new();

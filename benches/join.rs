@@ -1,11 +1,13 @@
 //! Three targets join three sources: by agents, and beside it by hand.
 //!
-//! `cargo bench --bench join` prints for both when each member became a voter, and the ratio of the whole. By hand means
-//! a sequence of `etcdctl` commands and etcd processes without a pause that waits for what agents wait for: etcd takes
-//! the add, the learner knows the leader and is at most 100 entries behind it, twice a second apart, and it answers a
-//! linearizable read once it votes. Needs root, and etcd as `tests/cluster/bed build` makes it.
+//! `cargo bench --bench join` prints for both when each member became a voter, and the ratio of the
+//! whole. By hand means a sequence of `etcdctl` commands and etcd processes without a pause that
+//! waits for what agents wait for: etcd takes the add, the learner knows the leader and is at most
+//! 100 entries behind it, twice a second apart, and it answers a linearizable read once it votes.
+//! Needs root, and etcd as `tests/cluster/bed build` makes it.
 //!
-//! `cargo bench --bench join -- cold` measures a whole move of a cold 1 GB, from the side of the source's clients.
+//! `cargo bench --bench join -- cold` measures a whole move of a cold 1 GB, from the side of the
+//! source's clients.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -15,7 +17,12 @@
     clippy::panic,
     reason = "a benchmark"
 )]
-#![allow(clippy::expect_used, clippy::indexing_slicing, clippy::print_stdout, reason = "a benchmark")]
+#![allow(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::print_stdout,
+    reason = "a benchmark"
+)]
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -66,9 +73,14 @@ fn main() {
     let mut ratios = Vec::new();
     for run in 1..=RUNS {
         let by_hand = runtime.block_on(async { by_hand(&mut beside_sources(&binary).await).await });
-        let by_agents = runtime.block_on(async { by_agents(&mut beside_sources(&binary).await).await });
+        let by_agents =
+            runtime.block_on(async { by_agents(&mut beside_sources(&binary).await).await });
         let ratio = whole(&by_agents) / whole(&by_hand);
-        println!("run {run}: by hand {}, by agents {}: {ratio:.2}", shown(&by_hand), shown(&by_agents));
+        println!(
+            "run {run}: by hand {}, by agents {}: {ratio:.2}",
+            shown(&by_hand),
+            shown(&by_agents)
+        );
         ratios.push(ratio);
     }
 
@@ -124,7 +136,8 @@ async fn by_hand(shop: &mut Shop) -> Times {
 
 /// Returns a command that resolves the members' names, and ends with the benchmark.
 fn with_hosts(shop: &Shop, program: &Path) -> Command {
-    let script = "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
+    let script =
+        "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
     let mut command = Command::new("unshare");
     command.env_clear().env("PATH", "/usr/bin:/bin");
     command.args(["--mount", "sh", "-c", script, "sh"]).arg(shop.hosts_of_source()).arg(program);
@@ -150,8 +163,11 @@ fn start(shop: &mut Shop, ordinal: u32, initial_cluster: &str) {
 fn added(shop: &Shop, ordinal: u32) -> String {
     let urls = shop.config.peer_urls(ordinal).join(",");
     let name = shop.config.member(ordinal);
-    let said =
-        repeat(shop, &shop.source_url(1), &["member", "add", &name, "--learner", "--peer-urls", &urls]);
+    let said = repeat(
+        shop,
+        &shop.source_url(1),
+        &["member", "add", &name, "--learner", "--peer-urls", &urls],
+    );
     let line = said.lines().find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER=")).unwrap();
     line.trim_matches('"').to_owned()
 }
@@ -164,7 +180,11 @@ fn repeat(shop: &Shop, endpoint: &str, arguments: &[&str]) -> String {
         if output.status.success() {
             return String::from_utf8(output.stdout).unwrap();
         }
-        assert!(Instant::now() < deadline, "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            Instant::now() < deadline,
+            "{arguments:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 }
 
@@ -175,7 +195,9 @@ async fn caught_up(shop: &Shop, ordinal: u32) -> String {
     loop {
         let seen = in_step(shop, ordinal);
         match (&seen, held) {
-            (Some(id), Some(since)) if since.elapsed() >= Duration::from_secs(1) => return id.clone(),
+            (Some(id), Some(since)) if since.elapsed() >= Duration::from_secs(1) => {
+                return id.clone();
+            }
             (Some(_), None) => held = Some(Instant::now()),
             (None, _) => held = None,
             (Some(_), Some(_)) => {}

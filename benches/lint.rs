@@ -1,7 +1,8 @@
-//! Manifests per second: 10,000 of them, each a file of its own, in block YAML with comments, read and validated.
+//! Manifests per second: 10,000 of them, each a file of its own, in block YAML with comments, read
+//! and validated.
 //!
-//! `cargo bench --bench lint` prints how long all of them take, and how many that is per second, on one core; beside it
-//! the parser alone, whose events are counted and nothing else.
+//! `cargo bench --bench lint` prints how long all of them take, and how many that is per second, on
+//! one core; beside it the parser alone, whose events are counted and nothing else.
 #![allow(missing_docs, clippy::indexing_slicing, clippy::print_stdout, reason = "a benchmark")]
 
 use etcd_warden::diagnostics::Source;
@@ -12,7 +13,8 @@ mod timing;
 
 const MANIFESTS: usize = 10_000;
 
-/// A manifest of 45 lines that differs from the others in names, numbers and addresses; every tenth is wrong.
+/// A manifest of 45 lines that differs from the others in names, numbers and addresses; every tenth
+/// is wrong.
 fn manifest(number: usize) -> String {
     let replicas = if number.is_multiple_of(10) { -1 } else { 3 };
     let (high, low) = (number / 256, number % 256);
@@ -68,8 +70,11 @@ fn main() {
     let texts: Vec<String> = (0..MANIFESTS).map(manifest).collect();
     let (lint, stored) = (Lint::default(), Stored::default());
     let validate = || {
-        let validated = texts.iter().map(|text| lint.text(Source::new("x.yaml", text.as_str()), &stored));
-        assert!(validated.map(|linted| linted.report.findings.len()).sum::<usize>() >= MANIFESTS / 10);
+        let validated =
+            texts.iter().map(|text| lint.text(Source::new("x.yaml", text.as_str()), &stored));
+        assert!(
+            validated.map(|linted| linted.report.findings.len()).sum::<usize>() >= MANIFESTS / 10
+        );
     };
 
     let parse = || {
@@ -79,5 +84,7 @@ fn main() {
     let [validate, parse] = timing::median_times([&validate, &parse]);
     let (rate, ratio) =
         (MANIFESTS as u128 * 1_000_000 / validate.as_micros(), validate.div_duration_f64(parse));
-    println!("{MANIFESTS} manifests: {validate:.0?}, {rate} a second; lint ÷ parser alone {ratio:.1}");
+    println!(
+        "{MANIFESTS} manifests: {validate:.0?}, {rate} a second; lint ÷ parser alone {ratio:.1}"
+    );
 }

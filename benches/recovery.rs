@@ -1,8 +1,8 @@
 //! A cluster of three is formed, loses two disks, and is recovered from the third.
 //!
-//! `cargo bench --bench recovery` prints the time from creating the Etcd to its first write, the time from
-//! `etcd-warden recover` to the first write, and their ratio. It needs root, `tests/cluster/bed build`, and the image that
-//! `manifests/image/build` makes.
+//! `cargo bench --bench recovery` prints the time from creating the Etcd to its first write, the
+//! time from `etcd-warden recover` to the first write, and their ratio. It needs root,
+//! `tests/cluster/bed build`, and the image that `manifests/image/build` makes.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -17,7 +17,12 @@
     clippy::indexing_slicing,
     reason = "a benchmark"
 )]
-#![allow(clippy::print_stdout, clippy::print_stderr, clippy::explicit_write, reason = "a benchmark")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    clippy::explicit_write,
+    reason = "a benchmark"
+)]
 
 use std::time::{Duration, Instant};
 
@@ -59,8 +64,11 @@ fn measure(installed: &Installed) -> (Duration, Duration) {
     }
 
     let requested = Instant::now();
-    Output::run(&mut main.program(&["recover", "main", "--yes", "--no-wait", "--namespace", &shop.name]), "")
-        .ok();
+    Output::run(
+        &mut main.program(&["recover", "main", "--yes", "--no-wait", "--namespace", &shop.name]),
+        "",
+    )
+    .ok();
     let recovered = until_written(&main, requested);
     main.delete();
     main.until_gone();

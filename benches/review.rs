@@ -1,5 +1,6 @@
-//! The CPU time that a review costs over TLS: here, in a webhook as one writes it with controller-runtime (`peer/`),
-//! and in two servers on the same stack that show the floor: one parses the review's JSON, and the other doesn't even do that.
+//! The CPU time that a review costs over TLS: here, in a webhook as one writes it with
+//! controller-runtime (`peer/`), and in two servers on the same stack that show the floor: one
+//! parses the review's JSON, and the other doesn't even do that.
 //!
 //! `cargo bench --bench review` needs Go for the webhook. Its ratios are in `docs/performance.md`.
 //! `PROGRAMS=/one/etcd-warden:/another/etcd-warden` compares these builds with the webhook instead.
@@ -74,7 +75,12 @@ impl Validator for Constant {
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(stage, body, limit, &Policy::new(&Settings::default(), Audited::Nothing))
+        admission::timed_out(
+            stage,
+            body,
+            limit,
+            &Policy::new(&Settings::default(), Audited::Nothing),
+        )
     }
 }
 
@@ -104,14 +110,16 @@ impl Server {
     /// Returns the CPU time that the process has used, in seconds.
     fn cpu(&self) -> f64 {
         let threads = std::fs::read_dir(format!("/proc/{}/task", self.process.id())).unwrap();
-        let lines =
-            threads.map(|thread| std::fs::read_to_string(thread.unwrap().path().join("schedstat")).unwrap());
+        let lines = threads.map(|thread| {
+            std::fs::read_to_string(thread.unwrap().path().join("schedstat")).unwrap()
+        });
         lines.map(|line| line.split(' ').next().unwrap().parse::<f64>().unwrap() / 1e9).sum()
     }
 
     /// Returns the resident memory that isn't a mapped file, in kB.
     fn memory(&self) -> f64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
         let line = status.lines().find(|line| line.starts_with("RssAnon:")).unwrap();
         line.split_whitespace().nth(1).unwrap().parse().unwrap()
     }
@@ -125,7 +133,12 @@ impl Server {
                 for _ in 0..REVIEWS / CONNECTIONS {
                     let answer = client.post("/validate", &review).await.unwrap();
                     assert_eq!(answer.status, 200);
-                    assert_eq!(answer.body.contains(r#""allowed":true"#), allowed, "{}", answer.body);
+                    assert_eq!(
+                        answer.body.contains(r#""allowed":true"#),
+                        allowed,
+                        "{}",
+                        answer.body
+                    );
                 }
             }
         })
@@ -154,7 +167,8 @@ async fn serve_constant(parses: bool) {
 fn peer(directory: &Path) -> Server {
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/peer");
     let program = directory.join("peer");
-    let built = Command::new("go").arg("build").arg("-o").arg(&program).current_dir(sources).status();
+    let built =
+        Command::new("go").arg("build").arg("-o").arg(&program).current_dir(sources).status();
     assert!(built.expect("Go is installed").success());
 
     let mut command = Command::new(program);
@@ -195,15 +209,20 @@ async fn main() {
         }
     };
 
-    let without_rules =
-        |name, argument| Server::start(name, Command::new(&arguments[0]).arg(argument).current_dir(at));
+    let without_rules = |name, argument| {
+        Server::start(name, Command::new(&arguments[0]).arg(argument).current_dir(at))
+    };
     let others = std::env::var_os("PROGRAMS");
     let programs = others.clone().unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into());
 
     let mut servers = Vec::new();
     for program in std::env::split_paths(&programs) {
         for flags in [&[][..], &["--controller-user", "controller"]] {
-            let name = format!("{} {}", program.file_name().unwrap().display(), flags.first().unwrap_or(&""));
+            let name = format!(
+                "{} {}",
+                program.file_name().unwrap().display(),
+                flags.first().unwrap_or(&"")
+            );
             servers.push(own(
                 &name,
                 &program,
@@ -213,7 +232,10 @@ async fn main() {
     }
 
     if others.is_none() {
-        servers.extend([without_rules("parsing, no rules", PARSES), without_rules("no rules", CONSTANT)]);
+        servers.extend([
+            without_rules("parsing, no rules", PARSES),
+            without_rules("no rules", CONSTANT),
+        ]);
     }
 
     servers.push(peer(at));
@@ -248,8 +270,9 @@ async fn compare(servers: &[Server], ca: &Path) {
     );
 
     for (row, server) in servers.iter().enumerate() {
-        let cell =
-            |column| format!("{:5.0} µs × {:.3}", cost(row, column), cost(row, column) / cost(peer, column));
+        let cell = |column| {
+            format!("{:5.0} µs × {:.3}", cost(row, column), cost(row, column) / cost(peer, column))
+        };
         let rounds: Vec<f64> = memory[row].chunks(reviews.len()).map(peak).collect();
         println!(
             "{:<30}{}  {:5.0} kB × {:.2}, {:.2}",

@@ -1,6 +1,8 @@
-//! The program under load: requests a second, and its resident memory at rest, after a tenth and at the end.
+//! The program under load: requests a second, and its resident memory at rest, after a tenth and at
+//! the end.
 //!
-//! `cargo bench --bench server` sends a million reviews over 16 kept TLS connections; `REVIEWS=100000` fewer.
+//! `cargo bench --bench server` sends a million reviews over 16 kept TLS connections;
+//! `REVIEWS=100000` fewer.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -35,7 +37,8 @@ async fn load(https: SocketAddr, ca: &Path, reviews: usize) {
     on_each(https, ca, CONNECTIONS, |number, mut client| async move {
         for sent in 0..reviews / CONNECTIONS {
             // Every hundredth is rejected, and has an audit record.
-            let review = if sent % 100 == number { support::rejected() } else { support::accepted() };
+            let review =
+                if sent % 100 == number { support::rejected() } else { support::accepted() };
             assert_eq!(client.post("/validate", &review).await.unwrap().status, 200);
         }
     })
@@ -63,7 +66,10 @@ async fn main() {
     let rate = (reviews - reviews / 10) as f64 / started.elapsed().as_secs_f64();
     let at_the_end = resident(pid);
     println!("{reviews} reviews, {rate:.0} a second");
-    println!("resident: {at_rest} kB at rest, {after_a_tenth} kB after a tenth, {at_the_end} kB at the end");
+    println!(
+        "resident: {at_rest} kB at rest, {after_a_tenth} kB after a tenth, {at_the_end} kB at the \
+         end"
+    );
 
     #[allow(clippy::cast_precision_loss, reason = "a figure to be read")]
     let growth = at_the_end as f64 / after_a_tenth as f64;

@@ -1,7 +1,9 @@
-//! What 10,000 connections of a stranger cost an API server: the time of its reviews without them and with them.
+//! What 10,000 connections of a stranger cost an API server: the time of its reviews without them
+//! and with them.
 //!
-//! `cargo bench --bench strangers` runs the program with the limits of the manifests, or with `LIMITS='--max-…'`. Needs
-//! 11,000 open files (`ulimit -n`). `CONNECTIONS=1000` opens fewer, `SECONDS=30` measures for longer.
+//! `cargo bench --bench strangers` runs the program with the limits of the manifests, or with
+//! `LIMITS='--max-…'`. Needs 11,000 open files (`ulimit -n`). `CONNECTIONS=1000` opens fewer,
+//! `SECONDS=30` measures for longer.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -60,13 +62,15 @@ async fn measure(https: SocketAddr, tls: &Arc<ClientConfig>, time: Duration) {
         let [half, most, longest] = [500, 990, 1000].map(|part| seen.within(part));
         let (answered, lost) = (seen.answered(), seen.lost);
         println!(
-            "  {what}: {answered} answered, {lost} lost, p50 {half:.2?}, p99 {most:.2?}, max {longest:.2?}"
+            "  {what}: {answered} answered, {lost} lost, p50 {half:.2?}, p99 {most:.2?}, max \
+             {longest:.2?}"
         );
     }
 }
 
 fn resident(pid: u32) -> String {
-    let status = std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("status")).unwrap();
+    let status =
+        std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("status")).unwrap();
     status
         .lines()
         .filter(|line| line.starts_with("VmRSS") || line.starts_with("VmHWM"))
@@ -75,7 +79,11 @@ fn resident(pid: u32) -> String {
 }
 
 /// The strangers' threads run when nobody else wants to: they stand for another machine.
-fn strangers(https: SocketAddr, tls: &Arc<ClientConfig>, connections: usize) -> tokio::runtime::Runtime {
+fn strangers(
+    https: SocketAddr,
+    tls: &Arc<ClientConfig>,
+    connections: usize,
+) -> tokio::runtime::Runtime {
     let strangers = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .on_thread_start(|| {
@@ -89,8 +97,10 @@ fn strangers(https: SocketAddr, tls: &Arc<ClientConfig>, connections: usize) -> 
         let tls = Arc::clone(tls);
         strangers.spawn(async move {
             // Not all in one moment: no stranger has so many processors.
-            tokio::time::sleep(PAUSE * u32::try_from(number).unwrap() / u32::try_from(connections).unwrap())
-                .await;
+            tokio::time::sleep(
+                PAUSE * u32::try_from(number).unwrap() / u32::try_from(connections).unwrap(),
+            )
+            .await;
             stranger(number, https, tls, PAUSE).await;
         });
     }

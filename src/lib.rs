@@ -1,8 +1,9 @@
-//! etcd-warden protects etcd clusters on Kubernetes from manifests that would break them, and can run the clusters.
+//! etcd-warden protects etcd clusters on Kubernetes from manifests that would break them, and can
+//! run the clusters.
 //!
-//! The modules form six parts. The webhook, the backups and the controller share only the base. The agent also uses the backups,
-//! and the commands use all parts. Each module depends only on `text` and on those that its row names, which are all above it.
-//! `tests/project/layers.rs` checks both.
+//! The modules form six parts. The webhook, the backups and the controller share only the base. The
+//! agent also uses the backups, and the commands use all parts. Each module depends only on `text`
+//! and on those that its row names, which are all above it. `tests/project/layers.rs` checks both.
 //!
 //! # Base
 //!

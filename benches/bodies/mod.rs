@@ -17,11 +17,15 @@ fn with_managed_fields(mut object: Value, bytes: usize) -> Value {
     while object.to_string().len() < bytes {
         manager += 1;
         let entry = json!({
-            "manager": format!("controller-{manager}"), "operation": "Apply", "apiVersion": "druid.gardener.cloud/v1alpha1",
+            "manager": format!("controller-{manager}"),
+            "operation": "Apply",
+            "apiVersion": "druid.gardener.cloud/v1alpha1",
             "time": "2026-11-01T10:00:00Z", "fieldsType": "FieldsV1",
             "fieldsV1": {"f:spec": {"f:etcd": {"f:quota": {}, "f:metrics": {}, "f:bootstrapWithExistingCluster": {
                 "f:members": {}, "f:clientEndpoints": {"v:\"http://10.0.0.1:2379\"": {}}}},
-                "f:backup": {"f:port": {}, "f:store": {"f:prefix": {}}}, "f:replicas": {}, "f:labels": {"f:app": {}}}},
+                "f:backup": {"f:port": {}, "f:store": {"f:prefix": {}}},
+                "f:replicas": {},
+                "f:labels": {"f:app": {}}}},
         });
         object["metadata"]["managedFields"].as_array_mut().unwrap().push(entry);
     }
@@ -57,33 +61,61 @@ fn plain() -> Value {
 /// Returns one of the same size that uses much more of the spec, and gets three warnings.
 fn rich() -> Value {
     let mut object = ten_members();
-    let selector = json!({"matchExpressions": [{"key": "app", "operator": "In", "values": ["etcd"]}]});
-    let spread = |key| json!({"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": {"matchLabels": {"app": "etcd"}}});
-    let resources =
-        json!({"requests": {"cpu": "500m", "memory": "2Gi"}, "limits": {"cpu": "2", "memory": "12Gi"}});
+    let selector =
+        json!({"matchExpressions": [{"key": "app", "operator": "In", "values": ["etcd"]}]});
+    let spread = |key| {
+        json!({
+            "maxSkew": 1,
+            "topologyKey": key,
+            "whenUnsatisfiable": "ScheduleAnyway",
+            "labelSelector": {"matchLabels": {"app": "etcd"}}
+        })
+    };
+    let resources = json!({
+        "requests": {"cpu": "500m", "memory": "2Gi"},
+        "limits": {"cpu": "2", "memory": "12Gi"}
+    });
     json_patch::merge(
         &mut object["spec"],
         &json!({
-            "replicas": 2, "storageClass": "fast", "storageCapacity": "40Gi", "priorityClassName": "critical",
+            "replicas": 2,
+            "storageClass": "fast",
+            "storageCapacity": "40Gi",
+            "priorityClassName": "critical",
             "annotations": {"example.com/team": "storage"},
             "etcd": {
                 "image": "registry.example/etcd:v3.6.4", "resources": resources,
                 "defragmentationSchedule": "0 3 * * *", "etcdDefragTimeout": "8m",
             },
             "backup": {
-                "store": {"provider": "aws", "container": "backups", "prefix": "test--main", "secretRef": {"name": "store"}},
-                "resources": resources, "fullSnapshotSchedule": "0 */6 * * *", "deltaSnapshotRetentionPeriod": "72h",
+                "store": {
+                    "provider": "aws",
+                    "container": "backups",
+                    "prefix": "test--main",
+                    "secretRef": {"name": "store"}
+                },
+                "resources": resources,
+                "fullSnapshotSchedule": "0 */6 * * *",
+                "deltaSnapshotRetentionPeriod": "72h",
                 "garbageCollectionPolicy": "Exponential",
             },
             "sharedConfig": {"autoCompactionMode": "periodic", "autoCompactionRetention": "30m"},
             "schedulingConstraints": {
                 "affinity": {
                     "nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
-                        {"matchExpressions": [{"key": "example.com/pool", "operator": "In", "values": ["etcd", "system"]}]}]}},
+                        {
+                            "matchExpressions": [{
+                                "key": "example.com/pool",
+                                "operator": "In",
+                                "values": ["etcd", "system"]
+                            }]
+                        }]}},
                     "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
                         {"topologyKey": "kubernetes.io/hostname", "labelSelector": selector}]},
                 },
-                "topologySpreadConstraints": [spread("topology.kubernetes.io/zone"), spread("kubernetes.io/hostname")],
+                "topologySpreadConstraints": [
+                    spread("topology.kubernetes.io/zone"), spread("kubernetes.io/hostname")
+                ],
             },
         }),
     );
@@ -106,7 +138,8 @@ fn update(mut old: Value) -> Value {
     reviews::update(&old, &new)
 }
 
-/// Returns the reviews of both manifests, with their names. A CREATE has 11 KB, and an UPDATE twice that.
+/// Returns the reviews of both manifests, with their names. A CREATE has 11 KB, and an UPDATE twice
+/// that.
 pub(crate) fn usual() -> Vec<(&'static str, String)> {
     let all = [
         ("rich-create", reviews::create(&rich())),
@@ -124,7 +157,10 @@ pub(crate) fn all() -> Vec<(&'static str, String)> {
     let create = |object, bytes| reviews::create(&with_managed_fields(object, bytes)).to_string();
     [
         usual(),
-        vec![("create-2KB", create(reviews::etcd(), 1_500)), ("create-1MB", create(ten_members(), 1 << 20))],
+        vec![
+            ("create-2KB", create(reviews::etcd(), 1_500)),
+            ("create-1MB", create(ten_members(), 1 << 20)),
+        ],
     ]
     .concat()
 }

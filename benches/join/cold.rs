@@ -29,7 +29,11 @@ pub async fn measure(binary: &Path) {
     let [hand_duration, hand_pause] = Move::prepare(binary).await.by_hand().await;
     println!("by agents");
     let [duration, pause] = Move::prepare(binary).await.by_agents().await;
-    println!("ratios: duration {:.2}, longest pause {:.2}", duration / hand_duration, pause / hand_pause);
+    println!(
+        "ratios: duration {:.2}, longest pause {:.2}",
+        duration / hand_duration,
+        pause / hand_pause
+    );
 }
 
 impl Move {
@@ -68,7 +72,8 @@ impl Move {
         let notes = self.clients.take();
         self.pause = self.pause.max(notes.pause);
         println!(
-            "  {stage} after {:.0} s: longest pause {:.2} s, {} writes answered, {} failed, lost: {:?}",
+            "  {stage} after {:.0} s: longest pause {:.2} s, {} writes answered, {} failed, lost: \
+             {:?}",
             self.duration,
             notes.pause,
             notes.answered,
@@ -88,7 +93,8 @@ impl Move {
 
         let shop = &self.shop;
         let list = shop.etcdctl(&shop.client_url(0), &["member", "list"]);
-        let heir = list.lines().find(|line| line.contains("main-0")).unwrap().split(',').next().unwrap();
+        let heir =
+            list.lines().find(|line| line.contains("main-0")).unwrap().split(',').next().unwrap();
         repeat(shop, &shop.source_url(shop.leading_source().await), &["move-leader", heir]);
         for number in 1..=3 {
             repeat(shop, &shop.client_url(0), &["member", "remove", &shop.source_id(number)]);

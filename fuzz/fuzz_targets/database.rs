@@ -1,4 +1,5 @@
-//! Reads any bytes as a database. What a salvage finds must be in order, and be read again from the database that it writes.
+//! Reads any bytes as a database. What a salvage finds must be in order, and be read again from the
+//! database that it writes.
 #![no_main]
 
 use std::fs::File;
@@ -39,7 +40,9 @@ fn add_to(changes: &mut Changes) -> impl FnMut(Change<'_>) -> io::Result<()> {
 
 fn read_strictly(path: &Path) -> Option<Changes> {
     let mut changes = Changes::new();
-    database::position(path).and_then(|_| database::visit_changes(path, 0, add_to(&mut changes))).ok()?;
+    database::position(path)
+        .and_then(|_| database::visit_changes(path, 0, add_to(&mut changes)))
+        .ok()?;
     Some(changes)
 }
 

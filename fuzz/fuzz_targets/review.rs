@@ -1,7 +1,7 @@
 //! The bytes of a review, through both webhooks.
 //!
-//! Whatever comes in: no panic, no allowance for what is no review, the uid echoed, an answer below 64 KiB, and a
-//! patch that leaves nothing to a second pass.
+//! Whatever comes in: no panic, no allowance for what is no review, the uid echoed, an answer below
+//! 64 KiB, and a patch that leaves nothing to a second pass.
 #![no_main]
 
 use base64::Engine;
@@ -13,7 +13,11 @@ use serde_json::Value;
 
 fn answer(stage: Stage, body: &[u8]) -> Option<Value> {
     let outcome = review(stage, body, &Policy::new(&Settings::default(), Audited::All)).ok()?;
-    assert!(outcome.body.len() < 64 * 1024 || stage == Stage::Mutate, "an answer of {} bytes", outcome.body.len());
+    assert!(
+        outcome.body.len() < 64 * 1024 || stage == Stage::Mutate,
+        "an answer of {} bytes",
+        outcome.body.len()
+    );
     let answer: Value = serde_json::from_slice(&outcome.body).expect("an answer is JSON");
     assert!(answer["response"]["uid"].as_str().is_some_and(|uid| !uid.is_empty()));
     Some(answer)

@@ -12,11 +12,12 @@ use serde::Serialize;
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// Maximum size of all violations in bytes of JSON. Each violation counts as a cause and once more in the message. With
-/// warnings of 4,000 characters of four bytes and two names, a response stays below 64 KiB.
+/// Maximum size of all violations in bytes of JSON. Each violation counts as a cause and once more
+/// in the message. With warnings of 4,000 characters of four bytes and two names, a response stays
+/// below 64 KiB.
 const VIOLATIONS_MAX: usize = 40 * 1024;
-/// Maximum length of all warnings together, in characters. Beyond 4,096, the API server truncates each warning to 256
-/// characters, and drops the warnings that still don't fit.
+/// Maximum length of all warnings together, in characters. Beyond 4,096, the API server truncates
+/// each warning to 256 characters, and drops the warnings that still don't fit.
 const WARNINGS_MAX: usize = 4000;
 /// Maximum length of a name in the response. Kubernetes' own names have at most 253 characters.
 const NAME_MAX: usize = 253;
@@ -47,12 +48,19 @@ impl Rejection {
             "the review was not validated within {} ms: the server is overloaded",
             plain(limit.as_millis())
         );
-        Self { code: 504, reason: "Timeout", why: Mistake::new(problem, "try again"), retry_after: None }
+        Self {
+            code: 504,
+            reason: "Timeout",
+            why: Mistake::new(problem, "try again"),
+            retry_after: None,
+        }
     }
 
-    /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as `Retry-After`, and Kubernetes' clients retry by themselves.
+    /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as
+    /// `Retry-After`, and Kubernetes' clients retry by themselves.
     pub(super) fn not_yet(why: String) -> Self {
-        let why = Mistake::new(phrase!("the Scale can't be validated yet: {}", plain(why)), "try again");
+        let why =
+            Mistake::new(phrase!("the Scale can't be validated yet: {}", plain(why)), "try again");
         Self { code: 503, reason: "ServiceUnavailable", why, retry_after: Some(1) }
     }
 }
@@ -146,7 +154,11 @@ impl<'a> Answer<'a> {
     }
 
     /// Rejects the object with this name for the violations with the level `reject`.
-    pub(super) fn invalid(name: &str, found: &Findings, violations: &'a [PrintedViolation<'_>]) -> Self {
+    pub(super) fn invalid(
+        name: &str,
+        found: &Findings,
+        violations: &'a [PrintedViolation<'_>],
+    ) -> Self {
         let details = StatusDetails::new(name, fit_causes(violations, found.left_out), None);
         let message = summarize_causes(&details);
         let status = ResponseStatus {
@@ -157,13 +169,18 @@ impl<'a> Answer<'a> {
             code: INVALID,
         };
         let rules = rejecting_rules(found).join(",");
-        Self { status: Some(status), audit_annotations: Some(AuditAnnotations { rules }), ..Self::default() }
+        Self {
+            status: Some(status),
+            audit_annotations: Some(AuditAnnotations { rules }),
+            ..Self::default()
+        }
     }
 
     /// Rejects a request that can't be validated.
     pub(super) fn rejected(name: &str, rejection: &Rejection) -> Self {
         let Rejection { code, reason, why, retry_after } = rejection;
-        let details = retry_after.map(|seconds| StatusDetails::new(name, Vec::new(), Some(seconds)));
+        let details =
+            retry_after.map(|seconds| StatusDetails::new(name, Vec::new(), Some(seconds)));
         let message = escaped(&why.to_string());
         let status = ResponseStatus { outcome: "Failure", message, reason, details, code: *code };
         Self { status: Some(status), ..Self::default() }
@@ -175,7 +192,12 @@ impl<'a> Answer<'a> {
     }
 
     /// Returns the body of the response. The hint comes after the warnings.
-    pub(super) fn into_body(self, uid: &'a str, warnings: &'a [Warning], hint: Option<String>) -> Vec<u8> {
+    pub(super) fn into_body(
+        self,
+        uid: &'a str,
+        warnings: &'a [Warning],
+        hint: Option<String>,
+    ) -> Vec<u8> {
         let response = Self { uid, warnings: fit_warnings(warnings, hint), ..self };
         let mut body = Vec::with_capacity(USUAL_BYTES);
         // Strings and numbers always serialize.
@@ -221,8 +243,13 @@ fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<St
 
     let left_out = rejecting.count() - causes.len() + more;
     if left_out > 0 {
-        let message = format!("{left_out} more violations found no room in this answer; fix these first");
-        causes.push(StatusCause { reason: "FieldValueInvalid", message: message.into(), field: "" });
+        let message =
+            format!("{left_out} more violations found no room in this answer; fix these first");
+        causes.push(StatusCause {
+            reason: "FieldValueInvalid",
+            message: message.into(),
+            field: "",
+        });
     }
     causes
 }
@@ -230,8 +257,8 @@ fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<St
 /// Number of bytes that JSON adds to each cause.
 const ENTRY_OVERHEAD: usize = 80;
 
-/// Returns the length of a text in JSON. Quotes and backslashes take two bytes. All other special characters are
-/// already escaped.
+/// Returns the length of a text in JSON. Quotes and backslashes take two bytes. All other special
+/// characters are already escaped.
 fn json_length(text: &str) -> usize {
     text.len() + text.bytes().filter(|byte| matches!(byte, b'"' | b'\\')).count()
 }
@@ -273,7 +300,8 @@ fn fit_warnings(warnings: &[Warning], hint: Option<String>) -> Vec<Cow<'_, str>>
 
     let left_out = warnings.len() - texts.len();
     if left_out > 0 {
-        let last = Warning::new(MORE_WARNINGS, format_args!("{left_out} more warnings found no room"));
+        let last =
+            Warning::new(MORE_WARNINGS, format_args!("{left_out} more warnings found no room"));
         texts.push(last.text.into());
     }
 

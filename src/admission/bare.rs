@@ -1,4 +1,5 @@
-//! Finds the keys without a value in a review. Few reviews have such a key, so a text search decides whether to parse the body again.
+//! Finds the keys without a value in a review. Few reviews have such a key, so a text search
+//! decides whether to parse the body again.
 
 use memchr::memmem::find_iter;
 

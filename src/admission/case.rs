@@ -17,7 +17,8 @@ pub(super) enum Case<'a> {
     Update(Change<'a>),
     /// UPDATE of `etcds/status`.
     UpdateStatus(Change<'a>),
-    /// UPDATE of `etcds/scale`. Both objects are converted to Etcds of which only `spec.replicas` is known.
+    /// UPDATE of `etcds/scale`. Both objects are converted to Etcds of which only `spec.replicas`
+    /// is known.
     UpdateScale(Change<'a>),
     /// DELETE.
     Delete(Boxed<'a>),
@@ -34,11 +35,16 @@ pub(super) struct Change<'a> {
 
 impl<'a> Case<'a> {
     /// Returns the request, or an error if the request is incomplete or isn't about an Etcd.
-    pub(super) fn from_request(request: Request<'a>, target: RequestTarget) -> Result<Self, Mistake> {
+    pub(super) fn from_request(
+        request: Request<'a>,
+        target: RequestTarget,
+    ) -> Result<Self, Mistake> {
         let reader = ObjectReader { request_kind: &request.kind, operation: target.operation };
         match (target.operation, target.resource) {
             ("CREATE", "etcds") => reader.read(request.object, ETCD, "object").map(Self::Create),
-            ("DELETE", "etcds") => reader.read(request.old_object, ETCD, "oldObject").map(Self::Delete),
+            ("DELETE", "etcds") => {
+                reader.read(request.old_object, ETCD, "oldObject").map(Self::Delete)
+            }
             ("UPDATE", "etcds") => {
                 reader.read_both(request.object, request.old_object, ETCD).map(Self::Update)
             }
@@ -46,7 +52,8 @@ impl<'a> Case<'a> {
                 reader.read_both(request.object, request.old_object, ETCD).map(Self::UpdateStatus)
             }
             ("UPDATE", "etcds/scale") => {
-                let Change { old, new } = reader.read_both(request.object, request.old_object, SCALE)?;
+                let Change { old, new } =
+                    reader.read_both(request.object, request.old_object, SCALE)?;
                 Ok(Self::UpdateScale(Change {
                     old: scale_to_etcd(*old).into(),
                     new: scale_to_etcd(*new).into(),
@@ -57,14 +64,20 @@ impl<'a> Case<'a> {
     }
 }
 
-/// Checks that a request has the objects that its operation needs, and that their kinds are the expected ones.
+/// Checks that a request has the objects that its operation needs, and that their kinds are the
+/// expected ones.
 struct ObjectReader<'r, 'a> {
     request_kind: &'r Field<GroupVersionKind<'a>>,
     operation: &'static str,
 }
 
 impl<'a> ObjectReader<'_, 'a> {
-    fn read(&self, value: Field<Boxed<'a>>, kind: ExpectedKind, field: &str) -> Result<Boxed<'a>, Mistake> {
+    fn read(
+        &self,
+        value: Field<Boxed<'a>>,
+        kind: ExpectedKind,
+        field: &str,
+    ) -> Result<Boxed<'a>, Mistake> {
         check_request_kind(self.request_kind, kind)?;
         let object = require_object(value, kind, field, self.operation)?;
         check_object_kind(&object, kind, field)?;
@@ -112,7 +125,8 @@ fn check_request_kind(
         );
 
         let fix = format!(
-            "remove request.kind, and write \"apiVersion\": \"{group}/{version}\" and \"kind\": \"{kind}\" in each object"
+            "remove request.kind, and write \"apiVersion\": \"{group}/{version}\" and \"kind\": \
+             \"{kind}\" in each object"
         );
         return Err(Mistake::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
     }
@@ -130,7 +144,8 @@ fn require_object<'a>(
     match value {
         Field::Set(object) => Ok(object),
         Field::Absent => {
-            let problem = format!("request.{field} is missing, but a review of {operation} needs it");
+            let problem =
+                format!("request.{field} is missing, but a review of {operation} needs it");
             let state = if field == "object" { "is to be stored" } else { "is stored now" };
             let fix = format!("add \"{field}\" with the {kind} as it {state}");
             Err(Mistake::new(plain(problem), plain(fix)))
@@ -142,10 +157,15 @@ fn require_object<'a>(
     }
 }
 
-fn check_object_kind(object: &Etcd<'_>, expected: ExpectedKind, field: &str) -> Result<(), Mistake> {
+fn check_object_kind(
+    object: &Etcd<'_>,
+    expected: ExpectedKind,
+    field: &str,
+) -> Result<(), Mistake> {
     let ExpectedKind { group, version, name: kind } = expected;
     let api_version = object.api_version.text().and_then(|text| text.split_once('/'));
-    let has_other_version = !object.api_version.is_absent() && api_version != Some((group, version));
+    let has_other_version =
+        !object.api_version.is_absent() && api_version != Some((group, version));
     if has_other_version || differs(&object.kind, kind) {
         let problem = format!(
             "request.{field} is {} of {}, and the request is about {kind} of \"{group}/{version}\"",
@@ -185,7 +205,8 @@ fn fix_kind(found: &Field<Text<'_>>, otherwise: Phrase) -> Phrase {
     }
 }
 
-/// Converts a Scale to an Etcd with nothing but `spec.replicas`. An absent number counts as 0 in a Scale.
+/// Converts a Scale to an Etcd with nothing but `spec.replicas`. An absent number counts as 0 in a
+/// Scale.
 fn scale_to_etcd(scale: Etcd<'_>) -> Etcd<'_> {
     let replicas = match scale.spec {
         Field::Set(spec) if !spec.replicas.is_absent() => spec.replicas,

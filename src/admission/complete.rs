@@ -1,15 +1,21 @@
-//! Completes a review that a person has typed with what an API server would have added. No value is ever replaced.
+//! Completes a review that a person has typed with what an API server would have added. No value is
+//! ever replaced.
 
 use super::review::Request;
 use crate::etcd::{Field, GROUP, KIND, Metadata, RESOURCE, Text, VERSION};
 
-/// Derives the resource, the name and the namespace from the rest of a request, where that is unambiguous.
+/// Derives the resource, the name and the namespace from the rest of a request, where that is
+/// unambiguous.
 pub(super) fn complete(request: &mut Request<'_>) {
     complete_resource(request);
     if !generates_name(request) {
         fill_shared_field(request, |request| &mut request.name, |metadata| &mut metadata.name);
     }
-    fill_shared_field(request, |request| &mut request.namespace, |metadata| &mut metadata.namespace);
+    fill_shared_field(
+        request,
+        |request| &mut request.namespace,
+        |metadata| &mut metadata.namespace,
+    );
 }
 
 fn complete_resource(request: &mut Request<'_>) {
@@ -45,7 +51,8 @@ fn complete_resource(request: &mut Request<'_>) {
     }
 }
 
-/// Returns the object in a field, and inserts an empty object if the field is absent. Returns `None` for a value of another type.
+/// Returns the object in a field, and inserts an empty object if the field is absent. Returns
+/// `None` for a value of another type.
 fn get_or_insert<T: Default>(field: &mut Field<T>) -> Option<&mut T> {
     if field.is_absent() {
         *field = Field::Set(T::default());
@@ -72,7 +79,8 @@ fn non_empty<'a>(field: &Field<Text<'a>>) -> Option<Text<'a>> {
 /// Selects the name or the namespace.
 type FieldSelector<'a, T> = for<'t> fn(&'t mut T) -> &'t mut Field<Text<'a>>;
 
-/// Copies the name or the namespace, which a request shares with both objects, to wherever that field is absent.
+/// Copies the name or the namespace, which a request shares with both objects, to wherever that
+/// field is absent.
 fn fill_shared_field<'a>(
     request: &mut Request<'a>,
     of_request: FieldSelector<'a, Request<'a>>,

@@ -1,4 +1,5 @@
-//! The facts of a review that don't depend on the rules: the request, the object's identity, and the user.
+//! The facts of a review that don't depend on the rules: the request, the object's identity, and
+//! the user.
 
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -28,7 +29,8 @@ pub(super) struct ReviewContext<'a> {
     pub(super) name: String,
     pub(super) user: User,
     pub(super) dry_run: bool,
-    /// Whether a patch can write into `metadata`. Without `metadata`, the API server fails a patched request.
+    /// Whether a patch can write into `metadata`. Without `metadata`, the API server fails a
+    /// patched request.
     pub(super) has_metadata: bool,
     pub(super) object_uid: Option<String>,
     pub(super) generation: Option<i64>,
@@ -76,7 +78,9 @@ impl<'a> ReviewContext<'a> {
 }
 
 fn read_user(request: &Request<'_>) -> User {
-    let Some(user) = request.user_info.get() else { return User { name: String::new(), groups: Vec::new() } };
+    let Some(user) = request.user_info.get() else {
+        return User { name: String::new(), groups: Vec::new() };
+    };
     let groups = user.groups.get().into_iter().flatten();
     User {
         name: user.username.text().unwrap_or_default().to_owned(),

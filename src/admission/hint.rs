@@ -2,7 +2,8 @@
 
 use crate::audit::Decision;
 
-/// Returns a hint for people who see a rejection and may never have heard of etcd-warden. `None` if no rule is violated.
+/// Returns a hint for people who see a rejection and may never have heard of etcd-warden. `None` if
+/// no rule is violated.
 ///
 /// `docs_url` is the address of the documentation, without a slash at the end.
 pub(super) fn hint(decision: Decision, rules: &[&str], docs_url: Option<&str>) -> Option<String> {
@@ -16,7 +17,9 @@ pub(super) fn hint(decision: Decision, rules: &[&str], docs_url: Option<&str>) -
         ([rule], Some(url)) => format!("{url}/rules/{rule}.html shows an example and the fix"),
         (_, Some(url)) => format!("{url}/rules.html explains each [RULE]"),
         ([rule], None) => format!("`etcd-warden explain {rule}` shows an example and the fix"),
-        (_, None) => "`etcd-warden explain RULE` shows an example and the fix for each [RULE]".to_owned(),
+        (_, None) => {
+            "`etcd-warden explain RULE` shows an example and the fix for each [RULE]".to_owned()
+        }
     };
     Some(format!("etcd-warden {did}: {more}"))
 }
@@ -33,14 +36,18 @@ mod tests {
                 Decision::Rejected,
                 &["labels"][..],
                 None,
-                Some("etcd-warden rejected this: `etcd-warden explain labels` shows an example and the fix"),
+                Some(
+                    "etcd-warden rejected this: `etcd-warden explain labels` shows an example and \
+                     the fix",
+                ),
             ),
             (
                 Decision::Rejected,
                 &["labels"],
                 url,
                 Some(
-                    "etcd-warden rejected this: https://docs.example/rules/labels.html shows an example and the fix",
+                    "etcd-warden rejected this: https://docs.example/rules/labels.html shows an \
+                     example and the fix",
                 ),
             ),
             (
@@ -48,14 +55,18 @@ mod tests {
                 &["labels", "ports"],
                 None,
                 Some(
-                    "etcd-warden rejected this: `etcd-warden explain RULE` shows an example and the fix for each [RULE]",
+                    "etcd-warden rejected this: `etcd-warden explain RULE` shows an example and \
+                     the fix for each [RULE]",
                 ),
             ),
             (
                 Decision::Warned,
                 &["labels", "ports"],
                 url,
-                Some("etcd-warden would reject this: https://docs.example/rules.html explains each [RULE]"),
+                Some(
+                    "etcd-warden would reject this: https://docs.example/rules.html explains each \
+                     [RULE]",
+                ),
             ),
             // A request that can't be validated violates no rule.
             (Decision::Rejected, &[], url, None),

@@ -1,9 +1,11 @@
 //! Skips `metadata.managedFields`, which is half of a usual review, and which no rule reads.
 //!
-//! The API server writes that list without white space, and with only objects and strings. Checking this small grammar
-//! is much cheaper than a JSON parser's skipping. A list in any other form is left to the parser.
+//! The API server writes that list without white space, and with only objects and strings. Checking
+//! this small grammar is much cheaper than a JSON parser's skipping. A list in any other form is
+//! left to the parser.
 
-/// Nesting depth up to which a list is skipped here. The recursion needs a limit, and real lists stay far below it.
+/// Nesting depth up to which a list is skipped here. The recursion needs a limit, and real lists
+/// stay far below it.
 const DEPTH_MAX: usize = 32;
 
 /// A list that is known to be valid JSON.
@@ -16,7 +18,8 @@ pub(super) struct SkippedList {
     pub(super) values: usize,
 }
 
-/// Measures the list at the start of `json`. Returns `None` if the list isn't valid JSON in the API server's form.
+/// Measures the list at the start of `json`. Returns `None` if the list isn't valid JSON in the API
+/// server's form.
 pub(super) fn skip_list(json: &[u8]) -> Option<SkippedList> {
     let mut list = SkippedList { bytes: 0, depth: 1, values: 1 };
     let mut rest = json.strip_prefix(b"[")?;
@@ -26,7 +29,9 @@ pub(super) fn skip_list(json: &[u8]) -> Option<SkippedList> {
                 list.values += 1;
                 rest = next;
             }
-            [b']', after @ ..] => return Some(SkippedList { bytes: json.len() - after.len(), ..list }),
+            [b']', after @ ..] => {
+                return Some(SkippedList { bytes: json.len() - after.len(), ..list });
+            }
             _ => return None,
         }
     }
@@ -123,7 +128,9 @@ mod tests {
     fn edited_list_is_skipped_only_if_it_is_valid() {
         for (at, character) in LIST.char_indices() {
             let (before, after) = LIST.split_at(at);
-            for replacement in ["", "\"", "\\", "{", "}", "[", "]", ",", ":", " ", "\n", "\u{1f}", "0", "u"] {
+            for replacement in
+                ["", "\"", "\\", "{", "}", "[", "]", ",", ":", " ", "\n", "\u{1f}", "0", "u"]
+            {
                 for rest in [after, &after[character.len_utf8()..]] {
                     let text = [before, replacement, rest].concat();
                     let Some(list) = skip_list(text.as_bytes()) else { continue };

@@ -1,4 +1,5 @@
-//! The manifest as it is stored in the audit log: without managed fields, and without kubectl's last-applied annotation.
+//! The manifest as it is stored in the audit log: without managed fields, and without kubectl's
+//! last-applied annotation.
 
 use serde::de::DeserializeSeed;
 use serde::{Deserialize, Deserializer};
@@ -78,7 +79,8 @@ mod tests {
         });
 
         let mut expected = object.clone();
-        expected["metadata"] = json!({"name": "main", "annotations": {"managedFields": "x", "a": "b"}});
+        expected["metadata"] =
+            json!({"name": "main", "annotations": {"managedFields": "x", "a": "b"}});
         assert_eq!(new(&object), Some(expected));
     }
 
@@ -92,7 +94,9 @@ mod tests {
 
     #[test]
     fn a_value_in_the_place_of_an_object_is_kept() {
-        for value in [json!(1), json!(-1), json!(0.5), json!("a"), json!(true), json!([{"a": [null]}])] {
+        for value in
+            [json!(1), json!(-1), json!(0.5), json!("a"), json!(true), json!([{"a": [null]}])]
+        {
             assert_eq!(new(&value), Some(value.clone()));
             let metadata = json!({"metadata": value});
             assert_eq!(new(&metadata), Some(metadata.clone()));

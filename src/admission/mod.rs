@@ -1,10 +1,12 @@
 //! Answers the AdmissionReview requests of the API server.
 //!
-//! The functions here are pure. `reply` takes bytes and the `ReviewSettings`, has `validate` find the `Findings`, and
-//! prints the findings as the response and the audit record. The server handles sockets, clocks and files. [`review()`] does the
-//! same for users of the library.
+//! The functions here are pure. `reply` takes bytes and the `ReviewSettings`, has `validate` find
+//! the `Findings`, and prints the findings as the response and the audit record. The server handles
+//! sockets, clocks and files. [`review()`] does the same for users of the library.
 //!
-//! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. A request that the CRD rejects never reaches `/validate`, so `/mutate` runs the catalogue too, and records the violations.
+//! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. A
+//! request that the CRD rejects never reaches `/validate`, so `/mutate` runs the catalogue too, and
+//! records the violations.
 
 mod annotate;
 mod answer;

@@ -1,4 +1,6 @@
-//! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the canonical one. Mutation also notes the size of a cluster that etcd-druid hibernates, and keeps the deletion protection.
+//! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the
+//! canonical one. Mutation also notes the size of a cluster that etcd-druid hibernates, and keeps
+//! the deletion protection.
 
 use super::hibernation::note_size;
 use super::protection::keep_protection;
@@ -31,8 +33,9 @@ pub(crate) struct Rewrite {
     is_update: bool,
 }
 
-/// Maximum number of URLs in an object that is mutated. The limit keeps a response from being longer than its review.
-/// The limit is four times what validation allows, so an object with more is rejected anyway.
+/// Maximum number of URLs in an object that is mutated. The limit keeps a response from being
+/// longer than its review. The limit is four times what validation allows, so an object with more
+/// is rejected anyway.
 const URLS_MAX: usize = 500;
 /// Maximum length of a URL in a warning, in characters. A warning has room for two.
 const SPELLING_MAX: usize = 95;
@@ -46,10 +49,14 @@ struct UrlList<'t> {
     is_set: bool,
 }
 
-/// Mutates an object in place, and returns the patch that does the same. On UPDATE, `old` is the stored object.
+/// Mutates an object in place, and returns the patch that does the same. On UPDATE, `old` is the
+/// stored object.
 pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
     let Rewrite { patch, warnings, .. } = rewrite(new, old);
-    Mutation { patch, warnings: warnings.iter().map(|finding| Warning::from_finding(finding, "")).collect() }
+    Mutation {
+        patch,
+        warnings: warnings.iter().map(|finding| Warning::from_finding(finding, "")).collect(),
+    }
 }
 
 /// Mutates an object like [`mutate`], and returns the warnings as findings.
@@ -63,7 +70,10 @@ pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
     if let Some(config) = new.spec.get_mut().and_then(|spec| spec.etcd.get_mut())
         && url_count(config) <= URLS_MAX
     {
-        mutation.mutate_bootstrap(config, stored.and_then(|old| old.bootstrap_with_existing_cluster.get()));
+        mutation.mutate_bootstrap(
+            config,
+            stored.and_then(|old| old.bootstrap_with_existing_cluster.get()),
+        );
         mutation.mutate_advertised(config, stored);
     }
 
@@ -82,8 +92,9 @@ fn url_count(config: &EtcdConfig<'_>) -> usize {
     let members = bootstrap.and_then(|bootstrap| bootstrap.members.get());
     let length = |urls: &Field<Texts<'_>>| urls.get().map_or(0, Vec::len);
     let peers: usize = valid_entries(members).map(|member| length(&member.peer_urls)).sum();
-    let advertised: usize =
-        valid_entries(config.additional_advertise_peer_urls.get()).map(|entry| length(&entry.urls)).sum();
+    let advertised: usize = valid_entries(config.additional_advertise_peer_urls.get())
+        .map(|entry| length(&entry.urls))
+        .sum();
     peers + advertised + bootstrap.map_or(0, |bootstrap| length(&bootstrap.client_endpoints))
 }
 
@@ -119,14 +130,18 @@ impl Rewrite {
     }
 
     fn mutate_advertised(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&EtcdConfig<'_>>) {
-        let stored =
-            stored.and_then(|stored| stored.additional_advertise_peer_urls.get()).into_iter().flatten();
+        let stored = stored
+            .and_then(|stored| stored.additional_advertise_peer_urls.get())
+            .into_iter()
+            .flatten();
         let stored = StoredLists::new(stored.map(|entry| match entry.get() {
             Some(entry) => StoredList { member: entry.member_name.text(), urls: entry.urls.get() },
             None => StoredList::default(),
         }));
 
-        for (index, entry) in new.additional_advertise_peer_urls.get_mut().into_iter().flatten().enumerate() {
+        for (index, entry) in
+            new.additional_advertise_peer_urls.get_mut().into_iter().flatten().enumerate()
+        {
             let Some(entry) = entry.get_mut() else { continue };
             let tokens = ["additionalAdvertisePeerURLs".into(), index.into(), "urls".into()];
             let list = UrlList { tokens: &tokens, is_set: false };
@@ -135,7 +150,12 @@ impl Rewrite {
         }
     }
 
-    fn mutate_list(&mut self, list: UrlList<'_>, urls: &mut Field<Texts<'_>>, stored: &StoredUrls<'_>) {
+    fn mutate_list(
+        &mut self,
+        list: UrlList<'_>,
+        urls: &mut Field<Texts<'_>>,
+        stored: &StoredUrls<'_>,
+    ) {
         let Some(urls) = urls.get_mut() else { return };
         if stored.equals(urls) {
             return;
@@ -155,7 +175,8 @@ impl Rewrite {
             if self.is_update && list.is_set && !is_new {
                 dropped.push(index);
             } else if let Some(written) = written {
-                let replace = ReplaceOperation { path: list.path(index), value: written.clone().into() };
+                let replace =
+                    ReplaceOperation { path: list.path(index), value: written.clone().into() };
                 self.patch.push(PatchOperation::Replace(replace));
                 *url = Field::Set(Text(Cow::Owned(written)));
             }
@@ -171,7 +192,8 @@ impl Rewrite {
     fn warn(&mut self, from: &str, written: &str, place: &Pointer) {
         let shown = |text: &str| quote(&shortened(text, SPELLING_MAX));
         let sentence = phrase!("{} is stored as {}", shown(from), shown(written));
-        self.warnings.push(warning(to_field_path(place), sentence).without_fix().with_id(CANONICAL_URL));
+        self.warnings
+            .push(warning(to_field_path(place), sentence).without_fix().with_id(CANONICAL_URL));
     }
 }
 
@@ -188,19 +210,25 @@ fn to_field_path(place: &Pointer) -> String {
 impl UrlList<'_> {
     fn path(&self, index: usize) -> PointerBuf {
         let block = ["spec".into(), "etcd".into()];
-        let tokens = block.into_iter().chain(self.tokens.iter().cloned()).chain([Token::from(index)]);
+        let tokens =
+            block.into_iter().chain(self.tokens.iter().cloned()).chain([Token::from(index)]);
         PointerBuf::from_tokens(tokens)
     }
 }
 
 /// Returns the new spelling of a URL, or `None` if the spelling doesn't change.
-fn rewrite_url(text: &str, stored: &StoredUrls<'_>, by_address: &HashMap<&Address, &str>) -> Option<String> {
+fn rewrite_url(
+    text: &str,
+    stored: &StoredUrls<'_>,
+    by_address: &HashMap<&Address, &str>,
+) -> Option<String> {
     if stored.texts.contains(text) {
         return None;
     }
 
     let canonical = canonical(text);
     let address = Address::read(canonical.as_deref().unwrap_or(text)).ok();
-    let as_stored = address.and_then(|address| by_address.get(&address).map(|text| (*text).to_owned()));
+    let as_stored =
+        address.and_then(|address| by_address.get(&address).map(|text| (*text).to_owned()));
     as_stored.or(canonical).filter(|written| written != text)
 }

@@ -18,9 +18,11 @@ pub struct Policy<'a> {
     pub audited: Audited,
     /// What happens to a request that violates a rule.
     pub enforcement: Enforcement,
-    /// Provides the stored Etcds, for Scales and for rules about several Etcds. `None` if there is no cluster.
+    /// Provides the stored Etcds, for Scales and for rules about several Etcds. `None` if there is
+    /// no cluster.
     pub stored: Option<&'a dyn Stored>,
-    /// Address of the documentation for people whose request is rejected, without a slash at the end.
+    /// Address of the documentation for people whose request is rejected, without a slash at the
+    /// end.
     pub docs_url: Option<&'a str>,
 }
 
@@ -56,13 +58,19 @@ pub struct Outcome {
 
 impl Outcome {
     pub(crate) fn from_reply(Reply { body, facts, record, warnings, .. }: Reply) -> Self {
-        Self { body, facts, record: record.map(|record| Box::new(record.into_released())), warnings }
+        Self {
+            body,
+            facts,
+            record: record.map(|record| Box::new(record.into_released())),
+            warnings,
+        }
     }
 
     pub(crate) fn into_reply(self) -> Reply {
         let Self { body, facts, record, warnings } = self;
         let provisional = facts.decision == Decision::Found;
-        let record = record.map(|record| Box::new(FullRecord { provisional, ..record.into_full() }));
+        let record =
+            record.map(|record| Box::new(FullRecord { provisional, ..record.into_full() }));
         Reply { body, counts_violations: !provisional, facts, record, warnings }
     }
 }
@@ -72,7 +80,8 @@ pub fn review(stage: Stage, body: &[u8], policy: &Policy<'_>) -> Result<Outcome,
     reply(stage, body, &policy.review_settings(), policy.stored).map(Outcome::from_reply)
 }
 
-/// Answers a review that wasn't validated in time: `/validate` rejects the request with code 504 and reason Timeout, `/mutate` allows the request without a patch.
+/// Answers a review that wasn't validated in time: `/validate` rejects the request with code 504
+/// and reason Timeout, `/mutate` allows the request without a patch.
 pub fn timed_out(
     stage: Stage,
     body: &[u8],

@@ -10,8 +10,12 @@ use crate::etcd::{DELETION_PROTECTION, Etcd};
 use crate::rules::{Finding, View, warning};
 use crate::text::phrase::phrase;
 
-/// Puts the annotation back, unless its removal is all that an update changes in spec and annotations.
-pub(super) fn keep_protection(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<(PatchOperation, Finding)> {
+/// Puts the annotation back, unless its removal is all that an update changes in spec and
+/// annotations.
+pub(super) fn keep_protection(
+    new: &mut Etcd<'_>,
+    old: &Etcd<'_>,
+) -> Option<(PatchOperation, Finding)> {
     let stored = View::new(old, "").annotation(DELETION_PROTECTION)?;
     if stored == "false" {
         return None;
@@ -26,13 +30,21 @@ pub(super) fn keep_protection(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<(Pat
     }
 
     let operation = annotate(new, DELETION_PROTECTION, Some(stored.to_owned()))?;
-    let sentence = phrase!("{} is kept; to lift the protection, set it to \"false\"", DELETION_PROTECTION);
-    Some((operation, warning("metadata.annotations", sentence).without_fix().with_id("deletion-protected")))
+    let sentence =
+        phrase!("{} is kept; to lift the protection, set it to \"false\"", DELETION_PROTECTION);
+    Some((
+        operation,
+        warning("metadata.annotations", sentence).without_fix().with_id("deletion-protected"),
+    ))
 }
 
-/// Returns the annotations, without kubectl's copy of the manifest, which changes along with any other annotation.
+/// Returns the annotations, without kubectl's copy of the manifest, which changes along with any
+/// other annotation.
 fn annotations<'e>(etcd: &'e Etcd<'_>) -> BTreeMap<&'e str, Option<&'e str>> {
     let all = etcd.metadata.get().and_then(|metadata| metadata.annotations.get());
     let entries = all.into_iter().flat_map(|all| &all.0);
-    entries.filter(|(key, _)| key != LAST_APPLIED).map(|(key, value)| (key.as_ref(), value.text())).collect()
+    entries
+        .filter(|(key, _)| key != LAST_APPLIED)
+        .map(|(key, value)| (key.as_ref(), value.text()))
+        .collect()
 }

@@ -5,7 +5,9 @@ use json_patch::PatchOperation;
 use super::answer::{INVALID, PrintedViolation, Rejection};
 use super::context::ReviewContext;
 use super::manifest::{self, Manifests};
-use crate::audit::{self, Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, User};
+use crate::audit::{
+    self, Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, User,
+};
 use crate::rules::{Finding, Level, Levels, Warning};
 use crate::text::shortened;
 use crate::util::credentials::{Credentials, may_be_removed_at};
@@ -15,8 +17,9 @@ use crate::util::tree::Tree;
 const RECORDED_MAX: usize = 1000;
 /// Maximum number of warnings in a record.
 const RECORDED_WARNINGS_MAX: usize = 100;
-/// Maximum size of the manifest in a record, in bytes of JSON. The stored values and the violations have the same limit
-/// each. This is many times what an Etcd needs, but too little for a few untrusted users to fill the log with.
+/// Maximum size of the manifest in a record, in bytes of JSON. The stored values and the violations
+/// have the same limit each. This is many times what an Etcd needs, but too little for a few
+/// untrusted users to fill the log with.
 const RECORDED_BYTES: usize = 256 * 1024;
 /// JSON writes one byte of a string as at most this many: `\u001f`.
 const ESCAPE_BYTES_MAX: usize = 6;
@@ -65,15 +68,16 @@ pub(super) fn record(
         as_warnings,
         warnings,
     } = decided;
-    let manifests = context.manifests.take().unwrap_or_else(|| Manifests::from_body(context.parsed_text));
+    let manifests =
+        context.manifests.take().unwrap_or_else(|| Manifests::from_body(context.parsed_text));
     let objects = Objects::clean(manifests, &context.patch, context.scaled.as_deref());
 
     let found = violations.len() + left_out;
     let violations = record_violations(violations, &objects);
     let warnings = record_warnings(&as_warnings, warnings, &objects);
 
-    // Key order and white space make no difference to the JSON and its hash. A hash that included the credentials would
-    // let a reader of the log test guesses.
+    // Key order and white space make no difference to the JSON and its hash. A hash that included
+    // the credentials would let a reader of the log test guesses.
     let mut manifest = objects.manifest.as_ref().and_then(Manifest::from_serializable);
     let json = manifest.as_ref().map(Manifest::json);
     let hash = json.map(manifest::hash).unwrap_or_default();
@@ -164,7 +168,8 @@ impl<'a> Objects<'a> {
         Self { manifest, before, scaled, removed }
     }
 
-    /// Returns a copy of a finding without quoted credentials, or `None` if the finding can't quote any.
+    /// Returns a copy of a finding without quoted credentials, or `None` if the finding can't quote
+    /// any.
     fn clean_quotes(&self, finding: &Finding) -> Option<Finding> {
         if self.removed.is_empty() || !finding.has_quotes() {
             return None;
@@ -191,8 +196,10 @@ fn apply_patch<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
 
 /// Whether the stored values that differ from the new ones are too large for a record.
 fn exceeds_record_size(before: &[Before], body: &str) -> bool {
-    // The stored values are never much longer than the body, so nearly no record needs to serialize them here.
-    body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
+    // The stored values are never much longer than the body, so nearly no record needs to serialize
+    // them here.
+    body.len() > RECORDED_BYTES
+        && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
 }
 
 fn record_warnings(
@@ -210,7 +217,10 @@ fn record_warnings(
     recorded
 }
 
-fn record_violations(violations: Vec<PrintedViolation<'_>>, objects: &Objects<'_>) -> Vec<FullFinding> {
+fn record_violations(
+    violations: Vec<PrintedViolation<'_>>,
+    objects: &Objects<'_>,
+) -> Vec<FullFinding> {
     let mut recorded = Vec::new();
     let mut text_bytes = 0;
     for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
@@ -254,7 +264,8 @@ fn record_violation(finding: &Finding, message: String) -> FullFinding {
     }
 }
 
-/// Returns the changed levels that a record shows. A rule that is off has no violation, but may have let the request in.
+/// Returns the changed levels that a record shows. A rule that is off has no violation, but may
+/// have let the request in.
 fn changed_levels(levels: &Levels, namespace: &str, violations: &[FullFinding]) -> RecordedLevels {
     let mut shown = RecordedLevels::new();
     for (rule, level) in levels.in_namespace(namespace).all_changed() {

@@ -1,8 +1,10 @@
-//! Lets `/mutate` record a mistake only after the other mutating webhooks have had their turn, since a later webhook may repair the mistake.
+//! Lets `/mutate` record a mistake only after the other mutating webhooks have had their turn,
+//! since a later webhook may repair the mistake.
 //!
-//! The API server calls a webhook once more, after all others, if a later one has changed the object. So `/mutate` is
-//! registered twice, and for a request with a mistake the second entry makes such a change. Each call may reach another
-//! replica, so the object itself carries the progress, in `metadata.selfLink`: Kubernetes neither reads nor stores that field.
+//! The API server calls a webhook once more, after all others, if a later one has changed the
+//! object. So `/mutate` is registered twice, and for a request with a mistake the second entry
+//! makes such a change. Each call may reach another replica, so the object itself carries the
+//! progress, in `metadata.selfLink`: Kubernetes neither reads nor stores that field.
 //!
 //! | call | mark before | mark after |
 //! |---|---|---|

@@ -32,14 +32,15 @@ pub enum Replayed {
 pub enum Missing {
     /// The record has no manifest.
     Manifest,
-    /// The record of an update lacks the stored object, because an earlier release didn't record stored objects.
+    /// The record of an update lacks the stored object, because an earlier release didn't record
+    /// stored objects.
     Stored,
     /// The record is about a Scale, and lacks the Scale's Etcd.
     ScaledEtcd,
     /// The review was rejected because of another Etcd, which the record doesn't contain.
     OtherEtcd,
-    /// The review was rejected without a rule: the review timed out, came before the Etcd was known, or was sent because of a
-    /// wrong webhook configuration.
+    /// The review was rejected without a rule: the review timed out, came before the Etcd was
+    /// known, or was sent because of a wrong webhook configuration.
     Rule,
 }
 
@@ -48,13 +49,16 @@ impl Missing {
     pub const fn words(self, count: u64) -> &'static str {
         match self {
             Self::Manifest => "without a manifest",
-            Self::Stored if count == 1 => "update without what was stored (recorded by an earlier release)",
+            Self::Stored if count == 1 => {
+                "update without what was stored (recorded by an earlier release)"
+            }
             Self::Stored => "updates without what was stored (recorded by an earlier release)",
             Self::ScaledEtcd if count == 1 => "Scale (the Etcd behind it is not in its record)",
             Self::ScaledEtcd => "Scales (the Etcd behind one is not in its record)",
             Self::OtherEtcd => "rejected because of another Etcd (which is not in the record)",
             Self::Rule => {
-                "rejected for no rule (a time-out, an incomplete review, or a wrong webhook configuration)"
+                "rejected for no rule (a time-out, an incomplete review, or a wrong webhook \
+                 configuration)"
             }
         }
     }
@@ -71,8 +75,8 @@ impl Missing {
     }
 }
 
-/// Returns the recorded decision of the rules. Under `--enforcement warn`, a review that would have been rejected
-/// counts as rejected.
+/// Returns the recorded decision of the rules. Under `--enforcement warn`, a review that would have
+/// been rejected counts as rejected.
 pub fn decided(entry: &Entry) -> Replayed {
     recorded_decision(entry, &RecordedLevels::default())
 }
@@ -85,14 +89,16 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
         Decision::Allowed => Replayed::Accepted,
         _ if entry.violations.is_empty() => Replayed::NotValidated(Missing::Rule),
         // Only a request that would have been rejected has a code.
-        Decision::Warned if entry.code.is_none() && entry.enforcement.is_none() => Replayed::Accepted,
+        Decision::Warned if entry.code.is_none() && entry.enforcement.is_none() => {
+            Replayed::Accepted
+        }
         _ if rules.is_empty() => Replayed::Accepted,
         _ => Replayed::Rejected(rules),
     }
 }
 
-/// Returns the decision of the current rules with these settings. A record that lacks a removed value on which the
-/// decision depends counts as one without a manifest.
+/// Returns the decision of the current rules with these settings. A record that lacks a removed
+/// value on which the decision depends counts as one without a manifest.
 pub fn replay(entry: &Entry, evidence: Evidence, settings: &Settings) -> Replayed {
     let settings = ReviewSettings { rules: settings.clone(), ..ReviewSettings::default() };
     decide_again(entry, evidence, &settings).unwrap_or(Replayed::NotValidated(Missing::Manifest))
@@ -121,14 +127,16 @@ pub(crate) fn decide_again(
     let levels = settings.levels.in_namespace(&entry.object.namespace);
     let then: ViolatedFields<'_> =
         entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
-    let now: ViolatedFields<'_> = found.violations().map(|found| (found.id, &*found.field)).collect();
+    let now: ViolatedFields<'_> =
+        found.violations().map(|found| (found.id, &*found.field)).collect();
     let objects = LazyCell::new(|| {
         ["request.object", "request.oldObject"].map(|object| Tree::from_value(at(&body, object)))
     });
 
     for violated @ &(rule, field) in then.symmetric_difference(&now) {
         let is_undecided = if rule == BARE_KEY {
-            // A record lacks the last-applied annotation, which is where kubectl keeps a key without a value.
+            // A record lacks the last-applied annotation, which is where kubectl keeps a key
+            // without a value.
             levels.of_warning(rule) == Level::Reject && then.contains(violated)
         } else {
             let may_reject = levels.changed(rule).is_none_or(|level| level == Level::Reject);

@@ -1,4 +1,5 @@
-//! Compares recorded verdicts with those of the present rules. The field names are the format of `audit replay --output json`.
+//! Compares recorded verdicts with those of the present rules. The field names are the format of
+//! `audit replay --output json`.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +34,8 @@ pub(crate) struct Counts {
     pub(crate) missing: BTreeMap<Missing, u64>,
 }
 
-/// Key in `notValidated` of the records whose decision may depend on a value that was removed from the record.
+/// Key in `notValidated` of the records whose decision may depend on a value that was removed from
+/// the record.
 pub(crate) const VALUE_REMOVED: &str = "valueRemoved";
 
 /// A record whose verdict changed.

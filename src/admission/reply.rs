@@ -101,8 +101,10 @@ fn build_reply(
     let decision = decide(context.stage, is_invalid, &found, settings.enforcement);
     let not_validated = rejection.as_ref().map(not_validated_warning);
     let as_warnings = list_warnings(&found, not_validated.as_ref(), decision);
-    let warnings: Vec<Warning> =
-        as_warnings.iter().map(|prefixed| Warning::from_finding(prefixed.finding, prefixed.prefix)).collect();
+    let warnings: Vec<Warning> = as_warnings
+        .iter()
+        .map(|prefixed| Warning::from_finding(prefixed.finding, prefixed.prefix))
+        .collect();
     let violations: Vec<PrintedViolation<'_>> =
         found.violations().map(PrintedViolation::from_finding).collect();
 
@@ -126,7 +128,8 @@ fn build_reply(
 
     let decided = DecidedReview {
         decision,
-        is_provisional: decision == Decision::Found && audit.action == AuditAction::RecordProvisionally,
+        is_provisional: decision == Decision::Found
+            && audit.action == AuditAction::RecordProvisionally,
         is_invalid,
         rejection,
         violations,
@@ -139,7 +142,13 @@ fn build_reply(
     } else {
         None
     };
-    Reply { body, facts, counts_violations: audit.action == AuditAction::RecordAndCount, record, warnings }
+    Reply {
+        body,
+        facts,
+        counts_violations: audit.action == AuditAction::RecordAndCount,
+        record,
+        warnings,
+    }
 }
 
 fn decide(stage: Stage, is_invalid: bool, found: &Findings, enforcement: Enforcement) -> Decision {
@@ -166,8 +175,8 @@ fn not_validated_warning(rejection: &Rejection) -> Finding {
     warning("", "").explain(rejection.why.clone()).with_id(NOT_VALIDATED)
 }
 
-/// Lists what the user gets as warnings, each with its prefix. Warnings that replace a rejection come first, because the
-/// last warnings are omitted first.
+/// Lists what the user gets as warnings, each with its prefix. Warnings that replace a rejection
+/// come first, because the last warnings are omitted first.
 fn list_warnings<'f>(
     found: &'f Findings,
     not_validated: Option<&'f Finding>,
@@ -177,16 +186,21 @@ fn list_warnings<'f>(
     let mut list = Vec::new();
     if decision == Decision::Warned {
         list.extend(not_validated.map(unprefixed));
-        list.extend(found.rejecting().map(|finding| PrefixedFinding { finding, prefix: WOULD_BE_REJECTED }));
+        list.extend(
+            found.rejecting().map(|finding| PrefixedFinding { finding, prefix: WOULD_BE_REJECTED }),
+        );
     }
 
     if decision != Decision::Found {
-        list.extend(found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }));
+        list.extend(
+            found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }),
+        );
     }
 
     list.extend(found.warnings().map(unprefixed));
     if decision == Decision::Found {
-        // A value of the wrong type never gets to `/validate`, and the API server's own message has no fix.
+        // A value of the wrong type never gets to `/validate`, and the API server's own message has
+        // no fix.
         list.extend(found.violations().filter(|finding| finding.id == TYPE).map(unprefixed));
     }
     list

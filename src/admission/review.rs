@@ -1,7 +1,8 @@
 //! Parses an AdmissionReview v1, borrowing from the body.
 //!
-//! We define our own types because the common ones copy each object several times, silently accept v1beta1, and lose
-//! the uid of an unusual body. The contract is defined in `k8s.io/apiserver`, `pkg/admission/plugin/webhook/request`.
+//! We define our own types because the common ones copy each object several times, silently accept
+//! v1beta1, and lose the uid of an unusual body. The contract is defined in `k8s.io/apiserver`,
+//! `pkg/admission/plugin/webhook/request`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -16,10 +17,11 @@ use crate::text::phrase::{Mistake, phrase, plain};
 pub(super) const API_VERSION: &str = "admission.k8s.io/v1";
 /// `kind` of accepted reviews and of responses.
 pub(super) const KIND: &str = "AdmissionReview";
-/// Maximum nesting depth of arrays and objects in a body. A recursive JSON parser accepts no more, and an Etcd needs far less.
+/// Maximum nesting depth of arrays and objects in a body. A recursive JSON parser accepts no more,
+/// and an Etcd needs far less.
 pub(super) const DEPTH_MAX: usize = 128;
-/// Maximum number of values in a body. Each takes up to 340 bytes during validation, so 7 MiB of zeros would take 1.2
-/// GB. An Etcd with its labels, managed fields and status has a few thousand.
+/// Maximum number of values in a body. Each takes up to 340 bytes during validation, so 7 MiB of
+/// zeros would take 1.2 GB. An Etcd with its labels, managed fields and status has a few thousand.
 pub(crate) const VALUES_MAX: usize = 100_000;
 /// Maximum length of a uid that the response repeats, in bytes. The API server's own have 36.
 const UID_MAX: usize = 256;
@@ -59,9 +61,10 @@ impl NoReview {
         const POST: &str = "post an AdmissionReview (admission.k8s.io/v1)";
         match self {
             Self::Empty => Mistake::new("the body is empty", phrase!("{} as JSON", POST)),
-            Self::NotUtf8(at) => {
-                Mistake::new(phrase!("the body is not UTF-8 from byte {} on, and so no JSON", *at), POST)
-            }
+            Self::NotUtf8(at) => Mistake::new(
+                phrase!("the body is not UTF-8 from byte {} on, and so no JSON", *at),
+                POST,
+            ),
             Self::Deep => Mistake::new(
                 phrase!("the body nests arrays and objects deeper than {}", DEPTH_MAX),
                 "remove the value that is nested so deeply",
@@ -70,14 +73,22 @@ impl NoReview {
                 phrase!("the body has more than {} values", VALUES_MAX),
                 "shorten its longest list",
             ),
-            Self::NotJson(error) => Mistake::new(phrase!("the body is not JSON ({})", plain(error)), POST),
-            Self::NotObject(found) => {
-                Mistake::new(phrase!("the body is {}", *found), phrase!("{}, which is an object", POST))
+            Self::NotJson(error) => {
+                Mistake::new(phrase!("the body is not JSON ({})", plain(error)), POST)
             }
+            Self::NotObject(found) => Mistake::new(
+                phrase!("the body is {}", *found),
+                phrase!("{}, which is an object", POST),
+            ),
             Self::OtherKind { kind, version } => Mistake::new(
-                phrase!("the body's apiVersion is {} and its kind is {}", plain(version), plain(kind)),
                 phrase!(
-                    "post apiVersion \"{}\" and kind \"{}\", with a request that has a uid, an operation and an object",
+                    "the body's apiVersion is {} and its kind is {}",
+                    plain(version),
+                    plain(kind)
+                ),
+                phrase!(
+                    "post apiVersion \"{}\" and kind \"{}\", with a request that has a uid, an \
+                     operation and an object",
                     API_VERSION,
                     KIND
                 ),
@@ -189,7 +200,8 @@ read! {
 pub(super) struct Body<'a> {
     /// The text that the client sent.
     pub(super) text: &'a str,
-    /// The text to parse. Each `metadata.managedFields` that is known to be valid JSON is an empty list here.
+    /// The text to parse. Each `metadata.managedFields` that is known to be valid JSON is an empty
+    /// list here.
     pub(super) without_managed_fields: Cow<'a, str>,
 }
 
@@ -199,7 +211,8 @@ impl<'a> Body<'a> {
             return Err(NoReview::Empty);
         }
 
-        let text = std::str::from_utf8(bytes).map_err(|error| NoReview::NotUtf8(error.valid_up_to()))?;
+        let text =
+            std::str::from_utf8(bytes).map_err(|error| NoReview::NotUtf8(error.valid_up_to()))?;
         let shape = shape(bytes);
         if shape.depth > DEPTH_MAX {
             return Err(NoReview::Deep);
@@ -238,7 +251,8 @@ impl<'a> Request<'a> {
             Field::Wrong(wrong) => Some(wrong.shown.trim_matches('"')),
             Field::Absent => None,
         };
-        own.or_else(|| self.object.get()?.kind.text()).or_else(|| self.old_object.get()?.kind.text())
+        own.or_else(|| self.object.get()?.kind.text())
+            .or_else(|| self.old_object.get()?.kind.text())
     }
 
     /// Lists the new and the old object, as far as they exist.
@@ -274,7 +288,8 @@ impl<'a> Request<'a> {
     }
 }
 
-/// Whether a body that is no review looks like a manifest, in JSON or in YAML. `curl -d` removes line breaks.
+/// Whether a body that is no review looks like a manifest, in JSON or in YAML. `curl -d` removes
+/// line breaks.
 pub(crate) fn is_manifest(body: &[u8]) -> bool {
     let has = |word: &str| memchr::memmem::find(body, word.as_bytes()).is_some();
     has("spec") && has("metadata") && !has(KIND) && !has("\"request\"")
@@ -292,10 +307,13 @@ pub(super) fn shown(field: &Field<Text<'_>>) -> String {
 mod tests {
     use super::*;
 
-    /// Reads a review with these managed fields. They are within four objects, and no rule reads them.
+    /// Reads a review with these managed fields. They are within four objects, and no rule reads
+    /// them.
     fn read(managed: &str) -> Result<(), NoReview> {
-        let request = format!(r#"{{"uid":"u","object":{{"metadata":{{"managedFields":{managed}}}}}}}"#);
-        let body = format!(r#"{{"apiVersion":"{API_VERSION}","kind":"{KIND}","request":{request}}}"#);
+        let request =
+            format!(r#"{{"uid":"u","object":{{"metadata":{{"managedFields":{managed}}}}}}}"#);
+        let body =
+            format!(r#"{{"apiVersion":"{API_VERSION}","kind":"{KIND}","request":{request}}}"#);
         Request::read(&Body::read(body.as_bytes())?).map(drop)
     }
 
@@ -306,15 +324,20 @@ mod tests {
         assert!(matches!(read(&nested(DEPTH_MAX - 3)), Err(NoReview::Deep)));
         assert!(matches!(read(&format!("[{}0]", "0,".repeat(VALUES_MAX))), Err(NoReview::Crowded)));
         assert!(matches!(read("[{},]"), Err(NoReview::NotJson(_))));
-        assert!(matches!(read(&format!("[{}{{}}]", "{},".repeat(VALUES_MAX / 2))), Err(NoReview::Crowded)));
+        assert!(matches!(
+            read(&format!("[{}{{}}]", "{},".repeat(VALUES_MAX / 2))),
+            Err(NoReview::Crowded)
+        ));
     }
 
     #[test]
     fn only_the_managed_fields_of_metadata_are_left_out() {
         let review = |in_metadata: &str| {
             let fields = r#"{"managedFields":[{"a":"b"}]}"#;
-            let object = format!(r#"{{"metadata":{{"managedFields":{in_metadata}}},"spec":{fields}}}"#);
-            let old_object = format!(r#"{{"x\"metadata":{fields},"spec":{{"metadata":{fields}}}}}"#);
+            let object =
+                format!(r#"{{"metadata":{{"managedFields":{in_metadata}}},"spec":{fields}}}"#);
+            let old_object =
+                format!(r#"{{"x\"metadata":{fields},"spec":{{"metadata":{fields}}}}}"#);
             format!(r#"{{"request":{{"object":{object},"oldObject":{old_object}}}}}"#)
         };
         let text = review(r#"[{"manager":"kubectl"}]"#);

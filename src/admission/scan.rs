@@ -1,4 +1,5 @@
-//! Checks a stored Etcd, which no request is about: returns the findings that creating the same Etcd would cause.
+//! Checks a stored Etcd, which no request is about: returns the findings that creating the same
+//! Etcd would cause.
 
 use std::borrow::Borrow;
 use std::hash::Hash;
@@ -50,7 +51,8 @@ impl ReviewSettings {
         Neighbours { same: all.names_at(place).find(|other| *other != name).cloned(), near }
     }
 
-    /// Returns the findings in an Etcd. Returns `None` if the Etcd can't be parsed, or has more than `values_max` values.
+    /// Returns the findings in an Etcd. Returns `None` if the Etcd can't be parsed, or has more
+    /// than `values_max` values.
     pub(crate) fn scan(
         &self,
         json: &str,
@@ -71,16 +73,20 @@ impl ReviewSettings {
         Some(found.all.into_iter().map(Scanned::from_finding).collect())
     }
 
-    /// Lists the findings that [`Self::scan`] would add because of these neighbours. Runs no rule, since a metrics scrape calls this for every Etcd while the cache is locked.
+    /// Lists the findings that [`Self::scan`] would add because of these neighbours. Runs no rule,
+    /// since a metrics scrape calls this for every Etcd while the cache is locked.
     pub(crate) fn scan_neighbours(
         &self,
         namespace: &str,
         neighbours: &Neighbours,
     ) -> impl Iterator<Item = (&'static str, Level)> {
         let levels = self.levels.in_namespace(namespace);
-        let same =
-            neighbours.same.as_ref().map(|_| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
-        let near = neighbours.near.as_ref().map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
+        let same = neighbours
+            .same
+            .as_ref()
+            .map(|_| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
+        let near =
+            neighbours.near.as_ref().map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
         same.into_iter().chain(near).filter(|(_, level)| *level != Level::Off)
     }
 }
@@ -106,7 +112,11 @@ mod tests {
 
             let added = &check(neighbours.clone()) - &check(Neighbours::default());
             assert_eq!(added.len(), count, "{level}");
-            assert_eq!(settings.scan_neighbours("a", &neighbours).collect::<BTreeSet<_>>(), added, "{level}");
+            assert_eq!(
+                settings.scan_neighbours("a", &neighbours).collect::<BTreeSet<_>>(),
+                added,
+                "{level}"
+            );
         }
     }
 }

@@ -18,13 +18,15 @@ pub enum Enforcement {
 pub enum Audited {
     /// No review.
     Nothing,
-    /// Rejections, reviews that [`Enforcement::Deny`] would reject, and violations that `/mutate` found.
+    /// Rejections, reviews that [`Enforcement::Deny`] would reject, and violations that `/mutate`
+    /// found.
     Rejections,
     /// Every decision.
     All,
 }
 
-/// All settings for reviews. The server, `lint`, `scan` and `audit replay` each fill in the settings that they have flags for.
+/// All settings for reviews. The server, `lint`, `scan` and `audit replay` each fill in the
+/// settings that they have flags for.
 #[derive(Clone, Debug)]
 pub(crate) struct ReviewSettings {
     /// What the rules read.
@@ -35,9 +37,11 @@ pub(crate) struct ReviewSettings {
     pub(crate) allowances: Allowances,
     pub(crate) enforcement: Enforcement,
     pub(crate) audited: Audited,
-    /// Whether `/mutate` is registered twice, so that the audit record can wait for the other mutating webhooks.
+    /// Whether `/mutate` is registered twice, so that the audit record can wait for the other
+    /// mutating webhooks.
     pub(crate) audits_after_mutation: bool,
-    /// Address of the documentation for people whose request is rejected, without a slash at the end.
+    /// Address of the documentation for people whose request is rejected, without a slash at the
+    /// end.
     pub(crate) docs_url: Option<String>,
 }
 

@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use super::managed_fields::{skip_list, skip_plain_bytes};
 
-/// Nesting depth of an object's `metadata` in a review: within the review, `request` and the object.
+/// Nesting depth of an object's `metadata` in a review: within the review, `request` and the
+/// object.
 const METADATA_DEPTH: usize = 4;
 
 /// The properties that make a text expensive to parse.
@@ -57,7 +58,8 @@ pub(super) fn shape(json: &[u8]) -> Shape {
     shape
 }
 
-/// Whether JSON ends with this key and its colon. A key that only ends alike has a backslash before the quote.
+/// Whether JSON ends with this key and its colon. A key that only ends alike has a backslash before
+/// the quote.
 fn ends_with_key(json: &[u8], key: &[u8]) -> bool {
     matches!(json.strip_suffix(key), Some([.., b'{' | b',']))
 }
@@ -95,11 +97,15 @@ mod tests {
     #[test]
     fn skipped_managed_fields_count_as_others_do() {
         let list = r#"[{"a":"[,","b":{"c":{},"d":{}}},{}]"#;
-        let review = |key| format!(r#"{{"request":{{"object":{{"metadata":{{"{key}":{list},"e":[]}}}}}}}}"#);
+        let review =
+            |key| format!(r#"{{"request":{{"object":{{"metadata":{{"{key}":{list},"e":[]}}}}}}}}"#);
 
         let skipped = shape(review("managedFields").as_bytes());
 
         assert_eq!(skipped.managed_fields.len(), 1);
-        assert_eq!(Shape { managed_fields: Vec::new(), ..skipped }, shape(review("other").as_bytes()));
+        assert_eq!(
+            Shape { managed_fields: Vec::new(), ..skipped },
+            shape(review("other").as_bytes())
+        );
     }
 }

@@ -15,11 +15,12 @@ pub trait Stored: Debug + Send + Sync {
     /// Returns the Etcd as JSON, with all fields that rules read.
     fn etcd(&self, asked: &Asked<'_>) -> Lookup;
 
-    /// Returns namespace and name of an Etcd that has its backups at a place, apart from the one with this namespace and
-    /// name. Returns `None` if this process knows of none.
+    /// Returns namespace and name of an Etcd that has its backups at a place, apart from the one
+    /// with this namespace and name. Returns `None` if this process knows of none.
     fn with_backups_at(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String>;
 
-    /// Like [`Self::with_backups_at`], but for backups at a place that [overlaps](BackupPlace::overlaps) the given place.
+    /// Like [`Self::with_backups_at`], but for backups at a place that
+    /// [overlaps](BackupPlace::overlaps) the given place.
     fn with_backups_near(&self, _place: &BackupPlace, _except: (&str, &str)) -> Option<String> {
         None
     }
@@ -47,21 +48,24 @@ pub enum Lookup {
     NotYet(String),
 }
 
-/// Validates the update of a Scale as an update of the stored Etcd in which only `spec.replicas` changes. Returns an
-/// error if the stored Etcd can't be parsed.
+/// Validates the update of a Scale as an update of the stored Etcd in which only `spec.replicas`
+/// changes. Returns an error if the stored Etcd can't be parsed.
 pub(super) fn validate_scale(
     change: &Change<'_>,
     namespace: &str,
     stored: Option<&str>,
     validate: impl Fn(&Request<'_>) -> Findings,
 ) -> Result<Findings, Rejection> {
-    let (Some(stored), Some(old), Some(new)) = (stored, replicas(&change.old), replicas(&change.new)) else {
+    let (Some(stored), Some(old), Some(new)) =
+        (stored, replicas(&change.old), replicas(&change.new))
+    else {
         let old = View::new(&change.old, namespace);
         let new = View::new(&change.new, namespace);
         return Ok(validate(&Request::UpdateScale { old: &old, new: &new }));
     };
     let Some(etcd) = parse_stored(stored) else {
-        let why = "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself";
+        let why =
+            "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself";
         return Err(Rejection::not_yet(why.to_owned()));
     };
 
@@ -82,8 +86,8 @@ fn replicas<'a>(scale: &Etcd<'a>) -> Option<Field<Int32>> {
     scale.spec.get().map(|spec: &Spec<'a>| spec.replicas.clone())
 }
 
-/// Returns the Etcd that a Scale belongs to, or `None` if the Scale is validated alone. Returns an error if the Etcd isn't
-/// known yet.
+/// Returns the Etcd that a Scale belongs to, or `None` if the Scale is validated alone. Returns an
+/// error if the Etcd isn't known yet.
 pub(super) fn look_up(
     change: &Change<'_>,
     namespace: &str,

@@ -6,7 +6,8 @@ use crate::etcd::{Address, Field, Text};
 
 pub(super) type Texts<'a> = Vec<Field<Text<'a>>>;
 
-/// Whether the URLs of a list need a port. If so, stored URLs without one aren't compared by address.
+/// Whether the URLs of a list need a port. If so, stored URLs without one aren't compared by
+/// address.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum PortRule {
     Required,
@@ -29,8 +30,8 @@ pub(super) struct StoredLists<'s, 'a> {
 }
 
 impl<'s, 'a> StoredLists<'s, 'a> {
-    /// Creates the collection from all entries, including entries of the wrong type, so that the indices match the
-    /// manifest.
+    /// Creates the collection from all entries, including entries of the wrong type, so that the
+    /// indices match the manifest.
     pub(super) fn new(lists: impl Iterator<Item = StoredList<'s, 'a>>) -> Self {
         let lists: Vec<_> = lists.collect();
         let mut by_name = HashMap::new();
@@ -45,7 +46,8 @@ impl<'s, 'a> StoredLists<'s, 'a> {
         Self { lists, by_name }
     }
 
-    /// Returns the stored URLs of the member with this name, for comparison with the new list at `index`.
+    /// Returns the stored URLs of the member with this name, for comparison with the new list at
+    /// `index`.
     pub(super) fn of_member(&self, index: usize, name: Option<&str>) -> StoredUrls<'_> {
         let urls = name.and_then(|name| self.by_name.get(name)).copied();
         let in_place = match self.lists.get(index) {
@@ -65,7 +67,11 @@ pub(super) struct StoredUrls<'s> {
 }
 
 impl<'s> StoredUrls<'s> {
-    pub(super) fn new(urls: Option<&'s Texts<'s>>, in_place: Option<&'s Texts<'s>>, port: PortRule) -> Self {
+    pub(super) fn new(
+        urls: Option<&'s Texts<'s>>,
+        in_place: Option<&'s Texts<'s>>,
+        port: PortRule,
+    ) -> Self {
         let texts: Vec<&str> = urls.into_iter().flatten().filter_map(Field::text).collect();
         let mut addresses = Vec::new();
         for text in &texts {
@@ -83,7 +89,8 @@ impl<'s> StoredUrls<'s> {
         self.in_place.is_some_and(|stored| stored == urls)
     }
 
-    /// Returns the stored URLs by scheme and address. If a URL has several spellings, the first one counts.
+    /// Returns the stored URLs by scheme and address. If a URL has several spellings, the first one
+    /// counts.
     pub(super) fn by_address(&self) -> HashMap<&Address, &'s str> {
         let mut texts = HashMap::with_capacity(self.addresses.len());
         for (address, text) in &self.addresses {

@@ -1,4 +1,5 @@
-//! The operation and the resource of a request, and the explanation for a request that the server doesn't validate.
+//! The operation and the resource of a request, and the explanation for a request that the server
+//! doesn't validate.
 
 use super::review::{Request, shown};
 use crate::etcd::{self, Field, GROUP, VERSION};
@@ -49,8 +50,8 @@ fn resource(request: &Request<'_>) -> &'static str {
     }
 }
 
-/// Explains a request with another operation or resource. The webhook configuration is only to blame for a request that an API
-/// server may have sent.
+/// Explains a request with another operation or resource. The webhook configuration is only to
+/// blame for a request that an API server may have sent.
 pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarget) -> Mistake {
     if let Some(problem) = describe_missing_resource(request) {
         return Mistake::new(plain(problem), suggest_resource());
@@ -60,7 +61,9 @@ pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarge
     }
 
     let fix = match target.resource {
-        _ if request.original_resource.is_set() => "correct the rules of the webhook configuration".into(),
+        _ if request.original_resource.is_set() => {
+            "correct the rules of the webhook configuration".into()
+        }
         "other" if is_about_etcds(request) => {
             "write \"subResource\": \"status\" or \"scale\", or remove it".into()
         }
@@ -80,12 +83,16 @@ fn suggest_resource() -> Phrase {
 fn describe_missing_resource(request: &Request<'_>) -> Option<String> {
     let field = match &request.resource {
         Field::Set(resource) if resource.resource.is_set() => return None,
-        Field::Wrong(wrong) => return Some(format!("request.resource is {}, not an object", wrong.found)),
+        Field::Wrong(wrong) => {
+            return Some(format!("request.resource is {}, not an object", wrong.found));
+        }
         Field::Set(_) => "request.resource.resource",
         Field::Absent => "request.resource",
     };
     Some(match request.named_kind().filter(|kind| *kind != etcd::KIND) {
-        Some(kind) => format!("{field} is missing, and the kind is {}, not \"{}\"", quoted(kind), etcd::KIND),
+        Some(kind) => {
+            format!("{field} is missing, and the kind is {}, not \"{}\"", quoted(kind), etcd::KIND)
+        }
         None => format!("{field} is no string"),
     })
 }
@@ -121,10 +128,14 @@ fn describe_target(request: &Request<'_>, target: RequestTarget) -> String {
     let fault = if target.resource == "other" {
         format!("the webhook was asked about {}", quoted(&requested))
     } else {
-        format!("the webhook was asked about operation {} of {}", quoted(operation), quoted(&requested))
+        format!(
+            "the webhook was asked about operation {} of {}",
+            quoted(operation),
+            quoted(&requested)
+        )
     };
     format!(
-        "{fault}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE of etcds/status and \
-         etcds/scale"
+        "{fault}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE of \
+         etcds/status and etcds/scale"
     )
 }

@@ -27,7 +27,8 @@ pub(crate) fn check_review(
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Unchecked> {
     let body = Body::read(body).map_err(Unchecked::NoReview)?;
-    let (request, mut context) = ReviewContext::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
+    let (request, mut context) =
+        ReviewContext::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
     validate(request, &mut context, settings, stored).map_err(Unchecked::Rejected)
 }
 
@@ -62,7 +63,8 @@ pub(super) fn validate(
         found.enforce();
     }
 
-    // Warnings about the review itself come first: they may explain the other findings, and the last warnings may find no room.
+    // Warnings about the review itself come first: they may explain the other findings, and the
+    // last warnings may find no room.
     found.all.splice(..0, typed::check(&case, context));
     Ok(found)
 }
@@ -110,7 +112,8 @@ fn check_request(
     rules::find(request, &settings.rules, &context.user.name, levels, warnings)
 }
 
-/// Runs the rules on a created or updated Etcd, and adds the warnings that need the other Etcds or the review's body.
+/// Runs the rules on a created or updated Etcd, and adds the warnings that need the other Etcds or
+/// the review's body.
 fn check_write(
     mut new: View<'_>,
     old: Option<&View<'_>>,
@@ -123,7 +126,8 @@ fn check_write(
     validate_write(&new, old, &context.user.name, settings, more_warnings)
 }
 
-/// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are the warnings that need more than the two objects.
+/// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are the warnings
+/// that need more than the two objects.
 pub(crate) fn validate_write(
     new: &View<'_>,
     old: Option<&View<'_>>,
@@ -138,7 +142,13 @@ pub(crate) fn validate_write(
     let mut warnings = rules::not_allowed(new, old, &settings.rules, &settings.allowances);
     warnings.extend(check_namespace(&request, settings));
     warnings.extend(more_warnings);
-    rules::find(&request, &settings.rules, user, settings.levels.in_namespace(new.namespace), warnings)
+    rules::find(
+        &request,
+        &settings.rules,
+        user,
+        settings.levels.in_namespace(new.namespace),
+        warnings,
+    )
 }
 
 /// Warns of a request that waits for a controller, in a namespace that has none.
@@ -157,7 +167,9 @@ fn check_namespace(request: &rules::Request<'_>, settings: &ReviewSettings) -> O
     }
 }
 
-/// Looks for another Etcd with backups at the place that `new` asks for, and notes that Etcd in the view. Returns a warning if etcd-druid would confuse the backups with those under an overlapping prefix.
+/// Looks for another Etcd with backups at the place that `new` asks for, and notes that Etcd in the
+/// view. Returns a warning if etcd-druid would confuse the backups with those under an overlapping
+/// prefix.
 fn find_other_backups(
     new: &mut View<'_>,
     old: Option<&View<'_>>,

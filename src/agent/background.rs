@@ -17,7 +17,8 @@ pub(super) type TaskOutcome = Result<String, Failure>;
 /// The part of a task that needs nothing of the agent.
 pub(super) type Work = BoxFuture<'static, TaskOutcome>;
 
-/// A task that has begun. Dropping this value abandons the task, which begins again after etcd's next start.
+/// A task that has begun. Dropping this value abandons the task, which begins again after etcd's
+/// next start.
 pub(super) struct RunningTask {
     request: ActionRequest,
     work: AbortOnDropHandle<TaskOutcome>,
@@ -38,7 +39,8 @@ impl RunningTask {
         self.request.task.kind()
     }
 
-    /// Waits until the task has finished, and takes the task out of the option. Never returns if there is no task.
+    /// Waits until the task has finished, and takes the task out of the option. Never returns if
+    /// there is no task.
     pub(super) async fn end(task: &mut Option<Self>) -> (ActionRequest, TaskOutcome) {
         let Some(running) = task else { return pending().await };
 
@@ -49,7 +51,8 @@ impl RunningTask {
     }
 }
 
-/// The pod's last request for a task on the volume, and the work on that request until the work is done.
+/// The pod's last request for a task on the volume, and the work on that request until the work is
+/// done.
 #[derive(Default)]
 pub(super) struct VolumeTask {
     pub(super) request: Option<ActionRequest>,

@@ -1,4 +1,5 @@
-//! Transfers leadership before a leader stops. Otherwise the cluster would have no leader until the next election.
+//! Transfers leadership before a leader stops. Otherwise the cluster would have no leader until the
+//! next election.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,17 +20,22 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(8);
 const API_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Agent {
-    /// Transfers leadership to a healthy voter, if there is one. The newest pod is the least likely to be replaced next.
+    /// Transfers leadership to a healthy voter, if there is one. The newest pod is the least likely
+    /// to be replaced next.
     pub(super) async fn hand_over(&mut self, own: MemberId, config: &Config) {
-        if let Ok(Some(transferee)) = timeout(HANDOVER_TIMEOUT, self.transfer_leadership(own, config)).await {
+        if let Ok(Some(transferee)) =
+            timeout(HANDOVER_TIMEOUT, self.transfer_leadership(own, config)).await
+        {
             tracing::info!(to = %transferee, "handed leadership over");
         }
     }
 
     /// Returns the new leader, or `None` if this member keeps leading.
     async fn transfer_leadership(&mut self, own: MemberId, config: &Config) -> Option<MemberId> {
-        let (seen, pods) =
-            tokio::join!(self.observer.observe(), timeout(API_SERVER_TIMEOUT, read_pods(&self.context.api)));
+        let (seen, pods) = tokio::join!(
+            self.observer.observe(),
+            timeout(API_SERVER_TIMEOUT, read_pods(&self.context.api))
+        );
         let pods = match pods {
             Ok(Some(pods)) => pods,
             Ok(None) | Err(_) => Pods { config: config.clone(), created: BTreeMap::new() },

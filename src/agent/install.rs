@@ -1,10 +1,12 @@
-//! Installs the agent in a volume of the member's pod, since etcd's image doesn't contain the agent.
+//! Installs the agent in a volume of the member's pod, since etcd's image doesn't contain the
+//! agent.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::{fs, io};
 
-/// Copies this program to `path`. A reader of `path` sees either the old file or the complete new one.
+/// Copies this program to `path`. A reader of `path` sees either the old file or the complete new
+/// one.
 pub(crate) fn copy_to(path: &Path) -> io::Result<()> {
     let new = path.with_extension("new");
     fs::copy("/proc/self/exe", &new)?;

@@ -27,7 +27,8 @@ use crate::agent::volume::v2_store::Watched;
 use crate::data_dir::database::cluster_version;
 use crate::etcd::{Minor, Release};
 
-/// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before etcd knows the cluster.
+/// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before
+/// etcd knows the cluster.
 const PRIVATE_URL_DELAY: Duration = Duration::from_secs(10);
 
 impl Agent {
@@ -68,7 +69,9 @@ impl Agent {
             }
         };
 
-        self.context.local.set_switching(facts.config.endpoints.peer_scheme != self.wanted_peer_scheme);
+        self.context
+            .local
+            .set_switching(facts.config.endpoints.peer_scheme != self.wanted_peer_scheme);
         self.context.local.runs(Some((&facts.config, facts.ordinal)));
         let run = EtcdRun {
             child,
@@ -95,7 +98,8 @@ impl Agent {
         next
     }
 
-    /// Returns why the binary must not be started, or `None` if the binary's version is compatible with the cluster.
+    /// Returns why the binary must not be started, or `None` if the binary's version is compatible
+    /// with the cluster.
     async fn version_blocker(
         &self,
         facts: &Facts,
@@ -110,7 +114,8 @@ impl Agent {
             return Some(blocked);
         }
 
-        let mut before: Option<Release> = record.release.as_ref().and_then(|text| text.parse().ok());
+        let mut before: Option<Release> =
+            record.release.as_ref().and_then(|text| text.parse().ok());
         before.take_if(|before| before.minor.can_go_back_to(own.minor) && self.has_data_of(own));
 
         let cluster = match record.membership.cluster() {
@@ -120,10 +125,12 @@ impl Agent {
         preflight::blocker_of_start(own, before, cluster)
     }
 
-    /// Whether the cluster had this minor when the database was last written: after a downgrade, or during an update.
+    /// Whether the cluster had this minor when the database was last written: after a downgrade, or
+    /// during an update.
     fn has_data_of(&self, release: Release) -> bool {
         let version = cluster_version(&self.context.volume.database());
-        version.ok().flatten().and_then(|version| Minor::of_version(&version)) == Some(release.minor)
+        version.ok().flatten().and_then(|version| Minor::of_version(&version))
+            == Some(release.minor)
     }
 
     fn pending_join(&self, facts: &Facts, record: &Record) -> Option<PendingJoin> {
@@ -149,7 +156,12 @@ impl Agent {
         })
     }
 
-    fn render_settings(&self, facts: &Facts, begin: &StartMode, release: Release) -> Result<String, Blocked> {
+    fn render_settings(
+        &self,
+        facts: &Facts,
+        begin: &StartMode,
+        release: Release,
+    ) -> Result<String, Blocked> {
         let unusable = |fault: String| Blocked::new(WaitReason::Configuration, fault);
         let mounted = &self.context.mounted;
         let client_paths = mounted.paths(&TlsFiles::CLIENT);
@@ -165,8 +177,10 @@ impl Agent {
         };
 
         let closed_to = self.is_closed().then(|| self.context.local.address());
-        let content = settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
-        let entries = crate::etcd::settings::entries(&self.settings, release.minor).map_err(unusable)?;
+        let content =
+            settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
+        let entries =
+            crate::etcd::settings::entries(&self.settings, release.minor).map_err(unusable)?;
         let content = with_further(content, &self.settings, entries);
         Ok(format!("{content:#}\n"))
     }

@@ -1,6 +1,7 @@
 //! Logs in with the password in each Secret, as applications do.
 //!
-//! Every agent logs in when the revision of the wanted users or etcd's auth revision changes. `AuthenticationReady` follows from the latest result.
+//! Every agent logs in when the revision of the wanted users or etcd's auth revision changes.
+//! `AuthenticationReady` follows from the latest result.
 
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use super::report::api::{ApiFault, ApiServer, PasswordError};
 use crate::etcd_client::{Endpoint, Fault, UNKNOWN_AUTH_REVISION};
 use crate::member::security::Logins;
 
-/// A rejected password is tried again after this time: the Secret may have been changed back before the controller noticed. So is every password of a cluster that has no auth revision.
+/// A rejected password is tried again after this time: the Secret may have been changed back before
+/// the controller noticed. So is every password of a cluster that has no auth revision.
 const RETRY_INTERVAL: Duration = Duration::from_mins(1);
 /// An API server that doesn't answer must not delay the agent's other checks for longer.
 const API_SERVER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -28,7 +30,8 @@ enum LoginCheckError {
     Etcd(#[from] Fault),
 }
 
-/// The last check of the passwords. A login costs etcd a bcrypt hash and an entry in the WAL, so the check is repeated only after a change on either side.
+/// The last check of the passwords. A login costs etcd a bcrypt hash and an entry in the WAL, so
+/// the check is repeated only after a change on either side.
 #[derive(Debug, Default)]
 pub(super) struct LoginCheck {
     last: Logins,
@@ -61,10 +64,12 @@ impl LoginCheck {
         own: &Endpoint,
         auth_revision: u64,
     ) -> Result<(), LoginCheckError> {
-        let users =
-            timeout(API_SERVER_TIMEOUT, api.users()).await.map_err(|_| LoginCheckError::ApiServerTimeout)?;
+        let users = timeout(API_SERVER_TIMEOUT, api.users())
+            .await
+            .map_err(|_| LoginCheckError::ApiServerTimeout)?;
         let Some(users) = users? else { return Ok(()) };
-        if users.revision == self.last.revision && self.retry.is_none_or(|due| Instant::now() < due) {
+        if users.revision == self.last.revision && self.retry.is_none_or(|due| Instant::now() < due)
+        {
             return Ok(());
         }
 

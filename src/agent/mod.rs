@@ -1,4 +1,5 @@
-//! The agent: the first process of a member's container. The agent decides how the member may start, runs and supervises etcd as a child process, and reports to the controller.
+//! The agent: the first process of a member's container. The agent decides how the member may
+//! start, runs and supervises etcd as a child process, and reports to the controller.
 
 mod background;
 mod copy;

@@ -47,22 +47,26 @@ impl Agent {
         Ok(Some(step))
     }
 
-    /// Reports how many pods the voters in the stored data need, if the Etcd has another number and no cluster answers.
+    /// Reports how many pods the voters in the stored data need, if the Etcd has another number and
+    /// no cluster answers.
     pub(super) fn report_stored_replicas(&mut self, facts: &Facts) {
         let members = if facts.live().is_none() { self.read_members() } else { Vec::new() };
         let voters = members.iter().filter(|member| !member.learner);
-        let ordinals: Option<Vec<u32>> = voters.map(|voter| facts.config.ordinal_of(&voter.name)).collect();
+        let ordinals: Option<Vec<u32>> =
+            voters.map(|voter| facts.config.ordinal_of(&voter.name)).collect();
         let replicas = ordinals.into_iter().flatten().max().map(|last| last.saturating_add(1));
 
         if let Some(reporter) = &mut self.reporter {
-            reporter.stamp().stored_replicas = replicas.filter(|replicas| *replicas != facts.config.replicas);
+            reporter.stamp().stored_replicas =
+                replicas.filter(|replicas| *replicas != facts.config.replicas);
         }
     }
 
     fn read_restored(&self, claim: String, learner: bool) -> Result<RestoredVolume, Blocked> {
         let last = wal::last_entry(&self.context.volume.data());
-        let last =
-            last.map_err(|error| Blocked::new(WaitReason::DataLost, error.to_string()))?.unwrap_or_default();
+        let last = last
+            .map_err(|error| Blocked::new(WaitReason::DataLost, error.to_string()))?
+            .unwrap_or_default();
         Ok(RestoredVolume { term: last.term, index: last.index, claim, learner })
     }
 

@@ -1,6 +1,8 @@
-//! Checks changed certificates, and whether the cluster demands a user. The results go into the report.
+//! Checks changed certificates, and whether the cluster demands a user. The results go into the
+//! report.
 //!
-//! etcd reads copies of the certificates, which are checked first. The report also names the CAs that etcd has read, so that no member restarts with a certificate of another CA.
+//! etcd reads copies of the certificates, which are checked first. The report also names the CAs
+//! that etcd has read, so that no member restarts with a certificate of another CA.
 
 use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::checked::Adoption;
@@ -22,7 +24,8 @@ pub(super) enum CertificateNeed {
 }
 
 impl Agent {
-    /// Hands the mounted certificates to etcd, if the certificates work. `running` has the CAs that etcd has read.
+    /// Hands the mounted certificates to etcd, if the certificates work. `running` has the CAs that
+    /// etcd has read.
     pub(super) fn check_certificates(
         &mut self,
         config: &Config,
@@ -38,8 +41,8 @@ impl Agent {
         let rejected = match (&peer, &client) {
             (Some(Adoption::Rejected(flaw)), _) => Some(format!("the Secret for peers {flaw}")),
             (Some(Adoption::OfAnotherCa), _) => Some(
-                "the Secret for peers has a certificate of a CA that the members don't trust yet. Put back the former one, and \
-                 add the new CA first"
+                "the Secret for peers has a certificate of a CA that the members don't trust yet. \
+                 Put back the former one, and add the new CA first"
                     .to_owned(),
             ),
             (_, Some(Adoption::Rejected(flaw))) => Some(format!("a Secret for clients {flaw}")),
@@ -63,15 +66,21 @@ impl Agent {
         }
     }
 
-    /// Finds out whether the cluster demands a user and accepts the passwords. `endpoint` is a voter with a quorum.
-    pub(super) async fn check_authentication(&mut self, endpoint: &Endpoint, logins: &mut LoginCheck) {
+    /// Finds out whether the cluster demands a user and accepts the passwords. `endpoint` is a
+    /// voter with a quorum.
+    pub(super) async fn check_authentication(
+        &mut self,
+        endpoint: &Endpoint,
+        logins: &mut LoginCheck,
+    ) {
         // Each `AuthStatus` request is an entry in the WAL, and a read is not.
         let found = if self.context.mounted.token_key().is_some() {
             let revision = endpoint.auth_revision().await;
             if let Ok(revision) = &revision
                 && let Some(reporter) = &mut self.reporter
             {
-                reporter.security().logins = Some(logins.run(&self.context.api, endpoint, *revision).await);
+                reporter.security().logins =
+                    Some(logins.run(&self.context.api, endpoint, *revision).await);
             }
 
             match revision {
@@ -94,9 +103,9 @@ impl Agent {
 
     /// Whether the agent has the key for tokens, and the cluster demands no user yet.
     pub(super) fn awaits_authentication(&mut self) -> bool {
-        self.reporter
-            .as_mut()
-            .is_some_and(|reporter| reporter.security().authentication == Some(Authentication::Disabled))
+        self.reporter.as_mut().is_some_and(|reporter| {
+            reporter.security().authentication == Some(Authentication::Disabled)
+        })
     }
 
     pub(super) const fn report_authentication(&mut self, found: Option<Authentication>) {
@@ -105,7 +114,8 @@ impl Agent {
         }
     }
 
-    /// Reports what the certificates of a running etcd need. Returns whether etcd must restart at once.
+    /// Reports what the certificates of a running etcd need. Returns whether etcd must restart at
+    /// once.
     pub(super) fn report_certificates(&mut self, facts: &Facts, running: &Authorities) -> bool {
         let need = self.check_certificates(&facts.config, facts.ordinal, Some(running));
         if let Some(reporter) = &mut self.reporter {

@@ -34,7 +34,8 @@ pub struct Context {
     pub api: ApiServer,
     /// Name of this pod.
     pub pod: String,
-    /// Client URLs of the cluster: first the Etcd's own Service, then the source cluster's endpoints.
+    /// Client URLs of the cluster: first the Etcd's own Service, then the source cluster's
+    /// endpoints.
     pub endpoints: Vec<String>,
     /// The volume with etcd's data.
     pub volume: Volume,
@@ -67,14 +68,16 @@ pub struct Agent {
     pub(super) unanswered_since: Option<Instant>,
     /// Lock that keeps other agents from using the volume.
     pub(super) lock: Option<File>,
-    /// End of the WAL when etcd last exited. The agent reads the WAL only once, since a WAL may have hundreds of megabytes.
+    /// End of the WAL when etcd last exited. The agent reads the WAL only once, since a WAL may
+    /// have hundreds of megabytes.
     pub(super) log_end: Option<wal::End>,
     /// The UID of the PVC that the pod has mounted, if the API server can tell.
     pub(super) claim: OnceLock<Option<String>>,
     pub(super) volume_task: VolumeTask,
     /// The scheme that the member is to be registered with.
     pub(super) wanted_peer_scheme: Scheme,
-    /// The further settings of etcd. The settings come with the pod, so that a wrong setting reaches one member only.
+    /// The further settings of etcd. The settings come with the pod, so that a wrong setting
+    /// reaches one member only.
     pub(super) settings: Settings,
     pub(super) withdrawal: Option<Withdrawal>,
     pub(super) write_count: WriteCount,
@@ -101,7 +104,8 @@ pub(super) enum Next {
     Wait(Blocked),
     /// Report what the agent waits for, and observe again after this time.
     Pause(Blocked, Duration),
-    /// etcd has exited: report why, and observe again after this time, even if the report gets no answer.
+    /// etcd has exited: report why, and observe again after this time, even if the report gets no
+    /// answer.
     Restart(Blocked, Duration),
     /// Return, because the agent is shutting down.
     End,
@@ -117,7 +121,8 @@ impl From<Blocked> for Next {
 pub(super) enum CheckOutcome {
     /// Check again after this time.
     Again(Duration),
-    /// etcd must stop: the member has left the cluster, a new cluster succeeds the member's, or etcd needs other settings.
+    /// etcd must stop: the member has left the cluster, a new cluster succeeds the member's, or
+    /// etcd needs other settings.
     Stop,
     /// The join has failed for this reason, and the member was removed again.
     Failed(Blocked),
@@ -134,7 +139,8 @@ pub(super) enum Withdrawal {
     Closed,
 }
 
-/// The first start of a member that was added. As long as etcd has written no WAL, etcd has acknowledged nothing to the cluster, and may be started in the same way again.
+/// The first start of a member that was added. As long as etcd has written no WAL, etcd has
+/// acknowledged nothing to the cluster, and may be started in the same way again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FirstStart {
     /// The member's id.
@@ -173,7 +179,8 @@ impl Agent {
         Self { settings, ..self }
     }
 
-    /// Reports what the agent waits for, if anything. If the report can't be written, a later report makes up for the failure.
+    /// Reports what the agent waits for, if anything. If the report can't be written, a later
+    /// report makes up for the failure.
     pub(super) async fn report_wait(&mut self, blocked: Option<&Blocked>) {
         let Some(reporter) = &mut self.reporter else { return };
         reporter.waits(blocked);
@@ -182,14 +189,16 @@ impl Agent {
         }
     }
 
-    /// Reports that the agent waits for nothing. Returns an error if the API server hasn't confirmed the report.
+    /// Reports that the agent waits for nothing. Returns an error if the API server hasn't
+    /// confirmed the report.
     pub(super) async fn confirm_report(&mut self) -> Result<(), Blocked> {
         let reporter = self.reporter()?;
         reporter.waits(None);
         Ok(reporter.write().await?)
     }
 
-    /// Returns the reporter, which must have confirmed something before etcd starts for the first time.
+    /// Returns the reporter, which must have confirmed something before etcd starts for the first
+    /// time.
     pub(super) fn reporter(&mut self) -> Result<&mut Reporter, Blocked> {
         let missing = || Blocked::new(WaitReason::ApiServer, "nothing was reported yet");
         self.reporter.as_mut().ok_or_else(missing)
@@ -220,7 +229,8 @@ impl Agent {
     }
 }
 
-/// Returns how long to wait before the next observation, given how long the agent has waited already. The agent observes often at first, and so soon notices the end of a short wait.
+/// Returns how long to wait before the next observation, given how long the agent has waited
+/// already. The agent observes often at first, and so soon notices the end of a short wait.
 pub(super) fn pace(waited: Duration, longest: Duration) -> Duration {
     (waited / 4).clamp(SHORTEST_INTERVAL, longest)
 }

@@ -1,5 +1,5 @@
-//! Provides facts for tests: `main-0` is one of three members in namespace `shop`, its volume is empty, and no cluster
-//! answers.
+//! Provides facts for tests: `main-0` is one of three members in namespace `shop`, its volume is
+//! empty, and no cluster answers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

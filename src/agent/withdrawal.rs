@@ -1,7 +1,9 @@
-//! Sends a member's clients to the other members before the member stops, leaves the cluster or defragments.
+//! Sends a member's clients to the other members before the member stops, leaves the cluster or
+//! defragments.
 //!
-//! Leaving the Service only redirects new connections, and etcd asks clients to reconnect only at shutdown. So a member
-//! that has to keep voting restarts, and then accepts clients on loopback alone.
+//! Leaving the Service only redirects new connections, and etcd asks clients to reconnect only at
+//! shutdown. So a member that has to keep voting restarts, and then accepts clients on loopback
+//! alone.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +20,8 @@ use crate::pb::etcdserverpb::StatusResponse;
 const NOTICED_WITHIN: Duration = Duration::from_mins(1);
 
 impl Agent {
-    /// Takes the next step of a withdrawal from the clients, or ends the withdrawal. Returns `None` if the pod's requests can be carried out now.
+    /// Takes the next step of a withdrawal from the clients, or ends the withdrawal. Returns `None`
+    /// if the pod's requests can be carried out now.
     pub(super) async fn withdraw(
         &mut self,
         facts: &Facts,
@@ -50,7 +53,10 @@ impl Agent {
             }
             // Otherwise the probe could succeed while etcd stops.
             self.context.local.runs(None);
-            tracing::info!("restarts etcd {} clients", if next.is_some() { "without" } else { "for" });
+            tracing::info!(
+                "restarts etcd {} clients",
+                if next.is_some() { "without" } else { "for" }
+            );
         }
 
         self.set_withdrawal(next);
@@ -87,7 +93,8 @@ impl Agent {
     /// Keeps serving until all nodes have taken a deleted pod out of the Service.
     pub(super) async fn drain(&mut self, status: &StatusResponse) {
         let serves = status.leader != 0 && !status.is_learner && !self.is_closed();
-        let has_others = self.reporter.as_mut().is_some_and(|reporter| reporter.report().members.len() > 1);
+        let has_others =
+            self.reporter.as_mut().is_some_and(|reporter| reporter.report().members.len() > 1);
         if serves && has_others {
             sleep(self.drain_time().await).await;
         }
@@ -104,7 +111,9 @@ impl Agent {
         else {
             return false;
         };
-        self.reporter.as_mut().is_some_and(|reporter| reporter.report().result_of(occasion).is_none())
+        self.reporter
+            .as_mut()
+            .is_some_and(|reporter| reporter.report().result_of(occasion).is_none())
     }
 
     async fn has_substitutes(&mut self, facts: &Facts, own: MemberId) -> bool {
@@ -112,7 +121,8 @@ impl Agent {
     }
 }
 
-/// Whether a voter's restart keeps the quorum, and the Service has another member. The repair of an alarm doesn't wait.
+/// Whether a voter's restart keeps the quorum, and the Service has another member. The repair of an
+/// alarm doesn't wait.
 pub(crate) fn can_withdraw(live: &Live, config: &Config, own: MemberId) -> bool {
     let others = || live.voters().filter(|voter| voter.id != own);
     live.alarms.is_empty()
@@ -122,10 +132,12 @@ pub(crate) fn can_withdraw(live: &Live, config: &Config, own: MemberId) -> bool 
         && others().any(|voter| is_sibling(config, voter))
 }
 
-/// Whether the restart that opens the client port would cost the quorum, until a missing voter is back.
+/// Whether the restart that opens the client port would cost the quorum, until a missing voter is
+/// back.
 pub(crate) fn must_stay_closed(live: &Live, config: &Config, own: MemberId) -> bool {
     let voters = live.voters().count();
-    let others = live.voters().filter(|voter| voter.id != own && voter.healthy_for.is_some()).count();
+    let others =
+        live.voters().filter(|voter| voter.id != own && voter.healthy_for.is_some()).count();
     let is_voter_missing = others + 1 < voters.max(config.replicas as usize);
     others < quorum(voters) && is_voter_missing
 }

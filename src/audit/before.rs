@@ -6,11 +6,12 @@ use serde_json::Value;
 
 use crate::util::tree::{Tree, present};
 
-/// Maximum number of recorded differences. Beyond that number, the whole stored object is recorded instead.
+/// Maximum number of recorded differences. Beyond that number, the whole stored object is recorded
+/// instead.
 const PLACES_MAX: usize = 256;
 
-/// Maximum total length of the recorded paths, in bytes. A field name can be as long as the manifest, and each
-/// path repeats the names above it.
+/// Maximum total length of the recorded paths, in bytes. A field name can be as long as the
+/// manifest, and each path repeats the names above it.
 const PATH_BYTES_MAX: usize = 16 * 1024;
 
 /// A place in the manifest where the stored object has a different value.
@@ -23,8 +24,8 @@ pub struct Before {
     pub value: Option<Value>,
 }
 
-/// Returns the places where `old` differs from `manifest`. If there are too many, returns the whole of `old` instead,
-/// so that the result is never much longer than `old`.
+/// Returns the places where `old` differs from `manifest`. If there are too many, returns the whole
+/// of `old` instead, so that the result is never much longer than `old`.
 #[allow(clippy::needless_pass_by_value, reason = "a released signature")]
 pub fn before(manifest: &Value, old: Value) -> Vec<Before> {
     differences(&Tree::from_value(manifest), &Tree::from_value(&old))
@@ -41,7 +42,8 @@ pub(crate) fn differences(manifest: &Tree<'_>, old: &Tree<'_>) -> Vec<Before> {
     }
 }
 
-/// Restores the stored object from the manifest and its differences. Returns `None` if they don't belong together.
+/// Restores the stored object from the manifest and its differences. Returns `None` if they don't
+/// belong together.
 pub fn restored(mut manifest: Value, before: &[Before]) -> Option<Value> {
     for Before { path, value } in before {
         match value {
@@ -126,7 +128,11 @@ mod tests {
             (json!({"a": 1}), json!({"a": 1, "b": null}), r#"[{"path":"/b","value":null}]"#),
             (json!({"a": [1, 2]}), json!({"a": [1, 3]}), r#"[{"path":"/a/1","value":3}]"#),
             (json!({"a": [1, 2]}), json!({"a": [1]}), r#"[{"path":"/a","value":[1]}]"#),
-            (json!({"a/b": {"c~": 1}}), json!({"a/b": {"c~": 2}}), r#"[{"path":"/a~1b/c~0","value":2}]"#),
+            (
+                json!({"a/b": {"c~": 1}}),
+                json!({"a/b": {"c~": 2}}),
+                r#"[{"path":"/a~1b/c~0","value":2}]"#,
+            ),
             (json!(1), json!({}), r#"[{"path":"","value":{}}]"#),
         ] {
             assert_eq!(line(&before(&new, old)), expected, "{new}");

@@ -7,13 +7,16 @@ use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 
-/// Why a record counts as failed. For some reasons the record may still be written later: the log is late, not broken.
+/// Why a record counts as failed. For some reasons the record may still be written later: the log
+/// is late, not broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[allow(non_camel_case_types, reason = "the names are the metric's label values")]
 pub enum Failure {
-    /// The queue has no space: the writer hangs, or the disk has been full for a long time. The record is lost.
+    /// The queue has no space: the writer hangs, or the disk has been full for a long time. The
+    /// record is lost.
     queue_full,
-    /// Too many reviews already wait for the writer. The record is queued, but the review doesn't wait for the write.
+    /// Too many reviews already wait for the writer. The record is queued, but the review doesn't
+    /// wait for the write.
     waiters_full,
     /// The record was not written in time, and is still queued.
     timeout,
@@ -27,8 +30,14 @@ pub enum Failure {
 
 impl Failure {
     /// Every reason, so that each has a time series from the start.
-    pub const ALL: [Self; 6] =
-        [Self::queue_full, Self::waiters_full, Self::timeout, Self::io, Self::too_large, Self::closed];
+    pub const ALL: [Self; 6] = [
+        Self::queue_full,
+        Self::waiters_full,
+        Self::timeout,
+        Self::io,
+        Self::too_large,
+        Self::closed,
+    ];
 
     /// Whether the record is lost, and not only late.
     pub fn is_loss(self) -> bool {
@@ -51,8 +60,10 @@ pub struct Counters {
     pub failed: Family<FailureLabel, Counter>,
     /// Rotations of the file.
     pub rotations: Counter,
-    /// Number of the last record that is late; `written_through` is the number of the last written one. Records are
-    /// numbered from 1 in the order of the queue. With a flag instead of numbers, a late report could set the flag after the write that should clear the flag, which would then stay set.
+    /// Number of the last record that is late; `written_through` is the number of the last written
+    /// one. Records are numbered from 1 in the order of the queue. With a flag instead of numbers,
+    /// a late report could set the flag after the write that should clear the flag, which would
+    /// then stay set.
     behind: Arc<AtomicU64>,
     written_through: Arc<AtomicU64>,
 }

@@ -30,7 +30,8 @@ pub enum Target {
 pub struct Rotation {
     /// Maximum size in bytes. The file is rotated before a batch that would exceed this size.
     pub max_bytes: u64,
-    /// Number of rotated files to keep, from `<file>.1` (the newest) to `<file>.<n>`. With 0, a full file is deleted.
+    /// Number of rotated files to keep, from `<file>.1` (the newest) to `<file>.<n>`. With 0, a
+    /// full file is deleted.
     pub max_files: u32,
 }
 
@@ -38,7 +39,8 @@ pub struct Rotation {
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The file can't be opened or read, or a torn last line can't be removed.
-    #[error("can't open the audit log {path}: {cause}: make it writable, or give another with --audit-log", path = .path.display())]
+    #[error("can't open the audit log {path}: {cause}: make it writable, or give another with \
+             --audit-log", path = .path.display())]
     Unusable {
         /// The audit log.
         path: PathBuf,
@@ -46,7 +48,8 @@ pub enum OpenError {
         cause: io::Error,
     },
     /// Another server has locked the audit log.
-    #[error("the audit log {path} is in use by another server (lock file {lock}): give each its own with --audit-log", path = .path.display(), lock = .lock.display())]
+    #[error("the audit log {path} is in use by another server (lock file {lock}): give each its \
+             own with --audit-log", path = .path.display(), lock = .lock.display())]
     InUse {
         /// The audit log.
         path: PathBuf,
@@ -88,7 +91,9 @@ fn open(path: &Path, rotation: Rotation) -> Result<Box<dyn Medium>, OpenError> {
 
 fn lock(path: &Path) -> Result<Lock, OpenError> {
     Lock::take(path).map_err(|error| match error {
-        TryLockError::WouldBlock => OpenError::InUse { path: path.to_owned(), lock: lock_path(path) },
+        TryLockError::WouldBlock => {
+            OpenError::InUse { path: path.to_owned(), lock: lock_path(path) }
+        }
         TryLockError::Error(cause) => OpenError::Unusable { path: lock_path(path), cause },
     })
 }
@@ -97,7 +102,8 @@ fn append_to(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).append(true).create(true).mode(FILE_MODE).open(path)
 }
 
-/// Removes a last line without a newline. The server stopped in the middle of that line, so no client got that answer.
+/// Removes a last line without a newline. The server stopped in the middle of that line, so no
+/// client got that answer.
 fn remove_torn_line(path: &Path, file: &File) -> io::Result<()> {
     let length = file.metadata()?.len();
     let whole = after_last_newline(file, length)?;
@@ -138,9 +144,11 @@ struct LogFile {
 }
 
 impl LogFile {
-    /// Whether the path still leads to the open file. logrotate or a person may have moved the file.
+    /// Whether the path still leads to the open file. logrotate or a person may have moved the
+    /// file.
     fn is_in_place(&self, open: &Metadata) -> bool {
-        fs::metadata(&self.path).is_ok_and(|named| (named.dev(), named.ino()) == (open.dev(), open.ino()))
+        fs::metadata(&self.path)
+            .is_ok_and(|named| (named.dev(), named.ino()) == (open.dev(), open.ino()))
     }
 
     fn rotate(&mut self) -> io::Result<()> {
@@ -245,9 +253,13 @@ mod tests {
     fn open_removes_torn_last_line() {
         let (_directory, path) = in_directory();
         let filler = "x".repeat(usize::try_from(TAIL_BYTES).unwrap());
-        for (found, kept) in
-            [("a\nto", "a\n"), ("torn", ""), ("", ""), ("a\n", "a\n"), (&format!("a\n{filler}"), "a\n")]
-        {
+        for (found, kept) in [
+            ("a\nto", "a\n"),
+            ("torn", ""),
+            ("", ""),
+            ("a\n", "a\n"),
+            (&format!("a\n{filler}"), "a\n"),
+        ] {
             fs::write(&path, found).unwrap();
             let mut log = open(&path, ROTATION).unwrap();
             assert_eq!(text(&path), kept, "{found:.20}");
@@ -266,7 +278,10 @@ mod tests {
         assert_eq!(rotated, [false, false, true, true, true]);
 
         let old = |number: u32| text(&with_suffix(&path, &format!(".{number}")));
-        assert_eq!([text(&path), old(1), old(2), old(3)], ["5aaaaaa\n", "4aaaaaa\n", "3aaaaaa\n", ""]);
+        assert_eq!(
+            [text(&path), old(1), old(2), old(3)],
+            ["5aaaaaa\n", "4aaaaaa\n", "3aaaaaa\n", ""]
+        );
     }
 
     #[test]

@@ -49,8 +49,10 @@ fn to_text(record: &FullRecord, coloured: bool) -> String {
     let style = if coloured { decision_style(record.decision) } else { Style::new() };
     // The time of day, out of a complete time.
     let time = record.time.get(11..19).unwrap_or(&record.time);
-    let resource =
-        record.subresource.as_ref().map_or_else(|| "Etcd".to_owned(), |part| format!("{part} of Etcd"));
+    let resource = record
+        .subresource
+        .as_ref()
+        .map_or_else(|| "Etcd".to_owned(), |part| format!("{part} of Etcd"));
     let mut text = format!(
         "{time} {style}{}{style:#}: {} {resource} {}/{} by {}",
         record.decision.word(),

@@ -11,7 +11,8 @@ pub trait Medium: Send {
     /// Appends the beginning of `bytes` with one system call. Returns the number of appended bytes.
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize>;
 
-    /// Removes the last `bytes` again. Returns `false` if the medium can't do that, for example a pipe.
+    /// Removes the last `bytes` again. Returns `false` if the medium can't do that, for example a
+    /// pipe.
     fn take_back(&mut self, bytes: usize) -> io::Result<bool>;
 }
 
@@ -65,7 +66,8 @@ impl<M: Medium> LineAppender<M> {
     /// Appends `lines`, with a single write if the medium accepts the whole batch.
     pub(super) fn append(&mut self, lines: &[&[u8]]) -> Appended {
         let batch = lines.concat();
-        let rotated = match self.repair_torn_line().and_then(|()| self.medium.prepare(batch.len())) {
+        let rotated = match self.repair_torn_line().and_then(|()| self.medium.prepare(batch.len()))
+        {
             Ok(rotated) => rotated,
             Err(error) => return Appended { whole: 0, rotated: false, result: Err(error) },
         };
@@ -97,7 +99,9 @@ impl<M: Medium> LineAppender<M> {
     fn repair_torn_line(&mut self) -> io::Result<()> {
         match self.torn {
             TornTail::Nothing => {}
-            TornTail::Bytes(bytes) if self.medium.take_back(bytes)? => self.torn = TornTail::Nothing,
+            TornTail::Bytes(bytes) if self.medium.take_back(bytes)? => {
+                self.torn = TornTail::Nothing
+            }
             TornTail::Bytes(_) => self.torn = TornTail::Line,
             TornTail::Line => {
                 let (_, result) = self.write_all(b"\n");

@@ -5,7 +5,8 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// An exclusive lock on an audit log. Dropping the value releases the lock, and so does the exit of the process.
+/// An exclusive lock on an audit log. Dropping the value releases the lock, and so does the exit of
+/// the process.
 #[derive(Debug)]
 pub(super) struct Lock(Vec<OwnedFd>);
 
@@ -23,30 +24,43 @@ impl Lock {
         Ok(lock)
     }
 
-    /// Keeps an additional lock. Fails only if another server holds that lock, since a link may lead into a directory that this server can't write to.
-    fn add_if_possible(&mut self, attempt: Result<OwnedFd, TryLockError>) -> Result<(), TryLockError> {
+    /// Keeps an additional lock. Fails only if another server holds that lock, since a link may
+    /// lead into a directory that this server can't write to.
+    fn add_if_possible(
+        &mut self,
+        attempt: Result<OwnedFd, TryLockError>,
+    ) -> Result<(), TryLockError> {
         match attempt {
             Ok(held) => self.0.push(held),
             Err(TryLockError::WouldBlock) => return Err(TryLockError::WouldBlock),
-            Err(TryLockError::Error(error)) => tracing::debug!(%error, "audit log has no further lock"),
+            Err(TryLockError::Error(error)) => {
+                tracing::debug!(%error, "audit log has no further lock")
+            }
         }
         Ok(())
     }
 }
 
-/// Returns the path of a log's lock file. The lock is a separate file, because rotation renames the log itself.
+/// Returns the path of a log's lock file. The lock is a separate file, because rotation renames the
+/// log itself.
 pub(super) fn lock_path(log: &Path) -> PathBuf {
     log.with_added_extension("lock")
 }
 
 fn lock_file(log: &Path) -> Result<OwnedFd, TryLockError> {
-    let opened = OpenOptions::new().write(true).create(true).truncate(false).mode(0o640).open(lock_path(log));
+    let opened = OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o640)
+        .open(lock_path(log));
     let file = opened.map_err(TryLockError::Error)?;
     file.try_lock()?;
     Ok(file.into())
 }
 
-/// Binds an abstract socket that is named after the log. Unlike the lock file, the socket survives `rm audit.log*`.
+/// Binds an abstract socket that is named after the log. Unlike the lock file, the socket survives
+/// `rm audit.log*`.
 #[cfg(target_os = "linux")]
 fn reserve_name(log: &Path) -> Result<OwnedFd, TryLockError> {
     use std::os::linux::net::SocketAddrExt;
@@ -57,9 +71,12 @@ fn reserve_name(log: &Path) -> Result<OwnedFd, TryLockError> {
     let directory = log.parent().unwrap_or(log).metadata().map_err(TryLockError::Error)?;
     let identity = format!("{}:{}:{}", directory.dev(), directory.ino(), log.display());
     let name = format!("etcd-warden/audit/{}", crate::text::sha256(identity.as_bytes()));
-    match SocketAddr::from_abstract_name(name).and_then(|address| UnixDatagram::bind_addr(&address)) {
+    match SocketAddr::from_abstract_name(name).and_then(|address| UnixDatagram::bind_addr(&address))
+    {
         Ok(socket) => Ok(socket.into()),
-        Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => Err(TryLockError::WouldBlock),
+        Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
+            Err(TryLockError::WouldBlock)
+        }
         Err(error) => Err(TryLockError::Error(error)),
     }
 }

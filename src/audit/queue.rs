@@ -1,4 +1,5 @@
-//! Lines that wait for the writer. The queue's size is bounded, so that a hung disk can't make memory grow.
+//! Lines that wait for the writer. The queue's size is bounded, so that a hung disk can't make
+//! memory grow.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -61,7 +62,8 @@ impl Queue {
         Self { state: Mutex::default(), arrived: Condvar::new(), limit_bytes }
     }
 
-    /// Adds a line and returns its number. Rejects the line if the queue is closed or would exceed its limit.
+    /// Adds a line and returns its number. Rejects the line if the queue is closed or would exceed
+    /// its limit.
     pub(super) fn push(
         &self,
         line: Vec<u8>,
@@ -88,7 +90,9 @@ impl Queue {
         Ok(number)
     }
 
-    /// Takes lines of up to `batch_bytes` in total, but at least one. Waits for the first line up to `wait`, or without a limit if `wait` is `None`. The bytes count towards the queue's limit until [`Queue::done`].
+    /// Takes lines of up to `batch_bytes` in total, but at least one. Waits for the first line up
+    /// to `wait`, or without a limit if `wait` is `None`. The bytes count towards the queue's limit
+    /// until [`Queue::done`].
     pub(super) fn take(&self, batch_bytes: usize, wait: Option<Duration>) -> Taken {
         let mut state = self.wait(wait);
 

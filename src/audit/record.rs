@@ -8,7 +8,8 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::before::Before;
 
-/// Everything that the audit log stores about one review. The field names are part of the log's format.
+/// Everything that the audit log stores about one review. The field names are part of the log's
+/// format.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct FullRecord {
@@ -40,7 +41,8 @@ pub(crate) struct FullRecord {
     /// The answer's HTTP-like status code, if the request was rejected or would have been.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) code: Option<u16>,
-    /// The answer's own text if no rule was violated, for example because the review is for another resource.
+    /// The answer's own text if no rule was violated, for example because the review is for another
+    /// resource.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) message: Option<String>,
     /// The violations, at most a thousand, including those that the answer had no space for.
@@ -54,12 +56,13 @@ pub(crate) struct FullRecord {
     /// The validated manifest, without managed fields and the last-applied annotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) manifest: Option<Manifest>,
-    /// Length of the manifest in bytes of JSON, if the manifest was too long for the record. `object.hash` identifies the manifest.
+    /// Length of the manifest in bytes of JSON, if the manifest was too long for the record.
+    /// `object.hash` identifies the manifest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) manifest_bytes: Option<usize>,
-    /// For an update: the places where the stored object differs from the manifest. Managed fields and the last-applied
-    /// annotation are ignored there, too. An empty list means that the manifest changes nothing. `None` if either of
-    /// the two was too long for a record.
+    /// For an update: the places where the stored object differs from the manifest. Managed fields
+    /// and the last-applied annotation are ignored there, too. An empty list means that the
+    /// manifest changes nothing. `None` if either of the two was too long for a record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) before: Option<Vec<Before>>,
     /// Time from receiving the request's head to the decision. The server sets this field.
@@ -68,7 +71,8 @@ pub(crate) struct FullRecord {
     pub(crate) levels: RecordedLevels,
 }
 
-/// The field `levels` of a record: the level of each violated rule whose level the administrator has changed, and of each rule that is off.
+/// The field `levels` of a record: the level of each violated rule whose level the administrator
+/// has changed, and of each rule that is off.
 pub(crate) type RecordedLevels = BTreeMap<String, String>;
 
 /// A manifest as JSON without white space. Records contain this text unchanged.
@@ -77,7 +81,8 @@ pub(crate) type RecordedLevels = BTreeMap<String, String>;
 pub struct Manifest(Box<RawValue>);
 
 impl Manifest {
-    /// Converts a manifest. Returns `None` if it can't be written as JSON, which parsed JSON always can.
+    /// Converts a manifest. Returns `None` if it can't be written as JSON, which parsed JSON always
+    /// can.
     pub(crate) fn from_serializable(manifest: &impl Serialize) -> Option<Self> {
         to_raw_value(manifest).ok().map(Self)
     }
@@ -144,7 +149,8 @@ pub struct Object {
     /// `metadata.generation`, if the API server has set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
-    /// SHA-256 of the manifest, truncated to 32 hexadecimal digits. Equal manifests have equal hashes.
+    /// SHA-256 of the manifest, truncated to 32 hexadecimal digits. Equal manifests have equal
+    /// hashes.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub hash: String,
 }
@@ -166,7 +172,8 @@ pub struct User {
 pub enum Stage {
     /// `/validate`, whose decision is final.
     Validate,
-    /// `/mutate`, which allows every request. This stage records what `/validate` or the CRD's schema will reject later.
+    /// `/mutate`, which allows every request. This stage records what `/validate` or the CRD's
+    /// schema will reject later.
     Mutate,
 }
 
@@ -178,7 +185,8 @@ pub enum Decision {
     Allowed,
     /// The request was rejected.
     Rejected,
-    /// The request has violations, but was allowed because they are warnings: all of them, or those of these rules.
+    /// The request has violations, but was allowed because they are warnings: all of them, or those
+    /// of these rules.
     Warned,
     /// `/mutate` found violations, and let the request continue to the step that rejects it.
     Found,

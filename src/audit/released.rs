@@ -1,4 +1,5 @@
-//! The record that users of the library get and construct: an adapter of the log's record, without fixes and levels.
+//! The record that users of the library get and construct: an adapter of the log's record, without
+//! fixes and levels.
 
 use serde::Serialize;
 
@@ -36,7 +37,8 @@ pub struct Record {
     /// The answer's HTTP-like status code, if the request was rejected or would have been.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<u16>,
-    /// The answer's own text if no rule was violated, for example because the review is for another resource.
+    /// The answer's own text if no rule was violated, for example because the review is for another
+    /// resource.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
     /// The violations, at most a thousand, including any that the answer had no space for.
@@ -50,12 +52,13 @@ pub struct Record {
     /// The validated manifest, without managed fields and the last-applied annotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub manifest: Option<Manifest>,
-    /// Length of the manifest in bytes of JSON, if the manifest was too long for the record. `object.hash` identifies the manifest.
+    /// Length of the manifest in bytes of JSON, if the manifest was too long for the record.
+    /// `object.hash` identifies the manifest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub manifest_bytes: Option<usize>,
-    /// For an update: the places where the stored object differs from the manifest. Managed fields and the last-applied
-    /// annotation are ignored there, too. An empty list means that the manifest changes nothing. `None` if either of
-    /// the two was too long for a record.
+    /// For an update: the places where the stored object differs from the manifest. Managed fields
+    /// and the last-applied annotation are ignored there, too. An empty list means that the
+    /// manifest changes nothing. `None` if either of the two was too long for a record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<Vec<Before>>,
     /// Time from receiving the request's head to the decision. Set by the server.

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use super::{Object, Record, User};
 
-/// A controller retries a rejected manifest within minutes. After an hour, the object is logged again.
+/// A controller retries a rejected manifest within minutes. After an hour, the object is logged
+/// again.
 const REMEMBERED_FOR: Duration = Duration::from_hours(1);
 
 /// Maximum number of objects that are remembered; 1,024 keys take about 200 KiB.
@@ -14,15 +15,17 @@ const REMEMBERED_AT_MOST: usize = 1024;
 /// Length of the longest name that Kubernetes allows.
 const NAME_MAX: usize = 253;
 
-/// Remembers objects, so that repeated `/mutate` calls for one manifest (retries, reinvocation, a tool that applies the manifest every minute) leave one record in the log.
+/// Remembers objects, so that repeated `/mutate` calls for one manifest (retries, reinvocation, a
+/// tool that applies the manifest every minute) leave one record in the log.
 #[derive(Debug, Default)]
 pub struct Seen {
     since: HashMap<Key, Instant>,
     order: VecDeque<(Instant, Key)>,
 }
 
-/// Identifies the object of a record. A dry run and a real request have different keys, so that the dry run doesn't
-/// suppress the record of the real request. The requests of different users have different keys, too.
+/// Identifies the object of a record. A dry run and a real request have different keys, so that the
+/// dry run doesn't suppress the record of the real request. The requests of different users have
+/// different keys, too.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Key {
     namespace: String,
@@ -60,7 +63,11 @@ impl Seen {
     }
 
     fn forget_older(&mut self, now: Instant) {
-        while self.order.front().is_some_and(|(since, _)| now.duration_since(*since) >= REMEMBERED_FOR) {
+        while self
+            .order
+            .front()
+            .is_some_and(|(since, _)| now.duration_since(*since) >= REMEMBERED_FOR)
+        {
             self.forget_first();
         }
     }

@@ -12,7 +12,8 @@ use super::queue::{PushError, Queue, WriteResult};
 use super::writer::Writer;
 use super::{Counters, Failure};
 
-/// Length of the longest line that is accepted. A review has at most 7 MiB, and the review's manifest is part of the line.
+/// Length of the longest line that is accepted. A review has at most 7 MiB, and the review's
+/// manifest is part of the line.
 pub(super) const RECORD_BYTES: usize = 8 * 1024 * 1024;
 
 /// Limits for what waits for the disk.
@@ -35,7 +36,10 @@ pub struct Sink {
 
 impl Sink {
     /// Starts the writer thread. The returned receiver resolves when that thread has ended.
-    pub fn start(medium: impl Medium + 'static, bounds: Bounds) -> io::Result<(Self, oneshot::Receiver<()>)> {
+    pub fn start(
+        medium: impl Medium + 'static,
+        bounds: Bounds,
+    ) -> io::Result<(Self, oneshot::Receiver<()>)> {
         let queue = Arc::new(Queue::new(bounds.queue_bytes));
         let counters = Counters::new();
         let writer = Writer::new(medium, Arc::clone(&queue), counters.clone());
@@ -55,8 +59,9 @@ impl Sink {
         &self.counters
     }
 
-    /// Queues `line` (from [`Format::line`](super::Format::line)) and waits up to `wait` until the line is written. A returned error is already
-    /// counted; the server sends its answer in any case.
+    /// Queues `line` (from [`Format::line`](super::Format::line)) and waits up to `wait` until the
+    /// line is written. A returned error is already counted; the server sends its answer in any
+    /// case.
     pub async fn write(&self, line: Vec<u8>, wait: Duration) -> Result<(), Failure> {
         let written = self.enqueue_and_wait(line, wait).await;
         if let Err(failure) = written {
@@ -87,7 +92,11 @@ impl Sink {
         }
     }
 
-    fn enqueue(&self, line: Vec<u8>, sender: Option<oneshot::Sender<WriteResult>>) -> Result<u64, Failure> {
+    fn enqueue(
+        &self,
+        line: Vec<u8>,
+        sender: Option<oneshot::Sender<WriteResult>>,
+    ) -> Result<u64, Failure> {
         self.queue.push(line, sender).map_err(|PushError { failure, last_accepted }| {
             self.counters.mark_late(last_accepted);
             failure
@@ -118,7 +127,8 @@ mod tests {
 
     impl Disk {
         fn text(&self) -> String {
-            String::from_utf8(self.held.lock().unwrap_or_else(PoisonError::into_inner).clone()).unwrap()
+            String::from_utf8(self.held.lock().unwrap_or_else(PoisonError::into_inner).clone())
+                .unwrap()
         }
     }
 

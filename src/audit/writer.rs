@@ -8,10 +8,12 @@ use super::lines::{Appended, LineAppender, Medium};
 use super::queue::{Queue, QueuedLine, Taken, WriteResult};
 use super::{Counters, Failure};
 
-/// Maximum size of a write(2). Such a write takes a few milliseconds, and hundreds of records share the cost.
+/// Maximum size of a write(2). Such a write takes a few milliseconds, and hundreds of records share
+/// the cost.
 const BATCH_BYTES: usize = 1024 * 1024;
 
-/// How long the writer sleeps after a write. Records that arrive meanwhile share the next write and the context switches.
+/// How long the writer sleeps after a write. Records that arrive meanwhile share the next write and
+/// the context switches.
 const PAUSE_AFTER_WRITE: Duration = Duration::from_micros(500);
 
 /// How often a failed write is retried while no new record arrives.
@@ -22,7 +24,8 @@ pub(super) struct Writer<M> {
     lines: LineAppender<M>,
     queue: Arc<Queue>,
     counters: Counters,
-    /// Lines that aren't written yet, for example after a failed write. These lines are written before any newer line, and still count towards the queue's limit.
+    /// Lines that aren't written yet, for example after a failed write. These lines are written
+    /// before any newer line, and still count towards the queue's limit.
     unwritten: Vec<QueuedLine>,
     /// Whether the last write failed. Only the first failure and the recovery are logged.
     failing: bool,
@@ -30,7 +33,13 @@ pub(super) struct Writer<M> {
 
 impl<M: Medium> Writer<M> {
     pub(super) fn new(medium: M, queue: Arc<Queue>, counters: Counters) -> Self {
-        Self { lines: LineAppender::new(medium), queue, counters, unwritten: Vec::new(), failing: false }
+        Self {
+            lines: LineAppender::new(medium),
+            queue,
+            counters,
+            unwritten: Vec::new(),
+            failing: false,
+        }
     }
 
     /// Runs until the queue is closed and empty. Lines that still can't be written then are lost.
@@ -86,7 +95,8 @@ impl<M: Medium> Writer<M> {
     fn log_result(&mut self, result: &io::Result<()>) {
         match result {
             Err(error) if !self.failing => {
-                tracing::error!(%error, "audit log can't be written: records are kept in memory, tried again every second");
+                tracing::error!(%error, "audit log can't be written: records are kept in memory, \
+                                         tried again every second");
             }
             Ok(()) if self.failing => tracing::info!("audit log is written again"),
             _ => {}

@@ -1,4 +1,5 @@
-//! Counts the writes and the deletions in the WAL over time, so that a mistake stands out. The WAL has requests, not results, so a request that etcd denied counts too.
+//! Counts the writes and the deletions in the WAL over time, so that a mistake stands out. The WAL
+//! has requests, not results, so a request that etcd denied counts too.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -68,8 +69,11 @@ impl Count {
             Operation::DeleteRange(range) if range.range_end.is_empty() => self.deletions += 1,
             Operation::DeleteRange(_) => self.ranges += 1,
             Operation::Txn(txn) => {
-                let all =
-                    txn.success.iter().chain(&txn.failure).filter_map(|operation| operation.request.as_ref());
+                let all = txn
+                    .success
+                    .iter()
+                    .chain(&txn.failure)
+                    .filter_map(|operation| operation.request.as_ref());
                 return all.for_each(|operation| self.add_operation(operation, index));
             }
         }
@@ -108,7 +112,8 @@ pub(crate) struct Steps {
 /// The requests in each step.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
-    /// The counts by the number of the step. If two timelines share a step, the first request is of the earlier timeline.
+    /// The counts by the number of the step. If two timelines share a step, the first request is of
+    /// the earlier timeline.
     pub(crate) steps: BTreeMap<i64, (Count, TimelineId)>,
     /// Number of parts that a later call will count.
     pub(crate) uncounted: usize,
@@ -159,7 +164,12 @@ impl Counter {
             missing.retain(|(part, _)| {
                 let is_read = budget > 0;
                 budget = budget.saturating_sub(
-                    history.sizes.get(part).copied().unwrap_or(READ_BYTES_MAX).max(READ_BYTES_MAX / 500),
+                    history
+                        .sizes
+                        .get(part)
+                        .copied()
+                        .unwrap_or(READ_BYTES_MAX)
+                        .max(READ_BYTES_MAX / 500),
                 );
                 is_read
             });
@@ -167,8 +177,9 @@ impl Counter {
             let mut fetched = prefetch(store, history, missing.iter().map(|(part, _)| *part));
             for (part, name) in missing {
                 let content = parse_part(history.directory(), part, &fetched.next().await?);
-                let counts =
-                    content.map(|content| count(part, &content, name.1)).map_err(|error| error.to_string());
+                let counts = content
+                    .map(|content| count(part, &content, name.1))
+                    .map_err(|error| error.to_string());
                 self.kept += 1 + counts.as_ref().map_or(0, Vec::len);
                 self.parts.insert(name.clone(), counts);
             }

@@ -35,15 +35,21 @@ pub(super) async fn read_description(
 
 impl Recovery<'_> {
     /// Downloads a snapshot of this timeline.
-    pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Metadata), ReplayError> {
+    pub(super) async fn download_full(
+        &self,
+        full: &Full,
+    ) -> Result<(Recovered, Metadata), ReplayError> {
         let name = full.snapshot_name();
-        let (description, stream) =
-            tokio::join!(read_description(self.store, self.cluster, full), self.store.stream(&name));
+        let (description, stream) = tokio::join!(
+            read_description(self.store, self.cluster, full),
+            self.store.stream(&name)
+        );
         let description = description?;
         self.can_read(&description.etcd)?;
 
         let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
-        // Members that take a snapshot of one revision in the same second use the same object name, for different bytes.
+        // Members that take a snapshot of one revision in the same second use the same object name,
+        // for different bytes.
         let entries = full.at_least..=full.at_most.saturating_add(1);
         let is_of_peer = entries.contains(&base.index)
             && base.revision.abs_diff(full.revision) <= entries.end() - entries.start();
@@ -61,7 +67,8 @@ impl Recovery<'_> {
         Ok(self.save(name, self.store.stream(name).await?, 0).await?.0)
     }
 
-    /// Saves the database of a snapshot, which needs `space` bytes. Also returns the database's checksum.
+    /// Saves the database of a snapshot, which needs `space` bytes. Also returns the database's
+    /// checksum.
     async fn save(
         &self,
         name: &str,
@@ -103,16 +110,25 @@ impl Recovery<'_> {
     }
 }
 
-/// Checks that there is space for two copies of a database of this size, which a recovery needs at the same time.
+/// Checks that there is space for two copies of a database of this size, which a recovery needs at
+/// the same time.
 pub(super) fn check_space(scratch: &Path, database: u64) -> Result<(), ReplayError> {
     let needed = database.saturating_mul(2);
     // If the system doesn't know its free space, the recovery may still succeed.
     let Ok(statistics) = rustix::fs::statvfs(scratch) else { return Ok(()) };
     let free = statistics.f_bavail.saturating_mul(statistics.f_frsize);
-    if free < needed { Err(ReplayError::Space { path: scratch.to_owned(), free, needed }) } else { Ok(()) }
+    if free < needed {
+        Err(ReplayError::Space { path: scratch.to_owned(), free, needed })
+    } else {
+        Ok(())
+    }
 }
 
-fn decode(mut decoder: Decoder, mut compressed: Receiver<Bytes>, plain: &Sender<Vec<u8>>) -> io::Result<()> {
+fn decode(
+    mut decoder: Decoder,
+    mut compressed: Receiver<Bytes>,
+    plain: &Sender<Vec<u8>>,
+) -> io::Result<()> {
     while let Some(bytes) = compressed.blocking_recv() {
         for piece in bytes.chunks(PIECE_BYTES) {
             plain.blocking_send(decoder.decode(piece)?).map_err(io::Error::other)?;
@@ -121,7 +137,8 @@ fn decode(mut decoder: Decoder, mut compressed: Receiver<Bytes>, plain: &Sender<
     plain.blocking_send(decoder.finish()?).map_err(io::Error::other)
 }
 
-/// Writes a snapshot without its trailing checksum. Returns the checksum, or `None` if the checksum is wrong.
+/// Writes a snapshot without its trailing checksum. Returns the checksum, or `None` if the checksum
+/// is wrong.
 fn write_database(mut file: File, mut plain: Receiver<Vec<u8>>) -> io::Result<Option<String>> {
     let mut checked = Checked::new();
     while let Some(bytes) = plain.blocking_recv() {

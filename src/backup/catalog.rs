@@ -16,7 +16,8 @@ pub(crate) struct Catalog {
     pub(super) store: String,
     /// The timelines, ordered by the time of their newest backup.
     pub(crate) histories: Vec<History>,
-    /// Names and sizes of the full snapshots, and of etcd-backup-restore's objects in the same directory.
+    /// Names and sizes of the full snapshots, and of etcd-backup-restore's objects in the same
+    /// directory.
     pub(super) snapshots: BTreeMap<String, u64>,
 }
 
@@ -46,7 +47,9 @@ impl Listing {
 
     fn lacks_snapshot(&self) -> bool {
         let is_missing = |full: &Full| !self.snapshots.contains_key(&full.snapshot_name());
-        self.objects.iter().any(|object| matches!(object, Object::Full(_, full) if is_missing(full)))
+        self.objects
+            .iter()
+            .any(|object| matches!(object, Object::Full(_, full) if is_missing(full)))
     }
 
     /// Sorts the objects by timeline.
@@ -61,8 +64,9 @@ impl Listing {
         for timeline in found {
             let id = timeline.cluster;
             let labels = labels.remove(&id).unwrap_or_default();
-            let mut history =
-                History::new(timeline, labels, |full| snapshots.contains_key(&full.snapshot_name()));
+            let mut history = History::new(timeline, labels, |full| {
+                snapshots.contains_key(&full.snapshot_name())
+            });
             history.sizes = sizes.remove(&id).unwrap_or_default();
             histories.push(history);
         }
@@ -84,22 +88,24 @@ impl Catalog {
         )?;
         listing.snapshots = snapshots;
 
-        // A description is created after its snapshot, so only a later list shows that a snapshot is lost.
+        // A description is created after its snapshot, so only a later list shows that a snapshot
+        // is lost.
         if listing.lacks_snapshot() {
             store.visit(SNAPSHOTS, None, |name, size| listing.add(name, size)).await?;
         }
         Ok(listing.finish(store.location().to_string()))
     }
 
-    /// Returns the timelines with backups that an id selects: one timeline, or all timelines of a cluster. Without an id, returns all.
+    /// Returns the timelines with backups that an id selects: one timeline, or all timelines of a
+    /// cluster. Without an id, returns all.
     pub(crate) fn select(&self, id: Option<ClusterId>) -> Vec<&History> {
         let all = || self.histories.iter().filter(|history| history.end().is_some());
         let Some(id) = id else { return all().collect() };
         match all().find(|history| history.id.selector() == id) {
             Some(history) => vec![history],
-            None => {
-                all().filter(|history| TimelineId::for_directory(id, history.directory()).is_some()).collect()
-            }
+            None => all()
+                .filter(|history| TimelineId::for_directory(id, history.directory()).is_some())
+                .collect(),
         }
     }
 
@@ -122,7 +128,8 @@ impl Catalog {
         ids.max_by_key(|id| id.number).unwrap_or(TimelineId { cluster, number: 1 })
     }
 
-    /// Returns the names in the snapshot directory that no timeline describes. These objects are etcd-backup-restore's.
+    /// Returns the names in the snapshot directory that no timeline describes. These objects are
+    /// etcd-backup-restore's.
     pub(crate) fn foreign(&self) -> Vec<String> {
         let mut foreign = self.snapshots.clone();
         for full in self.histories.iter().flat_map(History::described) {
@@ -131,10 +138,12 @@ impl Catalog {
         foreign.into_keys().collect()
     }
 
-    /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on. Includes our snapshots, except imported ones.
+    /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on.
+    /// Includes our snapshots, except imported ones.
     pub(super) fn not_imported(&self) -> Vec<String> {
         let imports = self.histories.iter().filter(|history| history.is_imported());
-        let imported: Vec<String> = imports.flat_map(History::described).map(Full::snapshot_name).collect();
+        let imported: Vec<String> =
+            imports.flat_map(History::described).map(Full::snapshot_name).collect();
         self.snapshots.keys().filter(|name| !imported.contains(name)).cloned().collect()
     }
 

@@ -1,6 +1,10 @@
-//! Encrypts objects before upload, so that access to the store alone doesn't show what a backup contains.
+//! Encrypts objects before upload, so that access to the store alone doesn't show what a backup
+//! contains.
 //!
-//! An encrypted object begins with [`MAGIC`] and a random salt, from which the object's own key is derived. The content follows in segments of 64 KiB, each encrypted with AES-256-GCM. A segment is bound to its position, to the end of the object and to the object's name. So an object can't be truncated, and can't take the place of another object.
+//! An encrypted object begins with [`MAGIC`] and a random salt, from which the object's own key is
+//! derived. The content follows in segments of 64 KiB, each encrypted with AES-256-GCM. A segment
+//! is bound to its position, to the end of the object and to the object's name. So an object can't
+//! be truncated, and can't take the place of another object.
 
 use std::str::FromStr;
 
@@ -25,7 +29,8 @@ const PURPOSE: &[u8] = b"etcd-warden backup";
 #[derive(Clone)]
 struct Key(Zeroizing<[u8; 32]>);
 
-/// The keys for backups. The first key encrypts, and every key decrypts, so that a key can be rotated.
+/// The keys for backups. The first key encrypts, and every key decrypts, so that a key can be
+/// rotated.
 #[derive(Clone, Debug)]
 pub struct Keys(Vec<Key>);
 
@@ -61,12 +66,14 @@ fn parse_key(text: &str) -> Result<Key, NoKey> {
 pub enum CipherError {
     /// The object is encrypted, and no key is given.
     #[error(
-        "it is encrypted: give the key that it was written with, as encryptionKey in the credentials or with --encryption-key"
+        "it is encrypted: give the key that it was written with, as encryptionKey in the \
+         credentials or with --encryption-key"
     )]
     NoKey,
     /// The key is wrong, or the object was changed.
     #[error(
-        "it can't be decrypted: the key is another one, or the object was changed. Give former keys in further lines"
+        "it can't be decrypted: the key is another one, or the object was changed. Give former \
+         keys in further lines"
     )]
     Rejected,
     /// The system has no random numbers, or the object is too long.
@@ -86,10 +93,15 @@ impl Segments {
     fn new(key: &Key, salt: &[u8], name: &str) -> Result<Self, CipherError> {
         let derived = Salt::new(HKDF_SHA256, salt).extract(key.0.as_slice());
         let derived = derived.expand(&[PURPOSE], &AES_256_GCM).map_err(|_| CipherError::Sealing)?;
-        Ok(Self { key: LessSafeKey::new(UnboundKey::from(derived)), name: name.to_owned(), number: 0 })
+        Ok(Self {
+            key: LessSafeKey::new(UnboundKey::from(derived)),
+            name: name.to_owned(),
+            number: 0,
+        })
     }
 
-    /// Returns the nonce of the next segment. No nonce is used twice with a key, since each object has its own key.
+    /// Returns the nonce of the next segment. No nonce is used twice with a key, since each object
+    /// has its own key.
     fn next(&mut self, is_last: bool) -> Result<Nonce, CipherError> {
         let mut nonce = [0; NONCE_LEN];
         let [first, second, third, fourth] = self.number.to_be_bytes();
@@ -179,9 +191,14 @@ enum OpenerState {
 }
 
 /// Decrypts a segment. Keeps only the key that fits.
-fn open(candidates: &mut Vec<Segments>, segment: &[u8], is_last: bool) -> Result<Vec<u8>, CipherError> {
+fn open(
+    candidates: &mut Vec<Segments>,
+    segment: &[u8],
+    is_last: bool,
+) -> Result<Vec<u8>, CipherError> {
     for at in 0..candidates.len() {
-        let opened = candidates.get_mut(at).map(|candidate| candidate.open(segment.to_vec(), is_last));
+        let opened =
+            candidates.get_mut(at).map(|candidate| candidate.open(segment.to_vec(), is_last));
         if let Some(Ok(plain)) = opened {
             candidates.swap(0, at);
             candidates.truncate(1);
@@ -194,7 +211,12 @@ fn open(candidates: &mut Vec<Segments>, segment: &[u8], is_last: bool) -> Result
 impl Opener {
     /// Begins to read an object with this name.
     pub fn new(keys: Option<&Keys>, name: &str) -> Self {
-        Self { keys: keys.cloned(), name: name.to_owned(), state: OpenerState::Begins, rest: Vec::new() }
+        Self {
+            keys: keys.cloned(),
+            name: name.to_owned(),
+            state: OpenerState::Begins,
+            rest: Vec::new(),
+        }
     }
 
     /// Adds bytes. Returns the plaintext that has become available.
@@ -275,7 +297,8 @@ mod tests {
 
     #[test]
     fn what_was_encrypted_is_decrypted_whatever_the_pieces_are() {
-        for length in [0, 1, SEGMENT_BYTES - 1, SEGMENT_BYTES, SEGMENT_BYTES + 1, 3 * SEGMENT_BYTES] {
+        for length in [0, 1, SEGMENT_BYTES - 1, SEGMENT_BYTES, SEGMENT_BYTES + 1, 3 * SEGMENT_BYTES]
+        {
             let content: Vec<u8> = (0..length).map(|at| u8::try_from(at % 251).unwrap()).collect();
             for piece in [1000, SEGMENT_BYTES + TAG_BYTES, usize::MAX] {
                 let encrypted = seal(&content, piece);
@@ -284,7 +307,9 @@ mod tests {
                     content,
                     "{length} {piece}"
                 );
-                assert!(length < 100 || !encrypted.windows(100).any(|part| part == &content[..100]));
+                assert!(
+                    length < 100 || !encrypted.windows(100).any(|part| part == &content[..100])
+                );
             }
         }
     }
@@ -295,12 +320,21 @@ mod tests {
         let encrypted = seal(&content, 4096);
         let rejected = Err(CipherError::Rejected);
         assert_eq!(opened(&encrypted, 4096, Some(&key(8)), "v2/x"), rejected, "another key");
-        assert_eq!(opened(&encrypted, 4096, Some(&key(7)), "v2/y"), rejected, "another object's name");
+        assert_eq!(
+            opened(&encrypted, 4096, Some(&key(7)), "v2/y"),
+            rejected,
+            "another object's name"
+        );
         assert_eq!(opened(&encrypted, 4096, None, "v2/x"), Err(CipherError::NoKey));
 
-        for length in [20, 40, 60, MAGIC.len() + SALT_BYTES + SEGMENT_BYTES + TAG_BYTES, encrypted.len() - 1]
+        for length in
+            [20, 40, 60, MAGIC.len() + SALT_BYTES + SEGMENT_BYTES + TAG_BYTES, encrypted.len() - 1]
         {
-            assert_eq!(opened(&encrypted[..length], 4096, Some(&key(7)), "v2/x"), rejected, "{length}");
+            assert_eq!(
+                opened(&encrypted[..length], 4096, Some(&key(7)), "v2/x"),
+                rejected,
+                "{length}"
+            );
         }
 
         for at in [10, 50, SEGMENT_BYTES + 100, encrypted.len() - 1] {
@@ -312,8 +346,9 @@ mod tests {
 
     #[test]
     fn replaced_key_still_decrypts() {
-        let both: Keys =
-            format!("{}\n{}\n", STANDARD.encode([8; 32]), STANDARD.encode([7; 32])).parse().unwrap();
+        let both: Keys = format!("{}\n{}\n", STANDARD.encode([8; 32]), STANDARD.encode([7; 32]))
+            .parse()
+            .unwrap();
         let content = vec![5; 2 * SEGMENT_BYTES + 9];
         assert_eq!(opened(&seal(&content, 4096), 4096, Some(&both), "v2/x").unwrap(), content);
         assert_eq!(opened(&seal(b"", 1), 9, Some(&both), "v2/x").unwrap(), b"");

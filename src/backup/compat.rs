@@ -1,4 +1,5 @@
-//! The released way to recover step by step along a [`Chain`], as adapters. The commands use `plan` and `prepared`.
+//! The released way to recover step by step along a [`Chain`], as adapters. The commands use `plan`
+//! and `prepared`.
 #![deprecated = "use `etcd-warden backup` instead"]
 #![allow(deprecated, reason = "adapters use each other")]
 
@@ -18,7 +19,10 @@ impl Timeline {
         let history = History::new(self.clone(), Vec::new(), |_| true);
         let wanted = match (choose_fulls(&history, target), target) {
             (Ok(fulls), _) => {
-                return fulls.first().map(|full| self.chain(full)).ok_or(Unrecoverable::Empty(self.cluster));
+                return fulls
+                    .first()
+                    .map(|full| self.chain(full))
+                    .ok_or(Unrecoverable::Empty(self.cluster));
             }
             (Err(Refusal::Unrecoverable(why)), _) => return Err(why),
             (Err(Refusal::NoSnapshot(_)), _) => return Err(Unrecoverable::Empty(self.cluster)),
@@ -51,8 +55,11 @@ impl Recovery<'_> {
     ) -> Result<Recovered, ReplayError> {
         let fulls = vec![chain.full];
         let parts = chain.parts.clone();
-        let history =
-            History::new(Timeline { fulls, parts, ..Timeline::empty(self.cluster) }, Vec::new(), |_| true);
+        let history = History::new(
+            Timeline { fulls, parts, ..Timeline::empty(self.cluster) },
+            Vec::new(),
+            |_| true,
+        );
         let advance = async {
             let last = find_index(self.store, &history, &chain.full, target).await?;
             let mut cursor =
@@ -79,14 +86,20 @@ impl Recovery<'_> {
 }
 
 impl RecoveryError {
-    /// Converts the error for a public function. An error that has no matching variant keeps its message.
+    /// Converts the error for a public function. An error that has no matching variant keeps its
+    /// message.
     pub(super) fn into_replay_error(self) -> ReplayError {
         match self {
             Self::Replay(error) => error,
             Self::Wal { cause, .. } | Self::Full { cause, .. } => *cause,
             Self::Refused(Refusal::Gap { missing, .. }) => ReplayError::Missing(missing),
-            Self::Refused(Refusal::LateRevision { wanted, last }) => ReplayError::Revision { wanted, last },
-            other => ToolsError::Etcd { what: other.to_string(), said: "nothing about it".to_owned() }.into(),
+            Self::Refused(Refusal::LateRevision { wanted, last }) => {
+                ReplayError::Revision { wanted, last }
+            }
+            other => {
+                ToolsError::Etcd { what: other.to_string(), said: "nothing about it".to_owned() }
+                    .into()
+            }
         }
     }
 }

@@ -1,17 +1,20 @@
-//! Compresses snapshots, and decompresses the formats of etcd-backup-restore, which the suffix of a name selects.
+//! Compresses snapshots, and decompresses the formats of etcd-backup-restore, which the suffix of a
+//! name selects.
 
 use std::io::{self, Write as _};
 
 use flate2::write::{GzDecoder, ZlibDecoder};
 use flate2::{Compress, Compression, Crc, FlushCompress};
 
-/// How strongly backups are compressed. Higher levels take several times the CPU, on a member's node.
+/// How strongly backups are compressed. Higher levels take several times the CPU, on a member's
+/// node.
 pub(super) const LEVEL: Compression = Compression::fast();
 
 /// The last bytes of a sync flush, which ends at a byte boundary without ending the stream.
 const SYNC_FLUSH_END: [u8; 4] = [0, 0, 0xff, 0xff];
 
-/// A piece of a gzip file that was compressed on its own, so that several cores can work on one file.
+/// A piece of a gzip file that was compressed on its own, so that several cores can work on one
+/// file.
 #[derive(Debug)]
 pub(super) struct Block {
     bytes: Vec<u8>,
@@ -20,7 +23,8 @@ pub(super) struct Block {
 
 impl Block {
     pub(super) fn compress(plain: &[u8]) -> io::Result<Self> {
-        // With room for more than deflate ever needs, one call is enough. A flush that runs out of room stays incomplete.
+        // With room for more than deflate ever needs, one call is enough. A flush that runs out of
+        // room stays incomplete.
         let mut bytes = Vec::with_capacity(plain.len() + plain.len() / 8 + 1024);
         let mut deflate = Compress::new(LEVEL, false);
         deflate.compress_vec(plain, &mut bytes, FlushCompress::Sync)?;
@@ -142,7 +146,8 @@ mod tests {
             ("v2/Full-1", text.to_vec()),
         ] {
             let mut decoder = Decoder::of(name);
-            let pieces: Vec<u8> = bytes.chunks(3).flat_map(|piece| decoder.decode(piece).unwrap()).collect();
+            let pieces: Vec<u8> =
+                bytes.chunks(3).flat_map(|piece| decoder.decode(piece).unwrap()).collect();
             assert_eq!([pieces, decoder.finish().unwrap()].concat(), text, "{name}");
         }
     }

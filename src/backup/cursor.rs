@@ -65,7 +65,8 @@ impl<'r> Database<'r> {
         Ok(self.replica().await?.apply(request).await?)
     }
 
-    /// Waits until the database contains every request. Returns the current and the compacted revision.
+    /// Waits until the database contains every request. Returns the current and the compacted
+    /// revision.
     async fn revisions(&mut self) -> Result<(i64, i64), ReplayError> {
         let path = self.path();
         if let Some(replica) = &mut self.replica {
@@ -85,7 +86,8 @@ impl<'r> Database<'r> {
         before
     }
 
-    /// Clears the alarms, which belong to members that no longer exist, and stops etcd. Returns the file and its revision.
+    /// Clears the alarms, which belong to members that no longer exist, and stops etcd. Returns the
+    /// file and its revision.
     pub(super) async fn finish(mut self) -> Result<(PathBuf, i64), ReplayError> {
         if self.replica.is_some() || !database::alarms(&self.file)?.is_empty() {
             self.replica().await?.clear_alarms().await?;
@@ -112,14 +114,19 @@ pub(crate) fn prefetch<'p>(
 ) -> Prefetch {
     // A part of unknown size is fetched alone.
     let size = |part: &Part| history.sizes.get(part).copied().unwrap_or(AHEAD);
-    Prefetch::start(store, parts.into_iter().map(|part| (part.name(history.directory()), size(part))))
+    Prefetch::start(
+        store,
+        parts.into_iter().map(|part| (part.name(history.directory()), size(part))),
+    )
 }
 
 /// Returns the parts with the entries from after a snapshot up to `last`.
 pub(crate) fn parts_until(history: &History, full: &Full, last: Option<u64>) -> Vec<Part> {
     let mut parts = history.timeline.chain(full).parts;
     parts.retain(|part| {
-        part.first <= part.last && part.last > full.at_least && last.is_none_or(|last| part.first <= last)
+        part.first <= part.last
+            && part.last > full.at_least
+            && last.is_none_or(|last| part.first <= last)
     });
     parts
 }
@@ -182,7 +189,9 @@ impl<'r> Cursor<'r> {
 
     /// Advances to the target's revision, or for another target to the end of the WAL.
     pub(super) async fn advance_to_target(&mut self, target: Target) -> Result<(), RecoveryError> {
-        let Target::Revision(wanted) = target else { return Ok(self.advance_to(self.wal.last).await?) };
+        let Target::Revision(wanted) = target else {
+            return Ok(self.advance_to(self.wal.last).await?);
+        };
         let (revision, _) = self.advance_to_revision(wanted).await?;
         if revision < wanted {
             return Err(Refusal::LateRevision { wanted, last: revision }.into());
@@ -190,7 +199,8 @@ impl<'r> Cursor<'r> {
         Ok(())
     }
 
-    /// Advances to a revision, as far as the WAL leads. Returns the current and the compacted revision.
+    /// Advances to a revision, as far as the WAL leads. Returns the current and the compacted
+    /// revision.
     async fn advance_to_revision(&mut self, wanted: i64) -> Result<(i64, i64), ReplayError> {
         loop {
             let (revision, compacted) = self.database.revisions().await?;
@@ -199,7 +209,8 @@ impl<'r> Cursor<'r> {
                 return Ok((revision, compacted));
             }
 
-            // A request adds one revision at most. So as many requests as revisions are missing never lead too far.
+            // A request adds one revision at most. So as many requests as revisions are missing
+            // never lead too far.
             self.advance_to(self.index.saturating_add(missing).min(self.wal.last)).await?;
         }
     }
@@ -242,18 +253,22 @@ impl<'r> Cursor<'r> {
         recovery.can_read(&content.header.etcd)?;
 
         self.read.push((part, content.marks().collect()));
-        self.entries.extend(content.records.into_iter().filter_map(|record| match record.content {
-            Some(Content::Entry(entry)) => Some(entry),
-            _ => None,
-        }));
+        self.entries.extend(content.records.into_iter().filter_map(
+            |record| match record.content {
+                Some(Content::Entry(entry)) => Some(entry),
+                _ => None,
+            },
+        ));
 
-        // Two members can upload the same indices at once, and one of these members may have continued another history.
+        // Two members can upload the same indices at once, and one of these members may have
+        // continued another history.
         let mut repeated = self.overlap.iter().zip(&self.entries);
         if let Some((_, entry)) =
             repeated.find(|(earlier, entry)| **earlier != Fingerprint::from_entry(entry))
         {
             let cause = format!(
-                "its entry {} differs from that in the part before it, so the backup mixes two histories",
+                "its entry {} differs from that in the part before it, so the backup mixes two \
+                 histories",
                 entry.index
             );
             let fault = PartError::Damaged(io::Error::other(cause));
@@ -261,12 +276,17 @@ impl<'r> Cursor<'r> {
         }
 
         let next = self.wal.parts.front().map_or(u64::MAX, |next| next.first);
-        self.overlap =
-            self.entries.iter().filter(|entry| entry.index >= next).map(Fingerprint::from_entry).collect();
+        self.overlap = self
+            .entries
+            .iter()
+            .filter(|entry| entry.index >= next)
+            .map(Fingerprint::from_entry)
+            .collect();
         Ok(())
     }
 
-    /// Compares the keys with a hash from the cluster. Returns `false` if the two hashes would cover different revisions.
+    /// Compares the keys with a hash from the cluster. Returns `false` if the two hashes would
+    /// cover different revisions.
     pub(super) async fn compare(&mut self, expected: KeyHash) -> Result<bool, RecoveryError> {
         let (revision, compacted) = self.advance_to_revision(expected.revision).await?;
         if revision < expected.revision
@@ -284,7 +304,8 @@ impl<'r> Cursor<'r> {
         Ok(true)
     }
 
-    /// Waits until the database contains every request, and checks the revision. Returns the file and its revision. etcd may still compact the file.
+    /// Waits until the database contains every request, and checks the revision. Returns the file
+    /// and its revision. etcd may still compact the file.
     pub(super) async fn pause(&mut self) -> Result<(PathBuf, i64), RecoveryError> {
         let (revision, _) = self.database.revisions().await?;
         check_revision(&self.read, self.index, revision)?;

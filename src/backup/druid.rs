@@ -1,6 +1,11 @@
-//! The backups that etcd-backup-restore writes for etcd-druid: full snapshots, and the changes of keys since then.
+//! The backups that etcd-backup-restore writes for etcd-druid: full snapshots, and the changes of
+//! keys since then.
 //!
-//! etcd-backup-restore sends the changes to a running etcd again, where leases expire meanwhile. Here the changes become WAL requests, which [`super::replay`] replays: one request for each revision, so that every key keeps its revisions and its lease. etcd-backup-restore doesn't record users, roles and the TTLs of leases that are newer than the full snapshot, so these are lost.
+//! etcd-backup-restore sends the changes to a running etcd again, where leases expire meanwhile.
+//! Here the changes become WAL requests, which [`super::replay`] replays: one request for each
+//! revision, so that every key keeps its revisions and its lease. etcd-backup-restore doesn't
+//! record users, roles and the TTLs of leases that are newer than the full snapshot, so these are
+//! lost.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +22,8 @@ use crate::pb::walpb::{
     Authentication, DeleteRange, LeaseGrant, Operation, Put, Request, Txn, UserHeader, operation,
 };
 
-/// TTL in seconds of a lease that the full snapshot doesn't contain. This is the TTL of Kubernetes' events, which use most leases.
+/// TTL in seconds of a lease that the full snapshot doesn't contain. This is the TTL of Kubernetes'
+/// events, which use most leases.
 const DEFAULT_TTL_SECONDS: i64 = 3600;
 /// How far the clocks of two members may differ, in seconds.
 const CLOCK_SKEW_SECONDS: i64 = 60;
@@ -25,7 +31,8 @@ const CLOCK_SKEW_SECONDS: i64 = 60;
 /// A snapshot of etcd-backup-restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Whether the snapshot contains everything. A delta has only the changes since the previous snapshot.
+    /// Whether the snapshot contains everything. A delta has only the changes since the previous
+    /// snapshot.
     pub is_full: bool,
     /// Revision of the last change in the snapshot.
     pub revision: i64,
@@ -69,7 +76,8 @@ pub enum ChangesError {
 }
 
 impl Snapshot {
-    /// Parses a name, such as `v2/Incr-00000641-00000700-1766224000.gz`. Returns `None` for other objects.
+    /// Parses a name, such as `v2/Incr-00000641-00000700-1766224000.gz`. Returns `None` for other
+    /// objects.
     pub fn parse(name: &str) -> Option<Self> {
         Self::parse_with_first_revision(name).map(|(snapshot, _)| snapshot)
     }
@@ -92,23 +100,26 @@ impl Snapshot {
     }
 }
 
-/// Returns the newest full snapshot until a time or a revision, and the changes since then. `None` if there is no full
-/// snapshot.
+/// Returns the newest full snapshot until a time or a revision, and the changes since then. `None`
+/// if there is no full snapshot.
 pub fn chain(names: &[String], target: Target) -> Option<Chain> {
     let mut found: Vec<Snapshot> = names.iter().filter_map(|name| Snapshot::parse(name)).collect();
     found.sort_by_key(|snapshot| (snapshot.revision, snapshot.taken));
 
     // By time, since a rewound cluster has lower revisions than before.
-    let fulls = found.iter().filter(|snapshot| snapshot.is_full && precedes_target(snapshot, target));
+    let fulls =
+        found.iter().filter(|snapshot| snapshot.is_full && precedes_target(snapshot, target));
     let full = fulls.max_by_key(|snapshot| snapshot.taken)?.clone();
 
-    // The last changes before the target are in the first delta that was written after the target, so the loop includes that delta.
+    // The last changes before the target are in the first delta that was written after the target,
+    // so the loop includes that delta.
     let mut changes = Vec::new();
 
     // Another member, with another clock, may have written the next delta.
     let earliest = full.taken.as_second() - CLOCK_SKEW_SECONDS;
-    let follows =
-        |snapshot: &&Snapshot| snapshot.revision > full.revision && snapshot.taken.as_second() >= earliest;
+    let follows = |snapshot: &&Snapshot| {
+        snapshot.revision > full.revision && snapshot.taken.as_second() >= earliest
+    };
     for snapshot in found.iter().filter(|snapshot| !snapshot.is_full).filter(follows) {
         changes.push(snapshot.clone());
         if !precedes_target(snapshot, target) {
@@ -128,14 +139,16 @@ fn precedes_target(snapshot: &Snapshot, target: Target) -> bool {
     }
 }
 
-/// Returns a chain to the same state from an earlier full snapshot, if deltas without a gap lead there.
+/// Returns a chain to the same state from an earlier full snapshot, if deltas without a gap lead
+/// there.
 pub(super) fn bypass(mut names: Vec<String>, damaged: &Chain, target: Target) -> Option<Chain> {
     names.retain(|name| *name != damaged.full.name);
     let longer = chain(&names, target)?;
 
     // The deltas of a rewound cluster repeat revisions.
-    let is_one_history =
-        longer.changes.is_sorted_by(|one, next| one.taken <= next.taken && one.revision < next.revision);
+    let is_one_history = longer
+        .changes
+        .is_sorted_by(|one, next| one.taken <= next.taken && one.revision < next.revision);
     let leads_there = longer.newest().revision == damaged.newest().revision
         && find_shortfall(&names, &longer, target).is_none();
     (is_one_history && leads_there).then_some(longer)
@@ -170,7 +183,10 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
 
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
     // A later full snapshot of the same revision shows that nothing was written meanwhile.
-    match all().filter(|snapshot| reaches_target(snapshot, target)).min_by_key(|snapshot| snapshot.taken) {
+    match all()
+        .filter(|snapshot| reaches_target(snapshot, target))
+        .min_by_key(|snapshot| snapshot.taken)
+    {
         Some(next) if next.revision == reached.revision => None,
         Some(_) => Some(Shortfall::Gap { after: reached.revision }),
         None => all().map(|snapshot| snapshot.taken).max().map(|newest| Shortfall::End { newest }),
@@ -219,7 +235,8 @@ fn base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Erro
     STANDARD.decode(text).map_err(serde::de::Error::custom)
 }
 
-/// Reads a delta, and returns the requests that repeat the changes after `revision`, up to a time or another revision.
+/// Reads a delta, and returns the requests that repeat the changes after `revision`, up to a time
+/// or another revision.
 pub fn requests(
     name: &str,
     content: &[u8],
@@ -282,7 +299,8 @@ pub(super) fn read_delta(
         });
         requests.extend(leases.map(|request| encode_as_root(&request)));
 
-        let success = events.into_iter().map(|event| Operation { request: Some(operation(event)) }).collect();
+        let success =
+            events.into_iter().map(|event| Operation { request: Some(operation(event)) }).collect();
         let txn = Some(Txn { success, failure: Vec::new() });
         requests.push(encode_as_root(&Request { txn, ..Request::default() }));
     }
@@ -372,7 +390,11 @@ mod tests {
             (1301, Some(Shortfall::End { newest: at(1300) })),
         ] {
             let target = Target::Time(at(second));
-            assert_eq!(find_shortfall(&names, &chain(&names, target).unwrap(), target), expected, "{second}");
+            assert_eq!(
+                find_shortfall(&names, &chain(&names, target).unwrap(), target),
+                expected,
+                "{second}"
+            );
         }
     }
 
@@ -386,7 +408,15 @@ mod tests {
     fn each_revision_becomes_a_request() {
         let change = |revision: i64, key: &str, r#type: i32, lease: i64, second: i64| {
             json!({
-                "etcdEvent": {"type": r#type, "kv": {"key": STANDARD.encode(key), "value": "eA==", "mod_revision": revision, "lease": lease}},
+                "etcdEvent": {
+                    "type": r#type,
+                    "kv": {
+                        "key": STANDARD.encode(key),
+                        "value": "eA==",
+                        "mod_revision": revision,
+                        "lease": lease
+                    }
+                },
                 "time": Timestamp::from_second(second).unwrap().to_string(),
             })
         };
@@ -401,7 +431,10 @@ mod tests {
         let content = changes(&json!(all));
         let read = |target| {
             let requests = requests("v2/Incr-5-7-1", &content, 5, target).unwrap();
-            requests.iter().map(|request| Request::decode(request.as_slice()).unwrap()).collect::<Vec<_>>()
+            requests
+                .iter()
+                .map(|request| Request::decode(request.as_slice()).unwrap())
+                .collect::<Vec<_>>()
         };
         let requests_ = read(Target::Latest);
         assert_eq!(requests_.len(), 3);

@@ -6,7 +6,8 @@ use super::replay::ReplayError;
 use super::store::StoreError;
 use super::tools::ToolsError;
 
-/// Why a moment isn't recovered. The public error types can't get new variants, since other crates match on the variants.
+/// Why a moment isn't recovered. The public error types can't get new variants, since other crates
+/// match on the variants.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecoveryError {
     /// The store doesn't have the moment.
@@ -19,15 +20,18 @@ pub(crate) enum RecoveryError {
     #[error("{cause}. To accept the loss of all later writes, recover with --before {before}")]
     Wal { cause: Box<ReplayError>, before: u64 },
     /// A delta of etcd-backup-restore is damaged.
-    #[error("{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}")]
+    #[error(
+        "{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}"
+    )]
     Changes { name: String, fault: ChangesError, after: i64 },
     /// A full snapshot of etcd-backup-restore is damaged, and no deltas lead past that snapshot.
-    #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an earlier one", .revision - 1)]
+    #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an \
+             earlier one", .revision - 1)]
     Full { cause: Box<ReplayError>, revision: i64 },
     /// The replay has led to another revision than the cluster had.
     #[error(
-        "the replay reached revision {found}, but the cluster had {expected}: the backup mixes two histories, or is \
-         damaged. Choose an earlier moment"
+        "the replay reached revision {found}, but the cluster had {expected}: the backup mixes two \
+         histories, or is damaged. Choose an earlier moment"
     )]
     Revision { found: i64, expected: i64 },
     /// The first of two moments is later than the second.
@@ -38,8 +42,9 @@ pub(crate) enum RecoveryError {
     Keys(std::io::Error),
     /// The replay has led to other keys than the cluster had.
     #[error(
-        "the backup differs from the cluster: at revision {revision}, the hash of all keys was {expected:08x}, and is \
-         {found:08x}. Take a full snapshot now, and check the members' data: etcdctl endpoint hashkv --cluster"
+        "the backup differs from the cluster: at revision {revision}, the hash of all keys was \
+         {expected:08x}, and is {found:08x}. Take a full snapshot now, and check the members' \
+         data: etcdctl endpoint hashkv --cluster"
     )]
     Differs { revision: i64, expected: u32, found: u32 },
 }

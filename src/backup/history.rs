@@ -1,6 +1,9 @@
-//! A timeline in a store, and the moments that can be recovered according to the names of the timeline's objects.
+//! A timeline in a store, and the moments that can be recovered according to the names of the
+//! timeline's objects.
 //!
-//! A cluster's first timeline is in a directory with the cluster's id. A cluster that is rewound and keeps its id begins another timeline, whose directory is the cluster's id plus the timeline's number.
+//! A cluster's first timeline is in a directory with the cluster's id. A cluster that is rewound
+//! and keeps its id begins another timeline, whose directory is the cluster's id plus the
+//! timeline's number.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +35,11 @@ pub(crate) struct History {
 
 impl History {
     /// Puts the objects of one directory together. `exists` says whether the store has a snapshot.
-    pub(super) fn new(mut timeline: Timeline, labels: Vec<Label>, exists: impl Fn(&Full) -> bool) -> Self {
+    pub(super) fn new(
+        mut timeline: Timeline,
+        labels: Vec<Label>,
+        exists: impl Fn(&Full) -> bool,
+    ) -> Self {
         let of_label = labels.iter().find_map(|label| match label {
             Label::TimelineOf(cluster) => TimelineId::for_directory(*cluster, timeline.cluster),
             _ => None,
@@ -43,7 +50,8 @@ impl History {
         let mut unusable = Vec::new();
         let mut reached = 0;
         timeline.fulls.retain(|full| {
-            // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound cluster.
+            // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound
+            // cluster.
             let is_usable = full.at_most >= reached && exists(full);
             reached = reached.max(full.at_least);
             if !is_usable {
@@ -72,7 +80,8 @@ impl History {
 
     /// Whether a snapshot has fewer entries than an earlier snapshot.
     pub(crate) fn is_behind(&self, full: &Full) -> bool {
-        self.described().any(|earlier| earlier.taken <= full.taken && earlier.at_least > full.at_most)
+        self.described()
+            .any(|earlier| earlier.taken <= full.taken && earlier.at_least > full.at_most)
     }
 
     /// Returns the last entry and the last time that the WAL after a snapshot leads to.
@@ -80,10 +89,12 @@ impl History {
         self.runs.reach(full)
     }
 
-    /// Returns the lowest and the highest index that any object has. `None` if there are only notes.
+    /// Returns the lowest and the highest index that any object has. `None` if there are only
+    /// notes.
     pub(crate) fn indices(&self) -> Option<(u64, u64)> {
         let fulls = self.described().map(|full| (full.at_least, full.at_least));
-        let parts = self.timeline.parts.iter().map(|part| (part.first.saturating_sub(1), part.last));
+        let parts =
+            self.timeline.parts.iter().map(|part| (part.first.saturating_sub(1), part.last));
         fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 
@@ -93,16 +104,24 @@ impl History {
         self.described().map(|full| full.taken).chain(parts).max()
     }
 
-    /// Whether this timeline's cluster began empty, after the end of `other`: another cluster's timeline that nothing has replaced.
+    /// Whether this timeline's cluster began empty, after the end of `other`: another cluster's
+    /// timeline that nothing has replaced.
     pub(crate) fn overshadows(&self, other: &Self) -> bool {
-        // A request adds one revision at most. A restored cluster has a new WAL but keeps its revisions, so its revision exceeds its index.
+        // A request adds one revision at most. A restored cluster has a new WAL but keeps its
+        // revisions, so its revision exceeds its index.
         let began_empty = !self.is_imported()
-            && self.described().all(|full| full.revision.unsigned_abs() <= full.at_most.saturating_add(1));
+            && self
+                .described()
+                .all(|full| full.revision.unsigned_abs() <= full.at_most.saturating_add(1));
         let is_earlier = other.end().is_some() && other.end() <= self.end();
-        began_empty && is_earlier && other.id.cluster != self.id.cluster && other.replaced().is_none()
+        began_empty
+            && is_earlier
+            && other.id.cluster != self.id.cluster
+            && other.replaced().is_none()
     }
 
-    /// Returns when another timeline replaced this timeline, unless this timeline has later backups.
+    /// Returns when another timeline replaced this timeline, unless this timeline has later
+    /// backups.
     pub(crate) fn replaced(&self) -> Option<Timestamp> {
         let end = self.end();
         let times = self.labels.iter().filter_map(|label| match label {
@@ -153,12 +172,16 @@ impl History {
         });
 
         let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
-        seconds.into_iter().map(|(from, until)| Period { from: time(from), until: time(until) }).collect()
+        seconds
+            .into_iter()
+            .map(|(from, until)| Period { from: time(from), until: time(until) })
+            .collect()
     }
 
     /// Returns the parts that have the marks around a time.
     pub(crate) fn parts_around(&self, time: Timestamp) -> Vec<Part> {
-        // A part without marks has the time of the previous part, so the first part with a time has the mark of that time.
+        // A part without marks has the time of the previous part, so the first part with a time has
+        // the mark of that time.
         let parts = || self.timeline.parts.iter().copied();
         let before = parts().filter(|part| part.until < time).rev().max_by_key(|part| part.until);
         let later = || parts().filter(|part| part.until >= time);
@@ -166,7 +189,11 @@ impl History {
 
         // Parts of two members can overlap. The part that ends first may begin after the time.
         let overlapping = later().min_by_key(|part| (part.first, part.until));
-        before.into_iter().chain(overlapping.filter(|part| Some(*part) != after)).chain(after).collect()
+        before
+            .into_iter()
+            .chain(overlapping.filter(|part| Some(*part) != after))
+            .chain(after)
+            .collect()
     }
 }
 

@@ -33,7 +33,8 @@ pub(crate) enum ImportError {
     Taken,
 }
 
-/// Imports a snapshot, and returns the id that selects the snapshot. A snapshot doesn't name its cluster, so the id is derived from the checksum.
+/// Imports a snapshot, and returns the id that selects the snapshot. A snapshot doesn't name its
+/// cluster, so the id is derived from the checksum.
 pub(crate) async fn import(
     file: &SnapshotFile,
     store: &Store,
@@ -48,9 +49,11 @@ pub(crate) async fn import(
         return Ok(id);
     }
 
-    let modified = Timestamp::try_from(file.original.metadata()?.modified()?).unwrap_or(Timestamp::MAX);
+    let modified =
+        Timestamp::try_from(file.original.metadata()?.modified()?).unwrap_or(Timestamp::MAX);
     let limit = latest_date(&catalog);
-    let full = name_snapshot(file.position, modified.min(limit.unwrap_or_else(Timestamp::now)), &catalog);
+    let full =
+        name_snapshot(file.position, modified.min(limit.unwrap_or_else(Timestamp::now)), &catalog);
 
     store.create(&Label::Imported.name(id), Bytes::new()).await?;
     if limit.is_some() {
@@ -66,14 +69,14 @@ pub(crate) async fn import(
     });
 
     let mut upload = store.upload(&full.snapshot_name())?;
-    let (size, sha256) = match copy(stream::iter(pieces), &mut upload, &file.original.to_string_lossy()).await
-    {
-        Ok(copied) => copied,
-        Err(error) => {
-            upload.abort().await;
-            return Err(error.into());
-        }
-    };
+    let (size, sha256) =
+        match copy(stream::iter(pieces), &mut upload, &file.original.to_string_lossy()).await {
+            Ok(copied) => copied,
+            Err(error) => {
+                upload.abort().await;
+                return Err(error.into());
+            }
+        };
 
     if !upload.finish_if_new().await? {
         return Err(ImportError::Taken);
@@ -94,14 +97,22 @@ pub(crate) async fn import(
     Ok(id)
 }
 
-/// Returns the latest time that an import may get, if the store has backups. Copying makes a file look new, so the limit is before the store's newest backup. The limit is also before all backups of etcd-backup-restore, whose deltas would otherwise be applied to the import.
+/// Returns the latest time that an import may get, if the store has backups. Copying makes a file
+/// look new, so the limit is before the store's newest backup. The limit is also before all backups
+/// of etcd-backup-restore, whose deltas would otherwise be applied to the import.
 fn latest_date(catalog: &Catalog) -> Option<Timestamp> {
-    let foreign = catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
-    let own = catalog.histories.iter().filter(|history| !history.is_imported()).filter_map(History::end);
+    let foreign =
+        catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
+    let own =
+        catalog.histories.iter().filter(|history| !history.is_imported()).filter_map(History::end);
     foreign.chain(own.max()).min().map(|limit| limit - SignedDuration::from_secs(1))
 }
 
-fn name_snapshot(Position { index, revision }: Position, taken: Timestamp, catalog: &Catalog) -> Full {
+fn name_snapshot(
+    Position { index, revision }: Position,
+    taken: Timestamp,
+    catalog: &Catalog,
+) -> Full {
     let taken = Timestamp::from_second(taken.as_second().max(0)).unwrap_or_default();
     let mut full = Full { at_least: index, at_most: index, revision, taken };
     while catalog.snapshots.contains_key(&full.snapshot_name()) {

@@ -1,7 +1,8 @@
-//! Reads the databases of two moments, with a single replay if both moments follow from the same snapshot.
+//! Reads the databases of two moments, with a single replay if both moments follow from the same
+//! snapshot.
 //!
-//! The WAL has requests, not results, so a difference needs two databases. The replay pauses at the first moment, and the
-//! file is read directly.
+//! The WAL has requests, not results, so a difference needs two databases. The replay pauses at the
+//! first moment, and the file is read directly.
 
 use std::io;
 use std::path::Path;
@@ -52,7 +53,9 @@ impl Visitor<'_> {
         })
     }
 
-    /// Reads one or two moments. `harvest` gets the database before each compaction in between. Without a later moment, the replay continues as far as the WAL can be read, and `harvest` also gets the last database.
+    /// Reads one or two moments. `harvest` gets the database before each compaction in between.
+    /// Without a later moment, the replay continues as far as the WAL can be read, and `harvest`
+    /// also gets the last database.
     pub(crate) async fn visit<T>(
         &self,
         (from, to): (&Prepared, Option<&Prepared>),
@@ -96,7 +99,8 @@ impl Visitor<'_> {
         let mut cursor = Cursor::new(&recovery, base, Wal::fetch(store, history, &full, last));
         let ends_early = last.is_some() && to.is_some_and(|to| to.target != Target::Latest);
 
-        let mut replay = SharedReplay { history, full, first_target: from.target, ends_early, skipped };
+        let mut replay =
+            SharedReplay { history, full, first_target: from.target, ends_early, skipped };
 
         let earlier = replay.read_moment(&mut cursor, from, *first, read).await?;
         cursor.harvest = harvest;
@@ -150,7 +154,8 @@ struct SharedReplay<'a> {
 }
 
 impl SharedReplay<'_> {
-    /// Advances the cursor to a moment, and reads the database. `index` is the moment's last entry, if known.
+    /// Advances the cursor to a moment, and reads the database. `index` is the moment's last entry,
+    /// if known.
     async fn read_moment<T>(
         &mut self,
         cursor: &mut Cursor<'_>,
@@ -175,16 +180,24 @@ impl SharedReplay<'_> {
 
         let (database, revision) = cursor.pause().await?;
         match moment.target {
-            Target::Revision(expected) if revision > expected && moment.target != self.first_target => {
+            Target::Revision(expected)
+                if revision > expected && moment.target != self.first_target =>
+            {
                 Err(RecoveryError::Reversed)
             }
             Target::Revision(expected) if revision != expected => {
                 Err(RecoveryError::Revision { found: revision, expected })
             }
             _ => {
-                let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
-                let time =
-                    Prepared::time_of_state(moment.target, self.history, &self.full, &marks, cursor.index);
+                let marks: Vec<Mark> =
+                    cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                let time = Prepared::time_of_state(
+                    moment.target,
+                    self.history,
+                    &self.full,
+                    &marks,
+                    cursor.index,
+                );
                 let content = read(&database).map_err(RecoveryError::Keys)?;
                 Ok(Visited { content, revision, time, skipped: std::mem::take(&mut self.skipped) })
             }

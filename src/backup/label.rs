@@ -1,4 +1,5 @@
-//! Empty objects whose names state a fact about a timeline. A release ignores the labels that it doesn't know.
+//! Empty objects whose names state a fact about a timeline. A release ignores the labels that it
+//! doesn't know.
 
 use jiff::Timestamp;
 
@@ -60,7 +61,10 @@ impl Label {
             let [index, revision, compacted, hash] = numbers(path.strip_prefix("hash/")?)?;
             let revision = signed(revision)?;
             let compacted = signed(compacted)?;
-            Self::Hash(Check { index, hash: KeyHash { revision, hash: hash.try_into().ok()?, compacted } })
+            Self::Hash(Check {
+                index,
+                hash: KeyHash { revision, hash: hash.try_into().ok()?, compacted },
+            })
         };
         Some((id.parse().ok()?, label))
     }

@@ -1,6 +1,8 @@
-//! Finds the entry of a time. The WAL has no times, so the backup notes once a second which entry its member has applied.
+//! Finds the entry of a time. The WAL has no times, so the backup notes once a second which entry
+//! its member has applied.
 //!
-//! A mark is made after a linearizable read, and has the time at which etcd's answer arrived. So a mark covers no later write, and every write that is at least [`LATENCY`] older.
+//! A mark is made after a linearizable read, and has the time at which etcd's answer arrived. So a
+//! mark covers no later write, and every write that is at least [`LATENCY`] older.
 
 use std::time::Duration;
 
@@ -10,7 +12,8 @@ use crate::pb::backuppb::Mark;
 
 /// Longest time that etcd may take to answer. A slower answer makes no mark.
 pub(super) const LATENCY: Duration = Duration::from_secs(1);
-/// For how long a mark stands for the cluster's state although something may have been written, in milliseconds.
+/// For how long a mark stands for the cluster's state although something may have been written, in
+/// milliseconds.
 pub(super) const SLACK: i64 = 2000;
 
 /// A time in which entries were written and no marks were made.
@@ -29,7 +32,8 @@ pub(crate) struct Unmarked {
 impl Unmarked {
     /// Returns the gap between two consecutive marks, if the state isn't known throughout.
     fn between(earlier: &Mark, later: &Mark) -> Option<Self> {
-        let is_unknown = later.time.saturating_sub(earlier.time) > SLACK && later.index > earlier.index;
+        let is_unknown =
+            later.time.saturating_sub(earlier.time) > SLACK && later.index > earlier.index;
         is_unknown.then_some(Self {
             from: time_of(earlier),
             until: time_of(later),
@@ -56,12 +60,17 @@ pub(crate) fn time_of(mark: &Mark) -> Timestamp {
 
 /// Returns the unmarked times among marks that are sorted by time.
 pub(super) fn find_unmarked(marks: &[Mark]) -> impl Iterator<Item = Unmarked> {
-    marks.iter().zip(marks.iter().skip(1)).filter_map(|(earlier, later)| Unmarked::between(earlier, later))
+    marks
+        .iter()
+        .zip(marks.iter().skip(1))
+        .filter_map(|(earlier, later)| Unmarked::between(earlier, later))
 }
 
-/// Returns the index of the last entry that was applied at a time. The error is `None` if the marks don't surround the time.
+/// Returns the index of the last entry that was applied at a time. The error is `None` if the marks
+/// don't surround the time.
 pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Unmarked>> {
-    let (earlier, later): (Vec<Mark>, Vec<Mark>) = marks.iter().partition(|mark| time_of(mark) <= time);
+    let (earlier, later): (Vec<Mark>, Vec<Mark>) =
+        marks.iter().partition(|mark| time_of(mark) <= time);
     let index = earlier.iter().map(|mark| mark.index).max().ok_or(None)?;
     let last = Mark { index, ..*earlier.iter().max_by_key(|mark| mark.time).ok_or(None)? };
     if time.as_millisecond() - last.time <= SLACK {
@@ -72,10 +81,11 @@ pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Un
     Unmarked::between(&last, next).map_or(Ok(index), |unmarked| Err(Some(unmarked)))
 }
 
-/// Returns the lowest and the highest revision that the state after an entry can have, by two consecutive marks of one member.
+/// Returns the lowest and the highest revision that the state after an entry can have, by two
+/// consecutive marks of one member.
 ///
-/// etcd reads a status' revision before its index. The revision can include the entry that is being applied, and an
-/// entry adds one revision at most.
+/// etcd reads a status' revision before its index. The revision can include the entry that is being
+/// applied, and an entry adds one revision at most.
 pub(super) fn revisions_at(index: u64, earlier: &Mark, later: &Mark) -> (i64, i64) {
     let entries = |from: u64, to: u64| i64::try_from(to.saturating_sub(from)).unwrap_or(i64::MAX);
     let lowest = later.revision.saturating_sub(entries(index, later.index + 1));
@@ -111,7 +121,11 @@ mod tests {
             (403, Err(None)),
         ] {
             assert_eq!(index_at(&marks, at_second(second)), expected, "{second}");
-            assert_eq!(outage.contains(at_second(second)), expected == Err(Some(outage)), "{second}");
+            assert_eq!(
+                outage.contains(at_second(second)),
+                expected == Err(Some(outage)),
+                "{second}"
+            );
         }
     }
 

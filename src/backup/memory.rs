@@ -17,7 +17,8 @@ pub(crate) fn limit() -> Option<u64> {
 /// Returns the machine's available memory in bytes, if the system reports that figure.
 pub(crate) fn available() -> Option<u64> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
-    let kilobytes = text.lines().find_map(|line| line.strip_prefix("MemAvailable:")?.strip_suffix("kB"))?;
+    let kilobytes =
+        text.lines().find_map(|line| line.strip_prefix("MemAvailable:")?.strip_suffix("kB"))?;
     kilobytes.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 

@@ -1,10 +1,11 @@
 //! Backs etcd up to an object store, and provides point-in-time recovery.
 //!
-//! A backup consists of full snapshots, and of the cluster's own write-ahead log (WAL) since then. To recover a moment, an
-//! unmodified etcd replays the WAL on top of a snapshot. So leases, users, roles and revisions are as they were.
+//! A backup consists of full snapshots, and of the cluster's own write-ahead log (WAL) since then.
+//! To recover a moment, an unmodified etcd replays the WAL on top of a snapshot. So leases, users,
+//! roles and revisions are as they were.
 //!
-//! [`ship`] uploads a backup. For a recovery, `catalog` lists the store, `plan` chooses the objects, and `prepared`
-//! carries the plan out.
+//! [`ship`] uploads a backup. For a recovery, `catalog` lists the store, `plan` chooses the
+//! objects, and `prepared` carries the plan out.
 //!
 //! `docs/backup-format.md` describes the objects.
 

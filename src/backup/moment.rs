@@ -4,20 +4,26 @@ use super::timeline::{Target, Timeline};
 pub use crate::util::moment::{Moment, NoMoment};
 
 impl Moment {
-    /// Returns the timeline that has the moment. `timelines` has all clusters, ordered by their newest backup.
+    /// Returns the timeline that has the moment. `timelines` has all clusters, ordered by their
+    /// newest backup.
     #[deprecated = "use `etcd-warden backup` instead"]
     pub fn timeline(&self, mut timelines: Vec<Timeline>) -> Option<Timeline> {
         let at = match (self.cluster, self.target) {
-            (Some(cluster), _) => timelines.iter().position(|timeline| timeline.cluster == cluster)?,
-            // After a recovery, the cluster goes on under another id, and with much higher revisions.
+            (Some(cluster), _) => {
+                timelines.iter().position(|timeline| timeline.cluster == cluster)?
+            }
+            // After a recovery, the cluster goes on under another id, and with much higher
+            // revisions.
             (None, Target::Time(time)) => {
-                let contains =
-                    |timeline: &Timeline| timeline.periods().iter().any(|period| period.contains(time));
+                let contains = |timeline: &Timeline| {
+                    timeline.periods().iter().any(|period| period.contains(time))
+                };
                 timelines.iter().rposition(contains).unwrap_or(timelines.len().checked_sub(1)?)
             }
             (None, Target::Revision(revision)) => {
-                let begins =
-                    |timeline: &Timeline| timeline.fulls.iter().any(|full| full.revision <= revision);
+                let begins = |timeline: &Timeline| {
+                    timeline.fulls.iter().any(|full| full.revision <= revision)
+                };
                 timelines.iter().rposition(begins).unwrap_or(timelines.len().checked_sub(1)?)
             }
             (None, Target::Latest | Target::Before(_)) => timelines.len().checked_sub(1)?,
@@ -47,7 +53,10 @@ mod tests {
             "revision 9 of 1f",
             "latest of 1f",
         ] {
-            assert_eq!(text.parse::<Moment>().map(|moment| moment.to_string()).as_deref(), Ok(text));
+            assert_eq!(
+                text.parse::<Moment>().map(|moment| moment.to_string()).as_deref(),
+                Ok(text)
+            );
         }
         for text in [
             "",
@@ -86,8 +95,9 @@ mod tests {
         };
 
         let found = || timelines([full(1, 10), full(2, 30)]);
-        let chosen =
-            |target, cluster| Moment { target, cluster }.timeline(found()).map(|timeline| timeline.cluster.0);
+        let chosen = |target, cluster| {
+            Moment { target, cluster }.timeline(found()).map(|timeline| timeline.cluster.0)
+        };
         assert_eq!(chosen(Target::Latest, None), Some(2));
         assert_eq!(chosen(Target::Time(at(10)), None), Some(1));
         assert_eq!(chosen(Target::Time(at(20)), None), Some(2), "says what can be recovered");

@@ -1,4 +1,5 @@
-//! The names of objects in a store. A list of the names is enough to know which moments can be recovered.
+//! The names of objects in a store. A list of the names is enough to know which moments can be
+//! recovered.
 
 use jiff::Timestamp;
 
@@ -6,7 +7,8 @@ use crate::member::ClusterId;
 
 /// A full snapshot.
 ///
-/// A snapshot contains a little more than its member had applied at the request. So the last entry is known only within two bounds.
+/// A snapshot contains a little more than its member had applied at the request. So the last entry
+/// is known only within two bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full {
     /// The lower bound for the index of the snapshot's last entry.
@@ -41,14 +43,16 @@ pub enum Object {
     Note(ClusterId, Note),
 }
 
-/// A note about the backups of a cluster. The object is empty, and its name has all the information.
+/// A note about the backups of a cluster. The object is empty, and its name has all the
+/// information.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
     /// A full snapshot was asked for at this time, in seconds.
     FullWanted(Timestamp),
     /// A backup process has exited at this time, in seconds, after uploading everything.
     Ended(Timestamp),
-    /// The member whose WAL is uploaded has led the cluster since this time, in seconds. A follower takes over.
+    /// The member whose WAL is uploaded has led the cluster since this time, in seconds. A follower
+    /// takes over.
     Leads(Timestamp),
     /// The backup was recovered, and matched the cluster's content.
     Verified {
@@ -159,7 +163,8 @@ impl Object {
             "log" => {
                 let [first, last, until] = numbers(file.strip_suffix(".gz")?)?;
                 let until = Timestamp::from_millisecond(until.try_into().ok()?).ok()?;
-                (first <= last.checked_add(1)?).then_some(Self::Part(cluster, Part { first, last, until }))
+                (first <= last.checked_add(1)?)
+                    .then_some(Self::Part(cluster, Part { first, last, until }))
             }
             "note" => Note::parse(file).map(|note| Self::Note(cluster, note)),
             _ => None,

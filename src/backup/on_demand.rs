@@ -27,12 +27,18 @@ pub(crate) struct SnapshotRequest<'a> {
 impl<'a> SnapshotRequest<'a> {
     /// Writes the note.
     pub(crate) async fn send(store: &'a Store, history: &'a History) -> Result<Self, StoreError> {
-        // Names have whole seconds. A snapshot with a later second than the note has begun after the note.
+        // Names have whole seconds. A snapshot with a later second than the note has begun after
+        // the note.
         let now = Timestamp::now();
         let fraction = Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into());
         sleep(Duration::from_secs(1).saturating_sub(fraction)).await;
 
-        let at = history.timeline.fulls.iter().map(|full| full.taken).fold(next_second(now), Timestamp::max);
+        let at = history
+            .timeline
+            .fulls
+            .iter()
+            .map(|full| full.taken)
+            .fold(next_second(now), Timestamp::max);
         store.create(&Note::FullWanted(at).name(history.directory()), Bytes::new()).await?;
         Ok(Self { store, history, at })
     }
@@ -59,7 +65,9 @@ impl<'a> SnapshotRequest<'a> {
         let is_done = notes.iter().all(|listed| listed.object != note);
         let fulls = self.store.list_after(&format!("{OWN}/{directory}/full"), "").await?;
         let new = fulls.into_iter().filter_map(|listed| match listed.object {
-            Object::Full(_, full) if !before.contains(&full) && (is_done || full.taken > self.at) => {
+            Object::Full(_, full)
+                if !before.contains(&full) && (is_done || full.taken > self.at) =>
+            {
                 Some(full)
             }
             _ => None,

@@ -1,7 +1,8 @@
-//! The format of a part of the WAL: a header, then entries and marks, each prefixed with its length, all compressed with gzip.
+//! The format of a part of the WAL: a header, then entries and marks, each prefixed with its
+//! length, all compressed with gzip.
 //!
-//! `proto/backup.proto` defines the messages. Entries have no time, so marks say which entry the member had applied at
-//! which time.
+//! `proto/backup.proto` defines the messages. Entries have no time, so marks say which entry the
+//! member had applied at which time.
 
 use std::io::{self, BufWriter, Read as _, Write as _};
 
@@ -19,7 +20,8 @@ use crate::pb::backuppb::{Header, Mark, Record};
 /// The version of the format.
 const VERSION: u32 = 1;
 
-/// Maximum uncompressed size of a part, in bytes. A usual part has a few megabytes, but a single entry can be larger.
+/// Maximum uncompressed size of a part, in bytes. A usual part has a few megabytes, but a single
+/// entry can be larger.
 const SIZE_MAX: u64 = 2 << 30;
 /// How much is compressed at once, in bytes.
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -43,11 +45,14 @@ pub enum PartError {
     #[error("it is damaged: {0}")]
     Message(#[from] prost::DecodeError),
     /// A later release has written the part in another format.
-    #[error("it has format {0}: use the release of etcd-warden that has written it, or a later one")]
+    #[error(
+        "it has format {0}: use the release of etcd-warden that has written it, or a later one"
+    )]
     Newer(u32),
 }
 
-/// Writes a part that begins with entry `first`. The WAL before that entry is complete until `since`. Returns the part's description and bytes.
+/// Writes a part that begins with entry `first`. The WAL before that entry is complete until
+/// `since`. Returns the part's description and bytes.
 pub fn write<'r>(
     header: &Header,
     first: u64,
@@ -56,13 +61,16 @@ pub fn write<'r>(
 ) -> io::Result<(object::Part, Bytes)> {
     // Each write is a call of the compressor, and entries are small.
     let mut encoder = BufWriter::with_capacity(BUFFER_BYTES, GzEncoder::new(Vec::new(), LEVEL));
-    encoder.write_all(&Header { version: VERSION, ..header.clone() }.encode_length_delimited_to_vec())?;
+    encoder.write_all(
+        &Header { version: VERSION, ..header.clone() }.encode_length_delimited_to_vec(),
+    )?;
     let mut part = object::Part { first, last: first.saturating_sub(1), until: since };
     for record in records {
         match &record.content {
             Some(Content::Entry(entry)) => part.last = entry.index,
             Some(Content::Mark(mark)) => {
-                part.until = part.until.max(Timestamp::from_millisecond(mark.time).unwrap_or(since));
+                part.until =
+                    part.until.max(Timestamp::from_millisecond(mark.time).unwrap_or(since));
             }
             None => {}
         }
@@ -139,8 +147,13 @@ mod tests {
     }
 
     fn part() -> (object::Part, Bytes) {
-        write(&header(), 5, at_millisecond(0), [entry(5), mark(1000, 5), entry(6), mark(2000, 6)].iter())
-            .unwrap()
+        write(
+            &header(),
+            5,
+            at_millisecond(0),
+            [entry(5), mark(1000, 5), entry(6), mark(2000, 6)].iter(),
+        )
+        .unwrap()
     }
 
     #[test]
@@ -173,7 +186,9 @@ mod tests {
     #[test]
     fn part_of_a_later_release_is_rejected() {
         let mut encoder = GzEncoder::new(Vec::new(), LEVEL);
-        encoder.write_all(&Header { version: 2, ..header() }.encode_length_delimited_to_vec()).unwrap();
+        encoder
+            .write_all(&Header { version: 2, ..header() }.encode_length_delimited_to_vec())
+            .unwrap();
         let error = PartContent::read(&encoder.finish().unwrap()).unwrap_err();
         assert!(matches!(error, PartError::Newer(2)), "{error}");
     }

@@ -1,6 +1,8 @@
 //! The entries that a member has applied, and that the store doesn't contain yet.
 //!
-//! Several members can be backed up at the same time. Each member uploads only what no other member has uploaded, and the member that uploaded last is the first to upload again. So one member works, and another member takes over after a failure.
+//! Several members can be backed up at the same time. Each member uploads only what no other member
+//! has uploaded, and the member that uploaded last is the first to upload again. So one member
+//! works, and another member takes over after a failure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -43,7 +45,8 @@ enum UploadTurn {
 }
 
 impl UploadTurn {
-    /// Returns how long this member waits, in percent of the working member's time: with entries, and without.
+    /// Returns how long this member waits, in percent of the working member's time: with entries,
+    /// and without.
     const fn percent(self) -> (u32, u32) {
         match self {
             Self::Working => (100, 100),
@@ -60,7 +63,14 @@ impl Pending {
     /// `is_working` says that this member has just taken a full snapshot.
     pub fn new(first: u64, is_working: bool, now: Instant) -> Self {
         let turn = if is_working { UploadTurn::Working } else { UploadTurn::StandIn };
-        Self { records: VecDeque::new(), first, added: VecDeque::new(), size: 0, changed: now, turn }
+        Self {
+            records: VecDeque::new(),
+            first,
+            added: VecDeque::new(),
+            size: 0,
+            changed: now,
+            turn,
+        }
     }
 
     /// Returns the index of the first pending entry.
@@ -83,7 +93,8 @@ impl Pending {
         self.turn = UploadTurn::TakesOver;
     }
 
-    /// Adds the next entries, and the mark of what the member had applied when these entries were complete.
+    /// Adds the next entries, and the mark of what the member had applied when these entries were
+    /// complete.
     pub fn add(&mut self, mut entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
         // A member that lags reads entries that another member has uploaded.
         entries.retain(|entry| entry.index >= self.first);
@@ -93,9 +104,12 @@ impl Pending {
         }
 
         self.size += entries.iter().map(|entry| entry.data.len()).sum::<usize>();
-        self.records.extend(entries.into_iter().map(|entry| Record { content: Some(Content::Entry(entry)) }));
+        self.records.extend(
+            entries.into_iter().map(|entry| Record { content: Some(Content::Entry(entry)) }),
+        );
         if let Some(mark) = mark {
-            // The first mark of an index says when the entry was applied, and the last mark says until when nothing followed.
+            // The first mark of an index says when the entry was applied, and the last mark says
+            // until when nothing followed.
             let has_same_index = |record: &&Record| matches!(record.content, Some(Content::Mark(Mark { index, .. })) if index == mark.index);
             if self.records.iter().rev().take(2).filter(has_same_index).count() == 2 {
                 self.records.pop_back();
@@ -123,13 +137,18 @@ impl Pending {
 
     /// Returns the pending records before the entry with an index.
     pub(super) fn records_before(&self, index: u64) -> impl DoubleEndedIterator<Item = &Record> {
-        let is_later =
-            |record: &Record| matches!(&record.content, Some(Content::Entry(entry)) if entry.index >= index);
+        let is_later = |record: &Record| matches!(&record.content, Some(Content::Entry(entry)) if entry.index >= index);
         self.records.range(..self.records.iter().position(is_later).unwrap_or(self.records.len()))
     }
 
-    /// Returns the records to upload, or `None` if no upload is due. With `is_end`, all entries are due at once.
-    pub fn due(&self, period: Duration, is_end: bool, now: Instant) -> Option<impl Iterator<Item = &Record>> {
+    /// Returns the records to upload, or `None` if no upload is due. With `is_end`, all entries are
+    /// due at once.
+    pub fn due(
+        &self,
+        period: Duration,
+        is_end: bool,
+        now: Instant,
+    ) -> Option<impl Iterator<Item = &Record>> {
         let (busy, idle) = self.turn.percent();
         let is_due = if let Some((added, _)) = self.added.front() {
             let is_large = self.size >= PART / 100 * busy as usize;
@@ -149,7 +168,8 @@ impl Pending {
     fn drop_until(&mut self, part: &Part, now: Instant) {
         let last = part.last;
         while self.records.front().is_some_and(|record| is_stored_in(part, record)) {
-            if let Some(Record { content: Some(Content::Entry(entry)) }) = self.records.pop_front() {
+            if let Some(Record { content: Some(Content::Entry(entry)) }) = self.records.pop_front()
+            {
                 self.size = self.size.saturating_sub(entry.data.len());
             }
         }
@@ -168,7 +188,8 @@ fn is_stored_in(part: &Part, record: &Record) -> bool {
         Some(Content::Entry(entry)) => entry.index <= part.last,
         // A later mark of the last entry says until when nothing followed.
         Some(Content::Mark(mark)) => {
-            mark.index < part.last || (mark.index == part.last && mark.time <= part.until.as_millisecond())
+            mark.index < part.last
+                || (mark.index == part.last && mark.time <= part.until.as_millisecond())
         }
         None => true,
     }

@@ -1,4 +1,5 @@
-//! Recovers a moment from whatever a store contains: the backups of etcd-warden, or the backups of etcd-druid.
+//! Recovers a moment from whatever a store contains: the backups of etcd-warden, or the backups of
+//! etcd-druid.
 
 use std::path::Path;
 
@@ -37,9 +38,11 @@ pub(crate) struct Prepared {
 /// The objects that a recovery reads.
 #[derive(Debug)]
 pub(crate) enum Source {
-    /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay finds that entry.
+    /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay
+    /// finds that entry.
     Wal { history: Box<History>, fulls: Vec<Full>, last: Option<u64> },
-    /// Backups of etcd-druid, the size of each delta, and the chain to use if the full snapshot is damaged.
+    /// Backups of etcd-druid, the size of each delta, and the chain to use if the full snapshot is
+    /// damaged.
     Druid { chain: druid::Chain, sizes: Vec<u64>, bypass: Option<druid::Chain> },
 }
 
@@ -47,7 +50,8 @@ pub(crate) enum Source {
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) recovered: Recovered,
-    /// The cluster had this state at some time in this period. The period has no end if no mark follows the last entry.
+    /// The cluster had this state at some time in this period. The period has no end if no mark
+    /// follows the last entry.
     pub(crate) time: Period,
     /// Why newer snapshots weren't used.
     pub(crate) skipped: Vec<ReplayError>,
@@ -68,15 +72,25 @@ pub(super) struct Start {
 
 impl Prepared {
     /// Plans the recovery of a moment. With `of_druid`, only the backups of etcd-druid count.
-    pub(crate) async fn read(store: &Store, moment: Moment, of_druid: bool) -> Result<Self, RecoveryError> {
+    pub(crate) async fn read(
+        store: &Store,
+        moment: Moment,
+        of_druid: bool,
+    ) -> Result<Self, RecoveryError> {
         let mut catalog = Catalog::read(store).await?;
         let target = moment.target;
-        if matches!(target, Target::Revision(_)) && (catalog.histories.len() > 1 || has_deltas(&catalog)) {
+        if matches!(target, Target::Revision(_))
+            && (catalog.histories.len() > 1 || has_deltas(&catalog))
+        {
             for history in &mut catalog.histories {
                 let last = history.indices().map(|(_, last)| last);
-                let newest =
-                    history.timeline.fulls.last().filter(|full| Some(history.reach(full).last) == last);
-                // If the end of the WAL is cut off or can't be read, the timeline may have any revision.
+                let newest = history
+                    .timeline
+                    .fulls
+                    .last()
+                    .filter(|full| Some(history.reach(full).last) == last);
+                // If the end of the WAL is cut off or can't be read, the timeline may have any
+                // revision.
                 if let Some(newest) = newest {
                     history.last_revision = read_last_revision(store, history, newest).await.ok();
                 }
@@ -92,13 +106,19 @@ impl Prepared {
             }
             Plan::Druid(chain) => {
                 let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
-                let sizes = chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
-                Source::Druid { bypass: druid::bypass(catalog.not_imported(), &chain, target), chain, sizes }
+                let sizes =
+                    chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
+                Source::Druid {
+                    bypass: druid::bypass(catalog.not_imported(), &chain, target),
+                    chain,
+                    sizes,
+                }
             }
         };
 
         let newest = catalog.select(None).pop().map(|history| history.id);
-        let is_former = matches!(&source, Source::Wal { history, .. } if Some(history.id) != newest);
+        let is_former =
+            matches!(&source, Source::Wal { history, .. } if Some(history.id) != newest);
         Ok(Self { target, source, highest_revision: highest_revision(&catalog), is_former })
     }
 
@@ -110,15 +130,18 @@ impl Prepared {
         }
     }
 
-    /// Fails if a replay might not reach the wanted revision. For callers that can't afford to try the replay.
+    /// Fails if a replay might not reach the wanted revision. For callers that can't afford to try
+    /// the replay.
     pub(crate) async fn check_revision(&self, store: &Store) -> Result<(), RecoveryError> {
-        let (Source::Wal { history, fulls, .. }, Target::Revision(wanted)) = (&self.source, self.target)
+        let (Source::Wal { history, fulls, .. }, Target::Revision(wanted)) =
+            (&self.source, self.target)
         else {
             return Ok(());
         };
 
-        let highest_in =
-            |full: &Full| full.revision.saturating_add_unsigned(full.at_most.saturating_sub(full.at_least));
+        let highest_in = |full: &Full| {
+            full.revision.saturating_add_unsigned(full.at_most.saturating_sub(full.at_least))
+        };
         let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
             let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
             return Err(Refusal::UncertainRevision { wanted, certain }.into());
@@ -128,7 +151,8 @@ impl Prepared {
         if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
     }
 
-    /// Returns the earliest minor of etcd that can recover the moment, according to the snapshot and the last part.
+    /// Returns the earliest minor of etcd that can recover the moment, according to the snapshot
+    /// and the last part.
     pub(crate) async fn least_minor(&self, store: &Store) -> Option<Minor> {
         let Source::Wal { history, fulls, last } = &self.source else { return None };
         let directory = history.directory();
@@ -136,7 +160,9 @@ impl Prepared {
 
         // An unreadable object is no error here, since the recovery handles that case itself.
         let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.etcd);
-        let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else { return first };
+        let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else {
+            return first;
+        };
         let Ok(content) = read_part(store, directory, &part).await else { return first };
         first.max(Minor::of_version(&content.header.etcd))
     }
@@ -153,9 +179,11 @@ impl Prepared {
         let recovery = Recovery { store, cluster, tools, scratch, progress };
         let (recovered, time, skipped, lacks_v2) = match &self.source {
             Source::Wal { history, fulls, last } => {
-                // The WAL is fetched while the snapshot is read. Mostly, the first snapshot is used.
+                // The WAL is fetched while the snapshot is read. Mostly, the first snapshot is
+                // used.
                 let early = fulls.first().map(|best| Wal::fetch(store, history, best, *last));
-                let Start { full, base, skipped, lacks_v2 } = self.download_first(&recovery, fulls).await?;
+                let Start { full, base, skipped, lacks_v2 } =
+                    self.download_first(&recovery, fulls).await?;
                 let wal = match early {
                     Some(wal) if fulls.first() == Some(&full) => wal,
                     early => {
@@ -166,12 +194,17 @@ impl Prepared {
                 };
 
                 let mut cursor = Cursor::new(&recovery, base, wal);
-                cursor.advance_to_target(self.target).await.map_err(|error| error.after(cursor.index))?;
+                cursor
+                    .advance_to_target(self.target)
+                    .await
+                    .map_err(|error| error.after(cursor.index))?;
 
-                let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                let marks: Vec<Mark> =
+                    cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
                 let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
                 let recovered = cursor.finish().await?;
-                let time = Self::time_of_state(self.target, history, &full, &marks, recovered.index);
+                let time =
+                    Self::time_of_state(self.target, history, &full, &marks, recovered.index);
                 (recovered, time, skipped, lacks_v2)
             }
             Source::Druid { chain, sizes, bypass } => {
@@ -188,7 +221,10 @@ impl Prepared {
                             };
 
                             let sizes = vec![AHEAD; longer.changes.len()];
-                            (recover_of_druid(&recovery, longer, &sizes, self.target).await?, vec![damage])
+                            (
+                                recover_of_druid(&recovery, longer, &sizes, self.target).await?,
+                                vec![damage],
+                            )
                         }
                         recovered => (recovered?, Vec::new()),
                     };
@@ -229,7 +265,8 @@ impl Prepared {
                     Some(Refusal::EarlyRevision { wanted, first: base.revision })
                 }
                 Target::Before(index) if base.index >= index => {
-                    let last = self.history().map_or(base.index, |history| history.reach(full).last);
+                    let last =
+                        self.history().map_or(base.index, |history| history.reach(full).last);
                     Some(Refusal::Index { index, ranges: vec![(base.index + 1, last + 1)] })
                 }
                 _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
@@ -251,11 +288,16 @@ impl Prepared {
         index: u64,
     ) -> Period {
         let Reach { last, until: end } = history.reach(full);
-        let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
+        let from = marks
+            .iter()
+            .rfind(|mark| mark.index <= index)
+            .map_or(full.taken, time_of)
+            .max(full.taken);
 
         let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
         let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
-        let (from, until) = match (target, marked.or_else(|| find_time_after(history, index, from))) {
+        let (from, until) = match (target, marked.or_else(|| find_time_after(history, index, from)))
+        {
             (Target::Time(time), _) => (time, time),
             (_, None) => (from, Timestamp::MAX),
             // Entries after the last mark of a chain are younger than its end.
@@ -266,10 +308,12 @@ impl Prepared {
     }
 }
 
-/// Returns the time of the first part that has a mark of an entry or of a later entry, and is later than `from`.
+/// Returns the time of the first part that has a mark of an entry or of a later entry, and is later
+/// than `from`.
 fn find_time_after(history: &History, index: u64, from: Timestamp) -> Option<Timestamp> {
-    // A part that begins after the entry has only marks of this entry or of later entries. A part without marks has the
-    // time of the previous part. An overlapping part, from another member, can have earlier marks.
+    // A part that begins after the entry has only marks of this entry or of later entries. A part
+    // without marks has the time of the previous part. An overlapping part, from another member,
+    // can have earlier marks.
     let (before, after): (Vec<Part>, Vec<Part>) =
         history.timeline.parts.iter().partition(|part| part.first <= index);
     let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
@@ -310,7 +354,11 @@ pub(super) fn mark_of(full: &Full) -> Mark {
 }
 
 /// Returns the revision of the last mark that the WAL after a snapshot has.
-async fn read_last_revision(store: &Store, history: &History, full: &Full) -> Result<i64, ReplayError> {
+async fn read_last_revision(
+    store: &Store,
+    history: &History,
+    full: &Full,
+) -> Result<i64, ReplayError> {
     let parts: Vec<Part> = history.timeline.chain(full).parts;
     for part in parts.iter().rev() {
         if let Some(revision) = read_part(store, history.directory(), part).await?.revision() {
@@ -324,9 +372,12 @@ async fn read_last_revision(store: &Store, history: &History, full: &Full) -> Re
 fn highest_revision(catalog: &Catalog) -> i64 {
     let own = catalog.histories.iter().flat_map(|history| {
         let last = history.indices().map_or(0, |(_, last)| last);
-        history.described().map(move |full| full.revision.saturating_add_unsigned(last - full.at_least))
+        history
+            .described()
+            .map(move |full| full.revision.saturating_add_unsigned(last - full.at_least))
     });
-    let foreign = catalog.snapshots.keys().filter_map(|name| Some(druid::Snapshot::parse(name)?.revision));
+    let foreign =
+        catalog.snapshots.keys().filter_map(|name| Some(druid::Snapshot::parse(name)?.revision));
     own.chain(foreign).max().unwrap_or_default()
 }
 
@@ -351,11 +402,18 @@ async fn recover_of_druid(
         }
 
         let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
-        let delta =
-            delta.map_err(|fault| RecoveryError::Changes { name: name.clone(), fault, after: expected })?;
+        let delta = delta.map_err(|fault| RecoveryError::Changes {
+            name: name.clone(),
+            fault,
+            after: expected,
+        })?;
         if target == Target::Latest && delta.revision < *revision {
             let fault = ChangesError::Missing(delta.revision + 1);
-            return Err(RecoveryError::Changes { name: name.clone(), fault, after: delta.revision });
+            return Err(RecoveryError::Changes {
+                name: name.clone(),
+                fault,
+                after: delta.revision,
+            });
         }
 
         if delta.revision > expected {
@@ -390,10 +448,13 @@ mod tests {
     fn overlapping_part_says_nothing_about_the_last_entry() {
         let (cluster, at) = (ClusterId(7 << 32), |second| Timestamp::from_second(second).unwrap());
         let full = Full { at_least: 10, at_most: 10, revision: 10, taken: at(100) };
-        let parts = [110, 111].map(|until| Part { first: 11, last: 20, until: at(until) }.name(cluster));
-        let catalog = Catalog::of_names([[full.name(cluster), full.snapshot_name()], parts].concat());
+        let parts =
+            [110, 111].map(|until| Part { first: 11, last: 20, until: at(until) }.name(cluster));
+        let catalog =
+            Catalog::of_names([[full.name(cluster), full.snapshot_name()], parts].concat());
         let marks = [Mark { time: 110_000, index: 19, revision: 19 }];
-        let time = Prepared::time_of_state(Target::Latest, &catalog.histories[0], &full, &marks, 20);
+        let time =
+            Prepared::time_of_state(Target::Latest, &catalog.histories[0], &full, &marks, 20);
         assert_eq!((time.from, time.until), (at(110), Timestamp::MAX));
     }
 
@@ -401,8 +462,10 @@ mod tests {
     fn entries_between_the_last_mark_and_a_gap_have_a_period() {
         let at = |second| Timestamp::from_second(second).unwrap();
         let full = Full { at_least: 9, at_most: 9, revision: 9, taken: at(10) };
-        let parts =
-            vec![Part { first: 10, last: 50, until: at(20) }, Part { first: 70, last: 80, until: at(30) }];
+        let parts = vec![
+            Part { first: 10, last: 50, until: at(20) },
+            Part { first: 70, last: 80, until: at(30) },
+        ];
         let timeline = Timeline { fulls: vec![full], parts, ..Timeline::empty(ClusterId(7 << 32)) };
         let history = History::new(timeline, Vec::new(), |_| true);
 

@@ -51,9 +51,13 @@ pub enum RecoverError {
 impl From<RecoveryError> for RecoverError {
     fn from(error: RecoveryError) -> Self {
         match error {
-            RecoveryError::Refused(Refusal::NoBackup { store, which }) => Self::None { store, which },
+            RecoveryError::Refused(Refusal::NoBackup { store, which }) => {
+                Self::None { store, which }
+            }
             RecoveryError::Refused(Refusal::Unrecoverable(why)) => why.into(),
-            RecoveryError::Refused(Refusal::NoSnapshot(id)) => Unrecoverable::Empty(id.cluster).into(),
+            RecoveryError::Refused(Refusal::NoSnapshot(id)) => {
+                Unrecoverable::Empty(id.cluster).into()
+            }
             RecoveryError::Refused(Refusal::NoRequests) => Self::NoRequests,
             RecoveryError::Changes { name, fault, .. } => Self::Changes { name, fault },
             RecoveryError::Replay(ReplayError::Store(error)) => error.into(),
@@ -65,19 +69,22 @@ impl From<RecoveryError> for RecoverError {
 /// Returns the backups that contain a moment.
 pub async fn timeline(store: &Store, moment: Moment) -> Result<Timeline, RecoverError> {
     let catalog = Catalog::read(store).await?;
-    let timelines = catalog.select(moment.cluster).into_iter().map(|history| history.timeline.clone());
+    let timelines =
+        catalog.select(moment.cluster).into_iter().map(|history| history.timeline.clone());
     let found = Moment { cluster: None, ..moment }.timeline(timelines.collect());
     let which = moment.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
     found.ok_or_else(|| RecoverError::None { store: store.location().to_string(), which })
 }
 
-/// Checks that a moment can be recovered. Returns the timeline that contains the moment, or `None` if the backups are etcd-druid's.
+/// Checks that a moment can be recovered. Returns the timeline that contains the moment, or `None`
+/// if the backups are etcd-druid's.
 pub async fn check(store: &Store, moment: Moment) -> Result<Option<Timeline>, RecoverError> {
     let prepared = Prepared::read(store, moment, /* of_druid */ false).await?;
     Ok(prepared.history().map(|history| history.timeline.clone()))
 }
 
-/// Recovers a moment in `scratch`, an empty directory. With `of_druid`, uses only the backups of etcd-druid.
+/// Recovers a moment in `scratch`, an empty directory. With `of_druid`, uses only the backups of
+/// etcd-druid.
 pub async fn recover(
     store: &Store,
     moment: Moment,

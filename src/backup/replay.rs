@@ -78,7 +78,8 @@ pub enum ReplayError {
     },
     /// The disk is too small.
     #[error(
-        "{path} has {} free, and the recovery needs {}: use a directory on a larger disk, or enlarge the volume",
+        "{path} has {} free, and the recovery needs {}: use a directory on a larger disk, or \
+         enlarge the volume",
         size(*.free), size(*.needed), path = .path.display()
     )]
     Space {
@@ -99,7 +100,9 @@ pub enum ReplayError {
     #[error(transparent)]
     Database(#[from] DatabaseError),
     /// etcd is older than the release that wrote the WAL.
-    #[error("the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later")]
+    #[error(
+        "the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later"
+    )]
     TooOld {
         /// The minor that wrote the WAL.
         written: Minor,
@@ -119,7 +122,8 @@ pub enum ReplayError {
     },
     /// An entry is missing.
     #[error(
-        "entry {0} is missing in the store: to accept the loss of all later writes, recover with --before {0}"
+        "entry {0} is missing in the store: to accept the loss of all later writes, recover with \
+         --before {0}"
     )]
     Missing(u64),
 }
@@ -150,7 +154,8 @@ impl Recovery<'_> {
 }
 
 impl Recovered {
-    /// Writes the database as a snapshot in etcd's own format: the database, followed by its checksum.
+    /// Writes the database as a snapshot in etcd's own format: the database, followed by its
+    /// checksum.
     pub fn export(&self, path: &Path) -> io::Result<()> {
         io::copy(&mut File::open(&self.database)?, &mut create_private(path)?)?;
         append_checksum(path)
@@ -165,7 +170,11 @@ pub(crate) fn append_checksum(path: &Path) -> io::Result<()> {
 }
 
 /// Reads a part of a cluster's WAL from a store.
-pub async fn read_part(store: &Store, cluster: ClusterId, part: &Part) -> Result<PartContent, ReplayError> {
+pub async fn read_part(
+    store: &Store,
+    cluster: ClusterId,
+    part: &Part,
+) -> Result<PartContent, ReplayError> {
     parse_part(cluster, part, &store.read(&part.name(cluster)).await?)
 }
 

@@ -1,6 +1,8 @@
 //! An etcd that applies requests to a database, and does nothing else.
 //!
-//! This etcd belongs to a cluster of three whose other members don't exist, so it never leads: no lease expires, and no client is served. etcd-warden acts as the leader, and sends committed entries over etcd's peer protocol.
+//! This etcd belongs to a cluster of three whose other members don't exist, so it never leads: no
+//! lease expires, and no client is served. etcd-warden acts as the leader, and sends committed
+//! entries over etcd's peer protocol.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
@@ -42,9 +44,11 @@ const LEADER_ID: u64 = 1;
 const MESSAGE_BYTES: usize = 1024 * 1024;
 /// A message is sent once it has this number of entries.
 const MESSAGE_ENTRIES: usize = 2000;
-/// Number of messages that may be sent and not yet in the database. etcd commits ten times a second.
+/// Number of messages that may be sent and not yet in the database. etcd commits ten times a
+/// second.
 const WINDOW_MESSAGES: usize = 16;
-/// etcd keeps up to 10,000 entries in memory. Empty entries are added so that the average entry has at most this many bytes.
+/// etcd keeps up to 10,000 entries in memory. Empty entries are added so that the average entry has
+/// at most this many bytes.
 const ENTRY_AVERAGE_BYTES: usize = 2048;
 /// How long etcd may take to start or to hash. Both read the whole database.
 const CALL_TIMEOUT: Duration = Duration::from_mins(10);
@@ -79,7 +83,11 @@ struct Peer {
 
 impl Replica {
     /// Starts etcd with a copy of a database, in a new data directory.
-    pub(super) async fn start(tools: &Tools, database: &Path, data: &Path) -> Result<Self, ToolsError> {
+    pub(super) async fn start(
+        tools: &Tools,
+        database: &Path,
+        data: &Path,
+    ) -> Result<Self, ToolsError> {
         tools.restore(database, data, &Member::alone(2)).await?;
         let failed = |cause| ToolsError::NotRun { path: data.to_owned(), cause };
         let RestoredWal { member, cluster, last_index: index } = read_wal(data).map_err(failed)?;
@@ -157,8 +165,8 @@ impl Replica {
         self.flush().await?;
         let body = serde_json::json!({ "revision": revision }).to_string();
         let answer = self.call(Method::GET, "/members/hashkv", body.into()).await?;
-        let answer: Answer =
-            serde_json::from_slice(&answer).map_err(|error| self.etcd.failed(&error.to_string()))?;
+        let answer: Answer = serde_json::from_slice(&answer)
+            .map_err(|error| self.etcd.failed(&error.to_string()))?;
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
 
@@ -207,7 +215,9 @@ impl Replica {
 
             self.etcd.check()?;
             if progress.elapsed() > PROGRESS_TIMEOUT {
-                return Err(self.etcd.failed(&format!("it stopped at entry {index} of {}", self.next.index)));
+                return Err(self
+                    .etcd
+                    .failed(&format!("it stopped at entry {index} of {}", self.next.index)));
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -228,15 +238,17 @@ impl Replica {
     async fn call(&mut self, method: Method, path: &str, body: Bytes) -> Result<Bytes, ToolsError> {
         let deadline = Instant::now() + CALL_TIMEOUT;
         loop {
-            let error = match timeout(CALL_TIMEOUT, self.peer.call(method.clone(), path, body.clone())).await
-            {
-                Ok(Ok((status, answer))) if status.is_success() => return Ok(answer),
-                Ok(Ok((_, answer))) => {
-                    return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
-                }
-                Ok(Err(error)) => causes(&*error),
-                Err(_) => "it doesn't answer".to_owned(),
-            };
+            let error =
+                match timeout(CALL_TIMEOUT, self.peer.call(method.clone(), path, body.clone()))
+                    .await
+                {
+                    Ok(Ok((status, answer))) if status.is_success() => return Ok(answer),
+                    Ok(Ok((_, answer))) => {
+                        return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
+                    }
+                    Ok(Err(error)) => causes(&*error),
+                    Err(_) => "it doesn't answer".to_owned(),
+                };
 
             self.etcd.check()?;
             if Instant::now() >= deadline {
@@ -282,8 +294,14 @@ fn read_wal(data: &Path) -> io::Result<RestoredWal> {
 }
 
 impl Tools {
-    /// Returns the hash of all keys in a database. An etcd with a copy of the database computes the hash.
-    pub async fn hash(&self, database: &Path, scratch: &Path, revision: i64) -> Result<KeyHash, ToolsError> {
+    /// Returns the hash of all keys in a database. An etcd with a copy of the database computes the
+    /// hash.
+    pub async fn hash(
+        &self,
+        database: &Path,
+        scratch: &Path,
+        revision: i64,
+    ) -> Result<KeyHash, ToolsError> {
         let data = scratch.join("hash");
         let mut replica = Replica::start(self, database, &data).await?;
         let hash = replica.hash(revision).await?;

@@ -14,7 +14,8 @@ use crate::kubernetes::{Cluster, Target};
 use crate::member::{BACKUP_REPORT, BackupReport, format};
 use crate::text::{escaped, shortened};
 
-/// How much newer a backup must be for another report. A report makes the controller write the Etcd's status.
+/// How much newer a backup must be for another report. A report makes the controller write the
+/// Etcd's status.
 const REPORT_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 /// Time between two attempts to write a report.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -32,14 +33,19 @@ pub struct OwnPod {
     pub uid: String,
 }
 
-/// Reports every change that matters, for ever. Faults are only logged: a backup continues without its report.
+/// Reports every change that matters, for ever. Faults are only logged: a backup continues without
+/// its report.
 pub async fn run(pod: OwnPod, states: watch::Receiver<State>) {
     // A caller of the released API has only a `State`, in which the fault is text.
-    report_changes(pod, states, |state| state.fault.as_deref().is_some_and(BackupReport::is_notice)).await;
+    report_changes(pod, states, |state| {
+        state.fault.as_deref().is_some_and(BackupReport::is_notice)
+    })
+    .await;
 }
 
-/// Reports every change that matters, for ever. `has_notice` says whether a state's fault is the notice about a hidden
-/// backup, which is reported at once. `has_notice` runs while the state is locked.
+/// Reports every change that matters, for ever. `has_notice` says whether a state's fault is the
+/// notice about a hidden backup, which is reported at once. `has_notice` runs while the state is
+/// locked.
 pub(crate) async fn report_changes(
     pod: OwnPod,
     mut states: watch::Receiver<State>,
@@ -55,7 +61,8 @@ pub(crate) async fn report_changes(
             (locked.clone(), has_notice(&locked))
         };
 
-        lasts_at = state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + FAULT_DELAY));
+        lasts_at =
+            state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + FAULT_DELAY));
         let early = lasts_at.filter(|at| Instant::now() < *at);
         if early.is_some() && !is_notice {
             state.fault = None;
@@ -90,7 +97,8 @@ fn matters(reported: &State, state: &State) -> bool {
     is_newer
         || reported.from != state.from
         || reported.verified != state.verified
-        || reported.fault.as_deref().map(without_digits) != state.fault.as_deref().map(without_digits)
+        || reported.fault.as_deref().map(without_digits)
+            != state.fault.as_deref().map(without_digits)
         || reported.requested != state.requested
 }
 
@@ -119,7 +127,8 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
     let params = PatchParams::default();
     let request = pods.patch_metadata(&pod.name, &params, &patch);
     let target = Target::in_namespace("patch", "pods", &pod.namespace, &pod.name);
-    let written = timeout(RETRY_DELAY, target.call(request)).await.map_err(|_| "no answer in time")?;
+    let written =
+        timeout(RETRY_DELAY, target.call(request)).await.map_err(|_| "no answer in time")?;
     written.map(drop).map_err(|error| error.to_string())
 }
 

@@ -1,11 +1,14 @@
-//! The requests in a WAL: decides which are replayed, and describes requests to a person who looks for the moment to recover.
+//! The requests in a WAL: decides which are replayed, and describes requests to a person who looks
+//! for the moment to recover.
 
 use std::collections::BTreeSet;
 
 use prost::Message as _;
 
 use crate::pb::walpb::operation;
-use crate::pb::walpb::{Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader};
+use crate::pb::walpb::{
+    Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader,
+};
 use crate::text::{printable, quoted};
 
 /// A member with this id never exists. An alarm of this member marks the end of a replay.
@@ -18,7 +21,8 @@ pub(super) const NO_SPACE: i32 = 1;
 /// Maximum size of an alarm or a compaction request in bytes, whatever the name of the user.
 const ALARM_BYTES_MAX: usize = 512;
 
-/// Returns whether an entry must be replayed. Other entries are about the members of the old cluster, or are requests of the v2 API, which etcd 3.7 can't read.
+/// Returns whether an entry must be replayed. Other entries are about the members of the old
+/// cluster, or are requests of the v2 API, which etcd 3.7 can't read.
 pub fn is_replayed(entry: &Entry) -> bool {
     decode_replayed(entry).is_some()
 }
@@ -37,10 +41,12 @@ pub(super) fn is_compaction(entry: &Entry) -> bool {
 }
 
 /// The warning about keys that are in no snapshot.
-pub(crate) const V2_WARNING: &str = "clients keep keys in etcd's v2 API, which no backup contains and no restore brings back: \
-    move them to the v3 API (Patroni: the section etcd3)";
+pub(crate) const V2_WARNING: &str = "clients keep keys in etcd's v2 API, which no backup contains \
+                                     and no restore brings back: move them to the v3 API (Patroni: \
+                                     the section etcd3)";
 
-/// Whether a client has written a key of the v2 API. etcd keeps clients' keys below `/1`, and its own members below `/0`.
+/// Whether a client has written a key of the v2 API. etcd keeps clients' keys below `/1`, and its
+/// own members below `/0`.
 pub(super) fn is_v2_write(entry: &Entry) -> bool {
     #[derive(prost::Message)]
     struct RequestV2 {
@@ -54,13 +60,16 @@ pub(super) fn is_v2_write(entry: &Entry) -> bool {
     })
 }
 
-/// Returns two requests that change the database and leave no trace: one raises an alarm, and one disarms the alarm. etcd saves only the position of the last change, so these requests make etcd save the position of the second request.
+/// Returns two requests that change the database and leave no trace: one raises an alarm, and one
+/// disarms the alarm. etcd saves only the position of the last change, so these requests make etcd
+/// save the position of the second request.
 #[deprecated = "use `etcd-warden backup` instead"]
 pub fn end_marks() -> [Vec<u8>; 2] {
     end_marks_with(NO_SPACE)
 }
 
-/// Returns requests that raise and disarm an alarm of this type. Pass the type of a raised alarm, if any: etcd 3.5 would forget a raised alarm of another type.
+/// Returns requests that raise and disarm an alarm of this type. Pass the type of a raised alarm,
+/// if any: etcd 3.5 would forget a raised alarm of another type.
 pub(super) fn end_marks_with(alarm: i32) -> [Vec<u8>; 2] {
     [RAISE, DISARM].map(|action| encode_alarm(Alarm { action, member_id: ABSENT_MEMBER, alarm }))
 }
@@ -69,7 +78,9 @@ pub(super) fn end_marks_with(alarm: i32) -> [Vec<u8>; 2] {
 pub(super) fn track_alarms(alarms: &mut BTreeSet<(u64, i32)>, request: &[u8]) {
     let alarm = Some(request).filter(|request| request.len() < ALARM_BYTES_MAX);
     match alarm.and_then(|request| Request::decode(request).ok()?.alarm) {
-        Some(Alarm { action: RAISE, member_id, alarm: alarm @ 1.. }) => alarms.insert((member_id, alarm)),
+        Some(Alarm { action: RAISE, member_id, alarm: alarm @ 1.. }) => {
+            alarms.insert((member_id, alarm))
+        }
         Some(Alarm { action: DISARM, member_id, alarm }) => alarms.remove(&(member_id, alarm)),
         _ => false,
     };
@@ -104,7 +115,8 @@ pub struct Description {
 }
 
 impl Description {
-    /// Describes an entry of the WAL. Returns `None` if the entry changes nothing that people store, such as an entry that extends a lease or is about members.
+    /// Describes an entry of the WAL. Returns `None` if the entry changes nothing that people
+    /// store, such as an entry that extends a lease or is about members.
     pub fn of(entry: &Entry) -> Option<Self> {
         let request = decode_replayed(entry)?;
         let mut keys = Vec::new();
@@ -126,7 +138,9 @@ impl Description {
             return None;
         } else if let Some(alarm) = request.alarm {
             // Listing the alarms is a request in the WAL, too.
-            [RAISE, DISARM].contains(&alarm.action).then(|| "raise or disarm an alarm".to_owned())?
+            [RAISE, DISARM]
+                .contains(&alarm.action)
+                .then(|| "raise or disarm an alarm".to_owned())?
         } else if is_login(entry) {
             return None;
         } else {
@@ -140,7 +154,8 @@ impl Description {
         self.keys.into_iter().map(|(key, _)| key)
     }
 
-    /// Whether the request writes or deletes a key that begins with `prefix`. Every request matches an empty prefix.
+    /// Whether the request writes or deletes a key that begins with `prefix`. Every request matches
+    /// an empty prefix.
     pub fn concerns(&self, prefix: &[u8]) -> bool {
         prefix.is_empty()
             || self.keys.iter().any(|(from, to)| {
@@ -237,8 +252,14 @@ mod tests {
             assert!(!is_replayed(&entry(about_members)));
         }
 
-        assert!(!is_replayed(&Entry { r#type: 1, ..entry(request.clone()) }), "a membership change");
-        assert!(!is_replayed(&Entry { data: Vec::new(), ..entry(request.clone()) }), "the start of a term");
+        assert!(
+            !is_replayed(&Entry { r#type: 1, ..entry(request.clone()) }),
+            "a membership change"
+        );
+        assert!(
+            !is_replayed(&Entry { data: Vec::new(), ..entry(request.clone()) }),
+            "the start of a term"
+        );
         assert!(
             !is_replayed(&Entry { data: request.encode_to_vec(), ..entry(request) }),
             "a request of the v2 API"
@@ -251,7 +272,8 @@ mod tests {
     #[test]
     fn requests_are_described() {
         let transaction = |success: Vec<operation::Request>| {
-            let operations = success.into_iter().map(|request| Operation { request: Some(request) });
+            let operations =
+                success.into_iter().map(|request| Operation { request: Some(request) });
             Some(Txn { success: operations.collect(), failure: Vec::new() })
         };
 
@@ -262,7 +284,10 @@ mod tests {
             ),
             (Request { put: Some(put("a b")), ..Request::default() }, "put \"a b\""),
             (Request { delete_range: Some(delete("a", "")), ..Request::default() }, "delete a"),
-            (Request { delete_range: Some(delete("\0", "\0")), ..Request::default() }, "delete all keys"),
+            (
+                Request { delete_range: Some(delete("\0", "\0")), ..Request::default() },
+                "delete all keys",
+            ),
             (
                 Request { delete_range: Some(delete("a", "\0")), ..Request::default() },
                 "delete all keys from a",
@@ -291,7 +316,8 @@ mod tests {
             assert_eq!(Description::of(&entry(request)).unwrap().text, text);
         }
 
-        let lease = Request { lease_grant: Some(LeaseGrant { ttl: 9, id: 1 }), ..Request::default() };
+        let lease =
+            Request { lease_grant: Some(LeaseGrant { ttl: 9, id: 1 }), ..Request::default() };
         assert_eq!(Description::of(&entry(lease)), None);
         let mut login = entry(Request::default());
         login.data.extend(Authentication { header: None, login: Some(Empty {}) }.encode_to_vec());

@@ -1,6 +1,8 @@
 //! Builds the best database that a damaged data directory still yields.
 //!
-//! A *base* is a state that the WAL can be replayed on: the database, the tree of one of the database's meta pages, another database in the same directory, or the empty state of a new member. The base that leads furthest wins. In a tie, an exact base wins.
+//! A *base* is a state that the WAL can be replayed on: the database, the tree of one of the
+//! database's meta pages, another database in the same directory, or the empty state of a new
+//! member. The base that leads furthest wins. In a tie, an exact base wins.
 
 use std::cmp::Reverse;
 use std::fs::{self, File};
@@ -57,7 +59,10 @@ pub(crate) struct Rescued<'a> {
 }
 
 impl Base {
-    fn examine(file: Option<Arc<SnapshotFile>>, witnesses: &Witnesses) -> Result<Self, DatabaseError> {
+    fn examine(
+        file: Option<Arc<SnapshotFile>>,
+        witnesses: &Witnesses,
+    ) -> Result<Self, DatabaseError> {
         Ok(Self { testimony: witnesses.examine(file.as_deref())?, file })
     }
 
@@ -69,7 +74,8 @@ impl Base {
         self.file.as_ref().map_or(1, |file| file.position.revision)
     }
 
-    /// Returns what the base's file has lost, and what the witnesses say against the file's content.
+    /// Returns what the base's file has lost, and what the witnesses say against the file's
+    /// content.
     pub(crate) fn faults(&self) -> (Loss, Vec<Doubt>) {
         let Some(file) = &self.file else { return Default::default() };
         let mut doubts = self.testimony.doubts(/* is_replayed */ true);
@@ -93,7 +99,8 @@ impl Base {
         loss.is_empty() && doubts.is_empty()
     }
 
-    /// Returns the WAL, if the WAL has requests for this base and the first of these requests is known.
+    /// Returns the WAL, if the WAL has requests for this base and the first of these requests is
+    /// known.
     pub(crate) fn wal(&self) -> Option<&Reach> {
         let has_index = self.index() > 0 || (self.revision() == 1 && self.is_exact());
         if has_index && self.testimony.later > 0 { self.testimony.reach.as_ref() } else { None }
@@ -109,19 +116,24 @@ pub(crate) fn find_bases(
 ) -> Result<Vec<Base>, DatabaseError> {
     let given = given.map(|file| Base::examine(Some(file), witnesses)).transpose()?;
     let mut others = Vec::new();
-    let is_enough = given
-        .as_ref()
-        .is_some_and(|base| base.is_exact() && base.testimony.doubts(/* is_replayed */ true).is_empty());
+    let is_enough = given.as_ref().is_some_and(|base| {
+        base.is_exact() && base.testimony.doubts(/* is_replayed */ true).is_empty()
+    });
 
     if !is_enough && witnesses.wal.is_some() {
-        for tree in given.iter().filter_map(|base| base.file.as_ref()).flat_map(|file| file.each_root()) {
+        for tree in
+            given.iter().filter_map(|base| base.file.as_ref()).flat_map(|file| file.each_root())
+        {
             let base = Base::examine(Some(tree.into()), witnesses)?;
             if base.testimony.agreement == Agreement::Confirmed {
                 others.push(base);
             }
         }
 
-        for file in witnesses.databases.iter().flat_map(|path| SnapshotFile::salvage(path, scratch, suspects))
+        for file in witnesses
+            .databases
+            .iter()
+            .flat_map(|path| SnapshotFile::salvage(path, scratch, suspects))
         {
             let base = Base::examine(Some(file.into()), witnesses)?;
             // A defragmentation copies the index last.
@@ -136,7 +148,8 @@ pub(crate) fn find_bases(
     let is_foreign = given.as_ref().is_some_and(|base| {
         base.testimony.agreement == Agreement::Foreign || base.testimony.has_two_histories
     });
-    if witnesses.wal.is_some() && !is_foreign && (!is_enough || witnesses.has_only_first_wal_file()) {
+    if witnesses.wal.is_some() && !is_foreign && (!is_enough || witnesses.has_only_first_wal_file())
+    {
         others.push(Base::examine(None, witnesses)?);
     }
     Ok(given.into_iter().chain(others).collect())
@@ -149,8 +162,9 @@ pub(crate) fn doubts_without_database(bases: &[Base]) -> Vec<Doubt> {
 
 /// Returns the minor of etcd that a replay needs at least.
 pub(crate) fn needed_minor(bases: &[Base]) -> Option<Minor> {
-    let versions =
-        bases.iter().filter_map(|base| base.file.as_ref()?.buckets.get("cluster", b"clusterVersion"));
+    let versions = bases
+        .iter()
+        .filter_map(|base| base.file.as_ref()?.buckets.get("cluster", b"clusterVersion"));
     versions.filter_map(|version| Minor::of_version(&String::from_utf8_lossy(version))).max()
 }
 
@@ -167,20 +181,28 @@ pub(crate) struct Rescue<'a> {
 impl<'a> Rescue<'a> {
     /// Builds the best database. Returns `None` if no key is left.
     pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, ReplayError> {
-        let found =
-            self.bases.iter().filter(|base| base.has_keys()).map(Base::revision).max().unwrap_or_default();
+        let found = self
+            .bases
+            .iter()
+            .filter(|base| base.has_keys())
+            .map(Base::revision)
+            .max()
+            .unwrap_or_default();
         let mut contradiction = None;
         for (number, attempt) in self.attempts().into_iter().enumerate() {
             let directory = self.scratch.join(format!("attempt-{number}"));
             match self.build(attempt, &directory).await {
-                Ok(mut rescued) if (found..=self.highest_revision(attempt)).contains(&rescued.revision) => {
+                Ok(mut rescued)
+                    if (found..=self.highest_revision(attempt)).contains(&rescued.revision) =>
+                {
                     rescued.doubts.extend(self.find_later_base(attempt));
                     rescued.doubts.extend(contradiction);
                     rescued.count_doubts();
                     return Ok(Some(rescued));
                 }
                 Ok(rescued) if attempt.base.is_exact() && rescued.doubts.is_empty() => {
-                    contradiction = Some(Doubt::OtherRevision { replayed: rescued.revision, found });
+                    contradiction =
+                        Some(Doubt::OtherRevision { replayed: rescued.revision, found });
                 }
                 Ok(_) => {}
                 Err(error) if attempt.replay.is_some() => (self.failed)(attempt.base, &error),
@@ -194,13 +216,15 @@ impl<'a> Rescue<'a> {
         Ok(None)
     }
 
-    /// Returns the highest revision at which a replay on the empty state fits the exact databases. A request adds at most one revision.
+    /// Returns the highest revision at which a replay on the empty state fits the exact databases.
+    /// A request adds at most one revision.
     fn highest_revision(&self, attempt: Attempt<'_>) -> i64 {
         if attempt.base.file.is_some() {
             return i64::MAX;
         }
         let exact = self.bases.iter().filter(|base| base.is_exact() && base.end() == attempt.end());
-        let limits = exact.map(|base| base.revision().saturating_add_unsigned(base.testimony.later as u64));
+        let limits =
+            exact.map(|base| base.revision().saturating_add_unsigned(base.testimony.later as u64));
         limits.min().unwrap_or(i64::MAX)
     }
 
@@ -227,8 +251,10 @@ impl<'a> Rescue<'a> {
 
         attempts.sort_by_cached_key(|attempt| {
             let base = attempt.base;
-            // Only the WAL has checksums, so the WAL is the better source as long as a complete replay is quick.
-            let is_quick_rebuild = base.file.is_none() && base.wal().is_some_and(Reach::is_one_file);
+            // Only the WAL has checksums, so the WAL is the better source as long as a complete
+            // replay is quick.
+            let is_quick_rebuild =
+                base.file.is_none() && base.wal().is_some_and(Reach::is_one_file);
             Reverse((attempt.end(), base.is_exact(), is_quick_rebuild, base.index()))
         });
         attempts
@@ -238,15 +264,22 @@ impl<'a> Rescue<'a> {
         Some(Attempt { base, replay: Some((base.wal()?, self.tools?)) })
     }
 
-    async fn build(&self, attempt: Attempt<'a>, directory: &Path) -> Result<Rescued<'a>, ReplayError> {
+    async fn build(
+        &self,
+        attempt: Attempt<'a>,
+        directory: &Path,
+    ) -> Result<Rescued<'a>, ReplayError> {
         let base = attempt.base;
         let database = directory.join("db");
         let unwritten = |cause| ReplayError::Write { path: database.clone(), cause };
-        let target = fs::create_dir(directory).and_then(|()| create_private(&database)).map_err(unwritten)?;
+        let target = fs::create_dir(directory)
+            .and_then(|()| create_private(&database))
+            .map_err(unwritten)?;
         let alarms = if attempt.replay.is_some() { Alarms::Kept } else { Alarms::Cleared };
         let source = base.file.clone();
 
-        // The write runs in its own thread, so that a signal can end the command and remove the scratch directory.
+        // The write runs in its own thread, so that a signal can end the command and remove the
+        // scratch directory.
         let writing = tokio::task::spawn_blocking(move || {
             match source.as_ref().and_then(|file| file.salvage.as_ref()) {
                 Some(salvage) => salvage.write(&target, alarms),
@@ -278,7 +311,8 @@ impl<'a> Rescue<'a> {
         };
 
         let (_, revision) =
-            replay(Database::in_scratch(tools, directory, database.clone()), reach, &mut count).await?;
+            replay(Database::in_scratch(tools, directory, database.clone()), reach, &mut count)
+                .await?;
         let replayed = File::options().read(true).write(true).open(&database);
         replayed.and_then(|file| mark_as_salvaged(&file)).map_err(unwritten)?;
         Ok(Rescued { revision, ..rescued })
@@ -286,7 +320,8 @@ impl<'a> Rescue<'a> {
 }
 
 impl Rescued<'_> {
-    /// Whether requests were replayed on a damaged base, where their conditions can have had other results.
+    /// Whether requests were replayed on a damaged base, where their conditions can have had other
+    /// results.
     pub(crate) fn may_diverge(&self) -> bool {
         self.replayed > 0 && !self.base.is_exact()
     }

@@ -1,4 +1,5 @@
-//! Turns a recovered state into the data directory of a new cluster, whose revision exceeds every earlier revision.
+//! Turns a recovered state into the data directory of a new cluster, whose revision exceeds every
+//! earlier revision.
 
 use std::path::Path;
 
@@ -9,26 +10,34 @@ use super::replay::ReplayError;
 use super::tools::{BUMP, Member, Tools};
 use crate::data_dir::database;
 
-/// The revisions of recovered clusters count the microseconds since this time, 2026-01-01. For 285 years, such revisions stay below 2^53, which JSON's readers keep exact.
+/// The revisions of recovered clusters count the microseconds since this time, 2026-01-01. For 285
+/// years, such revisions stay below 2^53, which JSON's readers keep exact.
 const EPOCH_MICROSECONDS: i64 = 1_767_225_600_000_000;
 
-/// Returns the revision that a recovered cluster starts with. `highest` is the highest revision in the store.
+/// Returns the revision that a recovered cluster starts with. `highest` is the highest revision in
+/// the store.
 ///
-/// A client that has seen a higher revision would miss changes. The store may know nothing of an earlier recovery, so the
-/// revision follows the clock: no cluster writes a million times a second.
+/// A client that has seen a higher revision would miss changes. The store may know nothing of an
+/// earlier recovery, so the revision follows the clock: no cluster writes a million times a second.
 pub(crate) fn next_revision(highest: i64, now: Timestamp) -> i64 {
     let clock = (now.as_microsecond() - EPOCH_MICROSECONDS).max(BUMP.cast_signed());
-    if highest < clock && clock > BUMP.cast_signed() { clock } else { highest.saturating_add(clock) }
+    if highest < clock && clock > BUMP.cast_signed() {
+        clock
+    } else {
+        highest.saturating_add(clock)
+    }
 }
 
 impl Outcome {
-    /// Returns the revision that a new cluster starts with, and the matching value for etcdutl's `--bump-revision`.
+    /// Returns the revision that a new cluster starts with, and the matching value for etcdutl's
+    /// `--bump-revision`.
     pub(crate) fn bump(&self) -> Result<(i64, u64), ReplayError> {
         let revision = next_revision(self.highest_revision, Timestamp::now());
         Ok((revision, revision.abs_diff(database::last_change(&self.recovered.database)?)))
     }
 
-    /// Creates a data directory, and returns its revision. If `member` has no bump, that is the recovered revision.
+    /// Creates a data directory, and returns its revision. If `member` has no bump, that is the
+    /// recovered revision.
     pub(crate) async fn restore(
         &self,
         tools: &Tools,
@@ -58,7 +67,10 @@ mod tests {
             let written = earlier + 5 * 100_000;
             assert!(next_revision(highest, second) > written, "the store knows nothing of it");
             assert!(next_revision(written, second) > written);
-            assert!(next_revision(written, at("1970-01-01T00:00:00Z")) > written, "the clock is wrong");
+            assert!(
+                next_revision(written, at("1970-01-01T00:00:00Z")) > written,
+                "the clock is wrong"
+            );
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Which objects in a store are no longer needed.
 //!
-//! The rule is about chains: a part of the WAL stays as long as a kept snapshot needs the part, so that no kept period has a gap. The newest snapshot and its WAL always stay, whatever their age.
+//! The rule is about chains: a part of the WAL stays as long as a kept snapshot needs the part, so
+//! that no kept period has a gap. The newest snapshot and its WAL always stay, whatever their age.
 
 use jiff::civil::{Date, ISOWeekDate, Weekday};
 use jiff::tz::TimeZone;
@@ -13,7 +14,8 @@ use super::object::{Full, Note, Object};
 use super::timeline::Timeline;
 use crate::member::ClusterId;
 
-/// For how long the last state of a replaced timeline stays. A cluster that was replaced by mistake, such as by an empty cluster, may have no other copy.
+/// For how long the last state of a replaced timeline stays. A cluster that was replaced by
+/// mistake, such as by an empty cluster, may have no other copy.
 const REPLACED_RETENTION: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// Which full snapshots to keep. The policies are those of etcd-backup-restore.
@@ -21,7 +23,8 @@ const REPLACED_RETENTION: SignedDuration = SignedDuration::from_hours(30 * 24);
 pub enum Fulls {
     /// This number of the newest snapshots.
     Newest(usize),
-    /// All snapshots of this hour, and the last snapshot of each earlier hour of today, of every day for eight days, and of every week for five weeks.
+    /// All snapshots of this hour, and the last snapshot of each earlier hour of today, of every
+    /// day for eight days, and of every week for five weeks.
     Exponential,
 }
 
@@ -35,14 +38,17 @@ pub struct Retention {
 }
 
 impl Fulls {
-    /// Whether to keep the snapshot at position `place` in `all`, which is sorted with the oldest snapshot first.
+    /// Whether to keep the snapshot at position `place` in `all`, which is sorted with the oldest
+    /// snapshot first.
     fn keep(self, place: usize, full: &Full, all: &[Full], now: Timestamp) -> bool {
         match self {
             Self::Newest(number) => place.saturating_add(number) >= all.len(),
             Self::Exponential => {
                 let period = period(full.taken, now);
                 let next = all.get(place + 1).map(|next| self::period(next.taken, now));
-                period.is_some_and(|period| period == RetentionPeriod::ThisHour || next != Some(Some(period)))
+                period.is_some_and(|period| {
+                    period == RetentionPeriod::ThisHour || next != Some(Some(period))
+                })
             }
         }
     }
@@ -69,23 +75,29 @@ fn period(taken: Timestamp, now: Timestamp) -> Option<RetentionPeriod> {
         1..=7 => Some(RetentionPeriod::Day(taken.date())),
         8..=35 => {
             let week = taken.date().iso_week_date();
-            ISOWeekDate::new(week.year(), week.week(), Weekday::Monday).ok().map(RetentionPeriod::Week)
+            ISOWeekDate::new(week.year(), week.week(), Weekday::Monday)
+                .ok()
+                .map(RetentionPeriod::Week)
         }
         _ => None,
     }
 }
 
 impl Retention {
-    /// Returns the objects that can be deleted, in an order in which the deletion may stop at any time.
+    /// Returns the objects that can be deleted, in an order in which the deletion may stop at any
+    /// time.
     pub fn expired(&self, timeline: &Timeline, now: Timestamp) -> Vec<Object> {
         let begin = now.saturating_sub(self.log).unwrap_or(Timestamp::MIN);
         // This snapshot is needed to recover the beginning of the retention period.
-        let needed = timeline.fulls.iter().rposition(|full| full.taken <= begin).unwrap_or_default();
+        let needed =
+            timeline.fulls.iter().rposition(|full| full.taken <= begin).unwrap_or_default();
         let Some(with_log) = timeline.fulls.get(needed) else { return Vec::new() };
 
-        // Older snapshots may stay without their WAL, so that only the snapshots themselves can be recovered.
+        // Older snapshots may stay without their WAL, so that only the snapshots themselves can be
+        // recovered.
         let older = timeline.fulls.iter().enumerate().take(needed);
-        let expired = older.filter(|(place, full)| !self.fulls.keep(*place, full, &timeline.fulls, now));
+        let expired =
+            older.filter(|(place, full)| !self.fulls.keep(*place, full, &timeline.fulls, now));
         let expired = expired.map(|(_, full)| full);
         let parts = timeline.parts.iter().filter(|part| part.last < with_log.at_least);
         let parts = parts.map(|part| Object::Part(timeline.cluster, *part));
@@ -101,11 +113,20 @@ impl Retention {
             Note::FullWanted(_) => false,
         });
         let notes = notes.map(|note| Object::Note(timeline.cluster, *note));
-        parts.chain(expired.map(|full| Object::Full(timeline.cluster, *full))).chain(notes).collect()
+        parts
+            .chain(expired.map(|full| Object::Full(timeline.cluster, *full)))
+            .chain(notes)
+            .collect()
     }
 
-    /// Returns the names of all objects in a store that the backup of the timeline `current` deletes, in the order of deletion.
-    pub(super) fn expired_names(&self, catalog: &Catalog, current: ClusterId, now: Timestamp) -> Vec<String> {
+    /// Returns the names of all objects in a store that the backup of the timeline `current`
+    /// deletes, in the order of deletion.
+    pub(super) fn expired_names(
+        &self,
+        catalog: &Catalog,
+        current: ClusterId,
+        now: Timestamp,
+    ) -> Vec<String> {
         if catalog.find(current).is_none_or(|history| history.timeline.fulls.is_empty()) {
             return Vec::new();
         }
@@ -116,7 +137,9 @@ impl Retention {
             let id = history.directory();
             let replaced = if id == current { None } else { history.replaced() };
             let (its_objects, its_labels) = match replaced {
-                Some(at) if now.duration_since(at) > REPLACED_RETENTION.max(self.log) => all_objects(history),
+                Some(at) if now.duration_since(at) > REPLACED_RETENTION.max(self.log) => {
+                    all_objects(history)
+                }
                 None if id != current => continue,
                 _ => self.expired_of(history, now),
             };
@@ -124,11 +147,13 @@ impl Retention {
             labels.extend(its_labels.iter().map(|label| label.name(id)));
         }
 
-        // A description is deleted before its snapshot, so that no description refers to a missing snapshot.
+        // A description is deleted before its snapshot, so that no description refers to a missing
+        // snapshot.
         let names = objects.iter().flat_map(|object| match object {
             Object::Full(id, full) => [
                 Some(full.name(*id)),
-                Some(full.snapshot_name()).filter(|name| !is_still_described(catalog, &objects, name)),
+                Some(full.snapshot_name())
+                    .filter(|name| !is_still_described(catalog, &objects, name)),
             ],
             Object::Part(id, part) => [Some(part.name(*id)), None],
             Object::Note(id, note) => [Some(note.name(*id)), None],
@@ -146,7 +171,10 @@ impl Retention {
 
         let last_deleted = last_deleted.max().unwrap_or_default();
         let superseded = history.unusable.iter().filter(|full| {
-            timeline.fulls.iter().any(|later| later.taken > full.taken && later.at_least >= full.at_most)
+            timeline
+                .fulls
+                .iter()
+                .any(|later| later.taken > full.taken && later.at_least >= full.at_most)
         });
         objects.extend(superseded.map(|full| Object::Full(timeline.cluster, *full)));
 
@@ -160,17 +188,19 @@ impl Retention {
     }
 }
 
-/// Whether a description that isn't among the `expired` objects refers to a snapshot. Two members that take a snapshot
-/// of the same revision in the same second describe one file.
+/// Whether a description that isn't among the `expired` objects refers to a snapshot. Two members
+/// that take a snapshot of the same revision in the same second describe one file.
 fn is_still_described(catalog: &Catalog, expired: &[Object], snapshot: &str) -> bool {
     catalog.histories.iter().any(|history| {
         history.described().any(|full| {
-            full.snapshot_name() == snapshot && !expired.contains(&Object::Full(history.directory(), *full))
+            full.snapshot_name() == snapshot
+                && !expired.contains(&Object::Full(history.directory(), *full))
         })
     })
 }
 
-/// Returns all objects of a timeline. The label `Replaced`, which lets the objects expire, comes last.
+/// Returns all objects of a timeline. The label `Replaced`, which lets the objects expire, comes
+/// last.
 fn all_objects(history: &History) -> (Vec<Object>, Vec<Label>) {
     let Timeline { cluster: id, parts, notes, .. } = &history.timeline;
     let parts = parts.iter().map(|part| Object::Part(*id, *part));
@@ -203,7 +233,12 @@ mod tests {
             let index = u64::try_from(hour * 100).unwrap();
             Object::Full(
                 CLUSTER,
-                Full { at_least: index, at_most: index + 3, revision: 1, taken: at_second(hour * HOUR) },
+                Full {
+                    at_least: index,
+                    at_most: index + 3,
+                    revision: 1,
+                    taken: at_second(hour * HOUR),
+                },
             )
         });
 
@@ -211,7 +246,11 @@ mod tests {
             let index = u64::try_from(half * 50).unwrap();
             Object::Part(
                 CLUSTER,
-                Part { first: index + 1, last: index + 50, until: at_second((half + 1) * HOUR / 2) },
+                Part {
+                    first: index + 1,
+                    last: index + 50,
+                    until: at_second((half + 1) * HOUR / 2),
+                },
             )
         });
         fulls.chain(parts).collect()
@@ -260,8 +299,10 @@ mod tests {
         let timeline = Timeline { fulls: fulls.collect(), ..Timeline::empty(CLUSTER) };
         let retention = Retention { fulls: Fulls::Exponential, log: SignedDuration::ZERO };
         let expired = retention.expired(&timeline, now);
-        let kept = timeline.fulls.iter().filter(|full| !expired.contains(&Object::Full(CLUSTER, **full)));
-        let kept: Vec<String> = kept.map(|full| full.taken.strftime("%m-%d %H:%M").to_string()).collect();
+        let kept =
+            timeline.fulls.iter().filter(|full| !expired.contains(&Object::Full(CLUSTER, **full)));
+        let kept: Vec<String> =
+            kept.map(|full| full.taken.strftime("%m-%d %H:%M").to_string()).collect();
         assert_eq!(kept.iter().filter(|time| time.starts_with("12-20 10")).count(), 4);
         assert_eq!(kept.iter().filter(|time| time.starts_with("12-20 0")).count(), 10);
 
@@ -310,7 +351,9 @@ mod tests {
                 at_second(replaced + days * 24 * HOUR),
             );
             all.retain(|name| !expired.contains(name));
-            Catalog::of_names(all).find(CLUSTER).map(|old| (old.timeline.fulls.len(), old.timeline.newest()))
+            Catalog::of_names(all)
+                .find(CLUSTER)
+                .map(|old| (old.timeline.fulls.len(), old.timeline.newest()))
         };
 
         let successor = names(&[Object::Full(new, successor)]);
@@ -326,19 +369,32 @@ mod tests {
     fn lost_snapshot_lets_no_other_one_expire() {
         let mut all = names(&day());
         all.retain(|name| *name != format!("v2/Full-00000000-00000001-{}.gz", 23 * HOUR));
-        let expired = LEAST.expired_names(&Catalog::of_names(all.clone()), CLUSTER, at_second(99 * HOUR));
+        let expired =
+            LEAST.expired_names(&Catalog::of_names(all.clone()), CLUSTER, at_second(99 * HOUR));
         all.retain(|name| !expired.contains(name));
         let periods = Catalog::of_names(all).find(CLUSTER).unwrap().periods();
-        assert_eq!((periods[0].from, periods[0].until), (at_second(22 * HOUR), at_second(24 * HOUR)));
+        assert_eq!(
+            (periods[0].from, periods[0].until),
+            (at_second(22 * HOUR), at_second(24 * HOUR))
+        );
     }
 
     proptest! {
         #[test]
-        fn kept_time_stays_recoverable(fulls in 0_usize..30, hours in 0_i64..30, now in 23_i64..40, ago in 0.0..1.0_f64) {
-            let retention = Retention { fulls: Fulls::Newest(fulls), log: SignedDuration::from_hours(hours) };
+        fn kept_time_stays_recoverable(
+            fulls in 0_usize..30, hours in 0_i64..30, now in 23_i64..40, ago in 0.0..1.0_f64
+        ) {
+            let retention = Retention {
+                fulls: Fulls::Newest(fulls), log: SignedDuration::from_hours(hours)
+            };
             let left = left(&retention, at_second(now * HOUR));
             prop_assert!(left.fulls.len() >= fulls.clamp(1, 24));
-            #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "small numbers")]
+            #[
+                allow(
+                    clippy::cast_precision_loss, clippy::cast_possible_truncation,
+                    reason = "small numbers"
+                )
+            ]
             let time = now * HOUR - ((hours * HOUR) as f64 * ago) as i64;
             if (0..=24 * HOUR).contains(&time) {
                 prop_assert!(left.chain_to(Target::Time(at_second(time))).is_ok());

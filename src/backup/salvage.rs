@@ -1,6 +1,8 @@
-//! Recovers everything that the data directory of a stopped member has, without changing the directory.
+//! Recovers everything that the data directory of a stopped member has, without changing the
+//! directory.
 //!
-//! Entries count even if the member doesn't know them to be committed, since the leader may have acknowledged these entries. etcd's own `--force-new-cluster` drops such entries.
+//! Entries count even if the member doesn't know them to be committed, since the leader may have
+//! acknowledged these entries. etcd's own `--force-new-cluster` drops such entries.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,16 +34,20 @@ pub(crate) enum SalvageError {
 }
 
 /// Recovers the data directory `data` in `scratch`, an empty directory.
-pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Result<Outcome, SalvageError> {
+pub(crate) async fn salvage(
+    data: &Path,
+    tools: &Tools,
+    scratch: &Path,
+) -> Result<Outcome, SalvageError> {
     let file = copy_to_scratch(data.join("member/snap/db"), scratch).await?;
     let own = wal::read(data).map_err(ReplayError::from)?.map(|(member, _)| member.0);
     let alarms = database::alarms(&file).map_err(ReplayError::from)?;
     let mut alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
 
     // An alarm names no member if etcd can't tell which member differs.
-    if alarms
-        .any(|alarm| alarm.alarm() == AlarmType::Corrupt && [own, Some(0)].contains(&Some(alarm.member_id)))
-    {
+    if alarms.any(|alarm| {
+        alarm.alarm() == AlarmType::Corrupt && [own, Some(0)].contains(&Some(alarm.member_id))
+    }) {
         return Err(SalvageError::Corrupt);
     }
 
@@ -67,7 +73,8 @@ pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Resul
     })
 }
 
-/// Has etcd apply the entries that a database lacks, and calls `applied` with each index. Returns the file and its revision.
+/// Has etcd apply the entries that a database lacks, and calls `applied` with each index. Returns
+/// the file and its revision.
 pub(super) async fn replay(
     mut database: Database<'_>,
     reach: &Reach,

@@ -18,7 +18,8 @@ pub(crate) struct Scratch {
 }
 
 impl Scratch {
-    /// Creates a scratch directory in `given`. The default is the working directory or, if that can't be written, the temporary directory.
+    /// Creates a scratch directory in `given`. The default is the working directory or, if that
+    /// can't be written, the temporary directory.
     pub(crate) fn create_in(given: Option<&Path>) -> io::Result<Self> {
         match given {
             Some(directory) => Self::create(directory),
@@ -27,17 +28,22 @@ impl Scratch {
         }
     }
 
-    /// Creates a scratch directory in `parent`, and deletes the scratch directories that killed processes have left there.
+    /// Creates a scratch directory in `parent`, and deletes the scratch directories that killed
+    /// processes have left there.
     pub(crate) fn create(parent: &Path) -> io::Result<Self> {
         let path = parent.join(format!("{PREFIX}{:08x}", fastrand::u32(..)));
-        let lock = create_locked(&path)
-            .map_err(|error| io::Error::other(format!("can't write to {}: {error}", parent.display())))?;
+        let lock = create_locked(&path).map_err(|error| {
+            io::Error::other(format!("can't write to {}: {error}", parent.display()))
+        })?;
         let scratch = Self { _lock: lock, path };
 
         for entry in fs::read_dir(parent).into_iter().flatten().flatten().filter(is_scratch) {
             // An empty directory may be about to be locked.
-            let has_files = fs::read_dir(entry.path()).is_ok_and(|mut files| files.next().is_some());
-            if has_files && File::open(entry.path()).is_ok_and(|directory| directory.try_lock().is_ok()) {
+            let has_files =
+                fs::read_dir(entry.path()).is_ok_and(|mut files| files.next().is_some());
+            if has_files
+                && File::open(entry.path()).is_ok_and(|directory| directory.try_lock().is_ok())
+            {
                 remove(&entry.path());
             }
         }
@@ -72,7 +78,10 @@ fn remove(directory: &Path) {
     for attempts_left in (0..10).rev() {
         match fs::remove_dir_all(directory) {
             Err(error) if error.kind() != io::ErrorKind::NotFound && attempts_left == 0 => {
-                warn(&format!("delete {}, which has a copy of the data: {error}", directory.display()));
+                warn(&format!(
+                    "delete {}, which has a copy of the data: {error}",
+                    directory.display()
+                ));
             }
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 std::thread::sleep(Duration::from_millis(50));

@@ -23,14 +23,16 @@ pub(crate) struct Applied {
 /// Returns the parts that can have entries of a time.
 pub(crate) fn parts_of(history: &History, window: Period) -> Vec<Part> {
     let parts = &history.timeline.parts;
-    // An entry's time is between the surrounding marks, which may be in the previous and the next part.
+    // An entry's time is between the surrounding marks, which may be in the previous and the next
+    // part.
     let first = history.parts_around(window.from).first().map_or(0, |part| part.first);
     let last = parts.iter().filter(|part| part.until > window.until).map(|part| part.last).min();
     let is_near = |part: &&Part| part.first >= first && last.is_none_or(|last| part.last <= last);
     parts.iter().filter(is_near).copied().collect()
 }
 
-/// Returns the requests of a time that may concern keys with a prefix, by their index. Reports and skips unreadable parts.
+/// Returns the requests of a time that may concern keys with a prefix, by their index. Reports and
+/// skips unreadable parts.
 pub(crate) async fn find_requests(
     store: &Store,
     history: &History,
@@ -80,7 +82,8 @@ struct Search {
 }
 
 impl Search {
-    /// Dates the requests before a mark, and keeps the requests if their period overlaps the window.
+    /// Dates the requests before a mark, and keeps the requests if their period overlaps the
+    /// window.
     fn date_requests(&mut self, mark: Timestamp) {
         let period = Period { from: self.last_mark.unwrap_or(mark).min(mark), until: mark };
         self.last_mark = Some(mark);

@@ -1,4 +1,5 @@
-//! Takes full snapshots: streams a member's database into the store, compresses the stream, and checks the checksum on the way.
+//! Takes full snapshots: streams a member's database into the store, compresses the stream, and
+//! checks the checksum on the way.
 
 use std::collections::VecDeque;
 use std::io;
@@ -27,7 +28,8 @@ use crate::util::time::next_second;
 pub(super) const VERSION: u32 = 1;
 /// How much is compressed in one piece, in bytes.
 pub(super) const BLOCK: usize = 1024 * 1024;
-/// Maximum number of cores that compress at the same time. The member on the same node needs cores, too.
+/// Maximum number of cores that compress at the same time. The member on the same node needs cores,
+/// too.
 const CORES_MAX: usize = 4;
 
 /// The description of a full snapshot, in JSON.
@@ -44,10 +46,12 @@ pub(super) struct Metadata {
     pub(super) size: u64,
     /// The SHA-256 of the database, in hexadecimal.
     pub(super) sha256: String,
-    /// The cluster's hash at the time of the snapshot, or soon afterwards. A recovered copy is compared with this hash.
+    /// The cluster's hash at the time of the snapshot, or soon afterwards. A recovered copy is
+    /// compared with this hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) check: Option<Check>,
-    /// The last request before the snapshot. A member whose WAL has this request continues the snapshot's history.
+    /// The last request before the snapshot. A member whose WAL has this request continues the
+    /// snapshot's history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) entry: Option<Fingerprint>,
     /// Whether the cluster had keys of the v2 API, which the snapshot lacks.
@@ -70,7 +74,8 @@ pub struct Description {
     pub size: u64,
     /// The SHA-256 of the database, in hexadecimal.
     pub sha256: String,
-    /// The cluster's hash at the time of the snapshot, or soon afterwards. A recovered copy is compared with this hash.
+    /// The cluster's hash at the time of the snapshot, or soon afterwards. A recovered copy is
+    /// compared with this hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<Check>,
 }
@@ -102,7 +107,8 @@ pub enum SnapshotError {
     Compression(#[from] io::Error),
 }
 
-/// Identifies an entry across histories. This works because a request's id contains the time of the request.
+/// Identifies an entry across histories. This works because a request's id contains the time of the
+/// request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fingerprint {
     pub(super) index: u64,
@@ -145,7 +151,8 @@ pub async fn take(endpoint: &Endpoint, store: &Store) -> Result<(ClusterId, Full
     Ok((cluster, taken.describe(store, cluster, None).await?))
 }
 
-/// Uploads a snapshot of a member that has a quorum. If `stop` is cancelled, no part of the snapshot stays in the store.
+/// Uploads a snapshot of a member that has a quorum. If `stop` is cancelled, no part of the
+/// snapshot stays in the store.
 pub(super) async fn upload(
     endpoint: &Endpoint,
     store: &Store,
@@ -158,7 +165,8 @@ pub(super) async fn upload(
     }
 
     let before = endpoint.status().await?;
-    let header = before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
+    let header =
+        before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
 
     // Once the first piece arrives, etcd has chosen the state of the snapshot.
@@ -173,9 +181,12 @@ pub(super) async fn upload(
         let rest = stream::try_unfold(snapshot, |mut snapshot: Snapshot| async {
             Ok(snapshot.next().await?.map(|piece| (piece, snapshot)))
         });
-        let copied = copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()).await?;
+        let copied =
+            copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()).await?;
 
-        // The snapshot has this revision, so the snapshot can be compared without any WAL. A member answers nothing during a hash, but the hash is quick because the snapshot has just filled the page cache.
+        // The snapshot has this revision, so the snapshot can be compared without any WAL. A member
+        // answers nothing during a hash, but the hash is quick because the snapshot has just filled
+        // the page cache.
         Ok::<_, SnapshotError>((copied, endpoint.hash(header.revision).await))
     }));
 
@@ -189,11 +200,14 @@ pub(super) async fn upload(
     };
 
     if !upload.finish_if_new().await? {
-        return Err(io::Error::other("another member has just taken one of the same revision").into());
+        return Err(
+            io::Error::other("another member has just taken one of the same revision").into()
+        );
     }
 
-    let hash =
-        hash.inspect_err(|fault| tracing::info!(%fault, "this snapshot has no hash to be compared with"));
+    let hash = hash.inspect_err(
+        |fault| tracing::info!(%fault, "this snapshot has no hash to be compared with"),
+    );
     let check = hash.ok().map(|hash| Check { index: at_least, hash });
     let member = MemberId(header.member_id);
     let description = Metadata {
@@ -209,7 +223,8 @@ pub(super) async fn upload(
     Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })
 }
 
-/// Returns the current time in seconds. The time is rounded up, so that a snapshot's content existed at that time.
+/// Returns the current time in seconds. The time is rounded up, so that a snapshot's content
+/// existed at that time.
 pub(super) fn now_in_seconds() -> Timestamp {
     next_second(Timestamp::now())
 }
@@ -255,10 +270,19 @@ pub(super) async fn copy(
 }
 
 /// Returns the hash of what the member contains now.
-pub(super) async fn check(endpoint: &Endpoint, database: std::path::PathBuf) -> Result<Check, Fault> {
-    // Reads the database into the page cache. Otherwise the member would answer nothing while the hash reads a cold database page by page.
-    let cached = spawn_blocking(move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink())).await;
-    cached.map_err(io::Error::from).flatten().map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
+pub(super) async fn check(
+    endpoint: &Endpoint,
+    database: std::path::PathBuf,
+) -> Result<Check, Fault> {
+    // Reads the database into the page cache. Otherwise the member would answer nothing while the
+    // hash reads a cold database page by page.
+    let cached =
+        spawn_blocking(move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink()))
+            .await;
+    cached
+        .map_err(io::Error::from)
+        .flatten()
+        .map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
 
     let revision = endpoint.status().await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;
@@ -319,14 +343,19 @@ mod tests {
     fn checksum_follows_the_database() {
         let database = vec![7_u8; 4096];
         let expected = sha256(&database);
-        let sum: Vec<u8> =
-            (0..32).map(|at| u8::from_str_radix(&expected[at * 2..at * 2 + 2], 16).unwrap()).collect();
+        let sum: Vec<u8> = (0..32)
+            .map(|at| u8::from_str_radix(&expected[at * 2..at * 2 + 2], 16).unwrap())
+            .collect();
         let whole = [database, sum].concat();
 
         for length in [1, 31, 32, 33, 4096, 9999] {
             let mut checked = Checked::new();
             whole.chunks(length).for_each(|bytes| checked.update(bytes));
-            assert_eq!(checked.finish(), Some((4096, expected.clone())), "pieces of {length} bytes");
+            assert_eq!(
+                checked.finish(),
+                Some((4096, expected.clone())),
+                "pieces of {length} bytes"
+            );
         }
 
         for damaged in [&whole[..whole.len() - 1], &whole[1..], &[]] {

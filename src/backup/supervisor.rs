@@ -1,4 +1,5 @@
-//! Runs programs as children that can't outlive this process, and keeps a pod's backup process from ending its container.
+//! Runs programs as children that can't outlive this process, and keeps a pod's backup process from
+//! ending its container.
 
 use std::ffi::OsString;
 use std::io;
@@ -17,7 +18,8 @@ use crate::kubernetes::Backoff;
 use crate::telemetry;
 use crate::util::signals::Signals;
 
-/// The variable that marks a supervised backup process. Its value is why the previous process has exited, or is empty.
+/// The variable that marks a supervised backup process. Its value is why the previous process has
+/// exited, or is empty.
 const SUPERVISED_VARIABLE: &str = "ETCD_WARDEN_SUPERVISED";
 /// How much of the container's memory is left for the supervisor and the kernel, in bytes.
 const RESERVED_BYTES: u64 = 8 * 1024 * 1024;
@@ -32,11 +34,15 @@ pub(crate) fn is_supervised() -> bool {
     std::env::var_os(SUPERVISED_VARIABLE).is_some()
 }
 
-/// Keeps a supervised process from outliving its supervisor, and from using all memory of the container.
+/// Keeps a supervised process from outliving its supervisor, and from using all memory of the
+/// container.
 pub(crate) fn confine() {
     exit_with_parent();
-    // At the cgroup's limit, the kernel would kill the whole container. At this lower limit, only an allocation fails.
-    if let Some(limit) = crate::backup::memory::limit().and_then(|limit| limit.checked_sub(RESERVED_BYTES)) {
+    // At the cgroup's limit, the kernel would kill the whole container. At this lower limit, only
+    // an allocation fails.
+    if let Some(limit) =
+        crate::backup::memory::limit().and_then(|limit| limit.checked_sub(RESERVED_BYTES))
+    {
         let _ = setrlimit(Resource::Data, Rlimit { current: Some(limit), maximum: Some(limit) });
     }
 }
@@ -52,7 +58,8 @@ fn exit_with_parent() {
     let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
 }
 
-/// Restarts the backup process whenever the process exits. A container that has exited would make the member unready.
+/// Restarts the backup process whenever the process exits. A container that has exited would make
+/// the member unready.
 pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
     let mut signals = Signals::listen()?;
     let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));
@@ -78,7 +85,9 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
         let pause = async {
             if let Some(pod) = pod_of_environment() {
                 // If this report fails, the next process reports the fault.
-                let _ = report::write(&pod, &State { fault: Some(fault.clone()), ..State::default() }).await;
+                let _ =
+                    report::write(&pod, &State { fault: Some(fault.clone()), ..State::default() })
+                        .await;
             }
             sleep(backoff.failed()).await;
         };
@@ -90,7 +99,8 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
     }
 }
 
-/// Runs one backup process, and forwards signals to the process. Also returns the last cause of an exit that the process has printed.
+/// Runs one backup process, and forwards signals to the process. Also returns the last cause of an
+/// exit that the process has printed.
 async fn run_child(
     arguments: &[OsString],
     fault: &str,
@@ -101,9 +111,11 @@ async fn run_child(
     command.args(arguments).env(SUPERVISED_VARIABLE, fault).stderr(Stdio::piped()).process_group(0);
 
     // The stack and the arena of each thread count towards the child's memory limit.
-    let mut child = command.env("TOKIO_WORKER_THREADS", "2").env("MALLOC_ARENA_MAX", "1").spawn()?;
+    let mut child =
+        command.env("TOKIO_WORKER_THREADS", "2").env("MALLOC_ARENA_MAX", "1").spawn()?;
     let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-    let mut lines = BufReader::new(child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?).split(b'\n');
+    let mut lines =
+        BufReader::new(child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?).split(b'\n');
 
     let mut cause = None;
     loop {
@@ -142,7 +154,8 @@ fn describe_exit(status: ExitStatus, cause: Option<&ExitCause>) -> String {
     match cause {
         Some(ExitCause::Failure(error)) => format!("the backup process can't run: {error}"),
         Some(ExitCause::OutOfMemory) => {
-            "the backup process ran out of memory: raise spec.backup.resources.limits.memory".to_owned()
+            "the backup process ran out of memory: raise spec.backup.resources.limits.memory"
+                .to_owned()
         }
         None => format!("the backup process has exited ({status})"),
     }

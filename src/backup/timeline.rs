@@ -21,7 +21,8 @@ pub struct Timeline {
     pub notes: Vec<Note>,
 }
 
-/// After this time without a new object, a cluster is no longer backed up. A backup process uploads at least every five minutes.
+/// After this time without a new object, a cluster is no longer backed up. A backup process uploads
+/// at least every five minutes.
 const SILENCE_MAX: SignedDuration = SignedDuration::from_mins(6);
 
 /// A full snapshot, and the WAL that follows the snapshot without a gap.
@@ -77,7 +78,8 @@ fn format_periods(periods: &[Period]) -> String {
 pub fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
     let mut found: BTreeMap<ClusterId, Timeline> = BTreeMap::new();
     for object in objects {
-        let (Object::Full(cluster, _) | Object::Part(cluster, _) | Object::Note(cluster, _)) = object;
+        let (Object::Full(cluster, _) | Object::Part(cluster, _) | Object::Note(cluster, _)) =
+            object;
         let timeline = found.entry(cluster).or_insert_with(|| Timeline::empty(cluster));
         match object {
             Object::Full(_, full) => timeline.fulls.push(full),
@@ -129,11 +131,13 @@ impl Timeline {
         times.max().filter(|ended| self.newest().is_none_or(|newest| newest <= *ended))
     }
 
-    /// Returns another cluster that is backed up to the same place, was there first, and is still being backed up. `others` are all clusters in the store.
+    /// Returns another cluster that is backed up to the same place, was there first, and is still
+    /// being backed up. `others` are all clusters in the store.
     pub fn rival<'t>(&self, others: &'t [Self], now: Timestamp) -> Option<&'t Self> {
         let first = |timeline: &Self| timeline.fulls.first().map(|full| full.taken);
-        let was_first =
-            |other: &&Self| first(self).is_none_or(|own| first(other).is_some_and(|first| first < own));
+        let was_first = |other: &&Self| {
+            first(self).is_none_or(|own| first(other).is_some_and(|first| first < own))
+        };
         others
             .iter()
             .filter(|other| other.cluster != self.cluster)
@@ -143,7 +147,8 @@ impl Timeline {
 
     /// Whether a backup process still uploads to this timeline.
     fn is_active(&self, now: Timestamp) -> bool {
-        self.ended().is_none() && self.newest().is_some_and(|newest| now.duration_since(newest) < SILENCE_MAX)
+        self.ended().is_none()
+            && self.newest().is_some_and(|newest| now.duration_since(newest) < SILENCE_MAX)
     }
 
     /// Returns the WAL that follows a full snapshot without a gap.
@@ -175,7 +180,8 @@ impl Timeline {
     }
 }
 
-/// The stretches of a WAL that have no gap, the oldest first. Each stretch is represented as one part.
+/// The stretches of a WAL that have no gap, the oldest first. Each stretch is represented as one
+/// part.
 #[derive(Clone, Debug)]
 pub(super) struct Runs(Vec<Part>);
 
@@ -265,8 +271,13 @@ mod tests {
     #[test]
     fn overlapping_and_empty_parts_belong_to_the_chain() {
         // Two members shipped the same log, and then nothing was written for a while.
-        let objects =
-            [full(0, 0, 100), part(1, 20, 110), part(11, 25, 115), part(1, 15, 112), part(26, 25, 400)];
+        let objects = [
+            full(0, 0, 100),
+            part(1, 20, 110),
+            part(11, 25, 115),
+            part(1, 15, 112),
+            part(26, 25, 400),
+        ];
         let timeline = timeline(&objects);
         let chain = timeline.chain(&timeline.fulls[0]);
         assert_eq!((chain.last(), chain.until()), (25, at_second(400)));
@@ -282,8 +293,13 @@ mod tests {
 
     #[test]
     fn moment_is_recovered_from_the_newest_snapshot_before_it() {
-        let objects =
-            [full(10, 12, 100), part(11, 30, 200), full(25, 28, 190), full(60, 61, 500), part(61, 70, 510)];
+        let objects = [
+            full(10, 12, 100),
+            part(11, 30, 200),
+            full(25, 28, 190),
+            full(60, 61, 500),
+            part(61, 70, 510),
+        ];
         let timeline = timeline(&objects);
         let found = |target| timeline.chain_to(target).map(|chain| chain.full.at_least);
         assert_eq!(found(Target::Latest), Ok(60));
@@ -301,7 +317,13 @@ mod tests {
             Target::Before(40),
         ] {
             let error = found(target).unwrap_err().to_string();
-            assert!(error.ends_with("1970-01-01T00:01:40Z to 1970-01-01T00:03:20Z, 1970-01-01T00:08:20Z to 1970-01-01T00:08:30Z"), "{error}");
+            assert!(
+                error.ends_with(
+                    "1970-01-01T00:01:40Z to 1970-01-01T00:03:20Z, 1970-01-01T00:08:20Z to \
+                     1970-01-01T00:08:30Z"
+                ),
+                "{error}"
+            );
         }
     }
 
@@ -309,26 +331,40 @@ mod tests {
     fn cluster_with_the_newest_backup_comes_last() {
         let (old, new) = (ClusterId(9), ClusterId(3));
         let taken = |cluster, taken| {
-            Object::Full(cluster, Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) })
+            Object::Full(
+                cluster,
+                Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) },
+            )
         };
         let timelines = timelines([taken(new, 50), taken(old, 40)]);
-        assert_eq!(timelines.iter().map(|timeline| timeline.cluster).collect::<Vec<_>>(), [old, new]);
+        assert_eq!(
+            timelines.iter().map(|timeline| timeline.cluster).collect::<Vec<_>>(),
+            [old, new]
+        );
         assert_eq!(Timeline::empty(old).chain_to(Target::Latest), Err(Unrecoverable::Empty(old)));
     }
 
     proptest! {
         /// Whatever is in a store, a chain has every entry from its snapshot to its end.
         #[test]
-        fn chains_have_no_gap(parts in proptest::collection::vec((1_u64..60, 0_u64..20, 0_i64..500), 0..30), base in 0_u64..30) {
+        fn chains_have_no_gap(
+            parts in proptest::collection::vec((1_u64..60, 0_u64..20, 0_i64..500), 0..30),
+            base in 0_u64..30
+        ) {
             let mut objects = vec![full(base, base + 2, 100)];
-            objects.extend(parts.iter().map(|(first, length, until)| part(*first, first + length, *until)));
+            objects.extend(parts.iter().map(|(first, length, until)| part(
+                *first, first + length, *until
+            )));
             let timeline = timeline(&objects);
             let chain = timeline.chain(&timeline.fulls[0]);
             for index in base + 1..=chain.last() {
                 prop_assert!(chain.parts.iter().any(|part| part.first <= index && index <= part.last));
             }
             // Nothing that continues it was left out.
-            prop_assert_eq!(Runs::from_parts(&timeline.parts).reach(&chain.full).last, chain.last());
+            prop_assert_eq!(
+                Runs::from_parts(&timeline.parts).reach(&chain.full).last,
+                chain.last()
+            );
             let next = chain.last() + 1;
             prop_assert!(!timeline.parts.iter().any(|part| part.first <= next && part.last >= next));
         }
@@ -337,7 +373,8 @@ mod tests {
     #[test]
     fn cluster_that_was_there_first_and_goes_on_is_a_rival() {
         let of = |cluster, first, newest, notes: &[Note]| {
-            let full = |taken| Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) };
+            let full =
+                |taken| Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) };
             let cluster = ClusterId(cluster);
             Timeline {
                 fulls: vec![full(first), full(newest)],
@@ -347,13 +384,17 @@ mod tests {
         };
 
         let new = Timeline::empty(ClusterId(2));
-        let rival =
-            |own: &Timeline, other: Timeline| own.rival(&[other, own.clone()], at_second(1000)).is_some();
+        let rival = |own: &Timeline, other: Timeline| {
+            own.rival(&[other, own.clone()], at_second(1000)).is_some()
+        };
         assert!(rival(&new, of(1, 10, 900, &[])));
         assert!(rival(&of(2, 20, 990, &[]), of(1, 10, 900, &[])));
         assert!(!rival(&of(2, 5, 990, &[]), of(1, 10, 900, &[])), "it came later");
         assert!(!rival(&new, of(1, 10, 600, &[])), "it is silent");
         assert!(!rival(&new, of(1, 10, 900, &[Note::Ended(at_second(900))])), "it has ended");
-        assert!(rival(&new, of(1, 10, 900, &[Note::Ended(at_second(800))])), "another member goes on");
+        assert!(
+            rival(&new, of(1, 10, 900, &[Note::Ended(at_second(800))])),
+            "another member goes on"
+        );
     }
 }

@@ -44,7 +44,8 @@ pub struct Tools {
 pub enum ToolsError {
     /// A program isn't installed.
     #[error(
-        "there is no {0} in PATH: install etcd with its tools, or give their directory with --etcd-dir. etcd's images have both"
+        "there is no {0} in PATH: install etcd with its tools, or give their directory with \
+         --etcd-dir. etcd's images have both"
     )]
     Missing(&'static str),
     /// A program can't be run.
@@ -109,7 +110,8 @@ impl Etcd {
         ToolsError::Etcd { what: what.to_owned(), said: failure_reason(&said) }
     }
 
-    /// Kills etcd. No write is incomplete afterwards, since etcd's database can be read at any time.
+    /// Kills etcd. No write is incomplete afterwards, since etcd's database can be read at any
+    /// time.
     pub async fn kill(mut self) -> Result<(), ToolsError> {
         let killed = self.process.kill().await;
         killed.map_err(|error| self.failed(&error.to_string()))
@@ -127,11 +129,13 @@ pub struct Member {
     pub peer_urls: String,
     /// A token that no other cluster has, so that the ids of members and cluster are new.
     pub token: String,
-    /// How much higher the revision becomes. Clients that watch then notice that the history has changed.
+    /// How much higher the revision becomes. Clients that watch then notice that the history has
+    /// changed.
     pub revision_bump: Option<u64>,
 }
 
-/// Number of revisions that a recovered cluster skips. A cluster that writes a thousand times a second needs eleven days for that many.
+/// Number of revisions that a recovered cluster skips. A cluster that writes a thousand times a
+/// second needs eleven days for that many.
 pub(super) const BUMP: u64 = 1_000_000_000;
 
 impl Member {
@@ -140,12 +144,17 @@ impl Member {
         Self { name: name.to_owned(), initial_cluster, peer_urls, token, revision_bump: Some(BUMP) }
     }
 
-    /// Returns a member that no peer can reach, in a cluster with `others` further members that never exist.
+    /// Returns a member that no peer can reach, in a cluster with `others` further members that
+    /// never exist.
     pub fn alone(others: u16) -> Self {
-        let others = (1..=others).map(|number| format!(",{number}=http://127.0.0.1:{}", number + 1));
+        let others =
+            (1..=others).map(|number| format!(",{number}=http://127.0.0.1:{}", number + 1));
         Self {
             name: ALONE_NAME.to_owned(),
-            initial_cluster: format!("{ALONE_NAME}={UNREACHABLE_URL}{}", others.collect::<String>()),
+            initial_cluster: format!(
+                "{ALONE_NAME}={UNREACHABLE_URL}{}",
+                others.collect::<String>()
+            ),
             peer_urls: UNREACHABLE_URL.to_owned(),
             token: format!("replay-{:016x}", fastrand::u64(..)),
             revision_bump: None,
@@ -166,7 +175,8 @@ impl Tools {
         }
     }
 
-    /// Makes the programs exit with this process, even if this process is killed. This process must be etcd-warden.
+    /// Makes the programs exit with this process, even if this process is killed. This process must
+    /// be etcd-warden.
     pub(crate) fn tied_to_this_process(self) -> Self {
         Self { launcher: std::env::current_exe().ok().filter(|path| path.is_file()), ..self }
     }
@@ -178,20 +188,29 @@ impl Tools {
         command
     }
 
-    /// Starts etcd with a data directory that [`Tools::restore`] has created. No peer can reach this etcd.
+    /// Starts etcd with a data directory that [`Tools::restore`] has created. No peer can reach
+    /// this etcd.
     pub fn start(&self, data: &Path, client_url: &str, log: &Path) -> Result<Etcd, ToolsError> {
         self.spawn(self.command(&self.etcd), data, [client_url, ANY_PORT], log)
     }
 
     /// Starts an etcd that receives entries at `peer_url`, and keeps few entries.
-    pub(super) fn start_follower(&self, data: &Path, peer_url: &str, log: &Path) -> Result<Etcd, ToolsError> {
+    pub(super) fn start_follower(
+        &self,
+        data: &Path,
+        peer_url: &str,
+        log: &Path,
+    ) -> Result<Etcd, ToolsError> {
         let mut command = self.command(&self.etcd);
         // etcd deletes WAL files only every 30 seconds, and exits if another program is faster.
         command.args(["--pre-vote=true", "--snapshot-count=5000", "--max-wals=0"]);
 
-        // Collecting garbage less often saves a third of the time. Near its share of the memory, Go collects more often.
-        let shares =
-            [memory::limit().map(|limit| limit / 2), memory::available().map(|available| available / 4)];
+        // Collecting garbage less often saves a third of the time. Near its share of the memory, Go
+        // collects more often.
+        let shares = [
+            memory::limit().map(|limit| limit / 2),
+            memory::available().map(|available| available / 4),
+        ];
         if let Some(share) = shares.into_iter().flatten().min() {
             command.env("GOGC", "400").env("GOMEMLIMIT", share.to_string());
         }
@@ -214,9 +233,18 @@ impl Tools {
             "--log-level=warn",
         ]);
         command.args(["--listen-client-urls", client_url, "--advertise-client-urls", client_url]);
-        command.args(["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", UNREACHABLE_URL]);
+        command.args([
+            "--listen-peer-urls",
+            peer_url,
+            "--initial-advertise-peer-urls",
+            UNREACHABLE_URL,
+        ]);
         command.arg("--socket-reuse-port");
-        command.arg("--data-dir").arg(data).stdout(Stdio::null()).stderr(File::create(log).map_err(not_run)?);
+        command
+            .arg("--data-dir")
+            .arg(data)
+            .stdout(Stdio::null())
+            .stderr(File::create(log).map_err(not_run)?);
 
         // A terminal's interrupt must not reach etcd before this process.
         let process = command.process_group(0).spawn().map_err(not_run)?;
@@ -241,13 +269,21 @@ impl Tools {
             command.arg(format!("--bump-revision={bump}")).arg("--mark-compacted");
         }
 
-        let ProgramOutput { has_succeeded, text: said } = output(&mut command, &self.etcdutl).await?;
+        let ProgramOutput { has_succeeded, text: said } =
+            output(&mut command, &self.etcdutl).await?;
         if has_succeeded {
             return Ok(());
         }
 
-        let remedy = if said.contains("unknown flag: --bump") { "; use etcdutl 3.5.10 or later" } else { "" };
-        Err(ToolsError::Restore { directory: directory.to_owned(), said: failure_reason(&said) + remedy })
+        let remedy = if said.contains("unknown flag: --bump") {
+            "; use etcdutl 3.5.10 or later"
+        } else {
+            ""
+        };
+        Err(ToolsError::Restore {
+            directory: directory.to_owned(),
+            said: failure_reason(&said) + remedy,
+        })
     }
 }
 
@@ -256,8 +292,8 @@ fn find_program(search: &OsStr, name: &'static str) -> Result<PathBuf, ToolsErro
     paths.find(|path| path.is_file()).ok_or(ToolsError::Missing(name))
 }
 
-/// Returns a loopback port that no other program gets as long as the socket exists. etcd can still listen on the port,
-/// since both sockets have `SO_REUSEPORT`.
+/// Returns a loopback port that no other program gets as long as the socket exists. etcd can still
+/// listen on the port, since both sockets have `SO_REUSEPORT`.
 pub(super) fn reserve_port() -> io::Result<(TcpSocket, SocketAddr)> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseport(true)?;
@@ -268,7 +304,8 @@ pub(super) fn reserve_port() -> io::Result<(TcpSocket, SocketAddr)> {
 
 /// Returns the line in which a Go program names its failure, or else the end of the output.
 fn failure_reason(said: &str) -> String {
-    let failure = said.lines().find(|line| line.starts_with("panic: ") || line.starts_with("Error: "));
+    let failure =
+        said.lines().find(|line| line.starts_with("panic: ") || line.starts_with("Error: "));
     tail(failure.unwrap_or(said))
 }
 
@@ -287,8 +324,10 @@ struct ProgramOutput {
 
 /// Runs a program.
 async fn output(command: &mut Command, path: &Path) -> Result<ProgramOutput, ToolsError> {
-    let output =
-        command.output().await.map_err(|cause| ToolsError::NotRun { path: path.to_owned(), cause })?;
+    let output = command
+        .output()
+        .await
+        .map_err(|cause| ToolsError::NotRun { path: path.to_owned(), cause })?;
     let printed = [output.stdout, output.stderr].concat();
     Ok(ProgramOutput {
         has_succeeded: output.status.success(),

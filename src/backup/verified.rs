@@ -1,4 +1,5 @@
-//! Verifies backups: restores every snapshot, replays the following WAL, and compares the keys with the cluster's hashes.
+//! Verifies backups: restores every snapshot, replays the following WAL, and compares the keys with
+//! the cluster's hashes.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,8 @@ pub(crate) struct Verified {
     pub(crate) compared: Vec<i64>,
     /// Whether a hash was compared for the last snapshot or the following WAL.
     pub(crate) is_newest_compared: bool,
-    /// Times without marks that the listing didn't show. The listing shows these times from now on, if the store can be written.
+    /// Times without marks that the listing didn't show. The listing shows these times from now on,
+    /// if the store can be written.
     pub(crate) unmarked: Vec<Unmarked>,
     /// Whether the cluster had keys of the v2 API at the last snapshot, or afterwards.
     pub(crate) lacks_v2: bool,
@@ -50,7 +52,8 @@ impl Verified {
         for (place, full) in fulls.iter().enumerate() {
             let before = compared.len();
             let replayed =
-                replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks).await?;
+                replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks)
+                    .await?;
             last = Some((replayed, history.reach(full).until, compared.len() > before));
         }
 
@@ -74,7 +77,8 @@ struct Replayed {
     lacks_v2: bool,
 }
 
-/// Replays the WAL from a snapshot up to the next snapshot, or to the end, and compares at each hash on the way.
+/// Replays the WAL from a snapshot up to the next snapshot, or to the end, and compares at each
+/// hash on the way.
 async fn replay(
     recovery: &Recovery<'_>,
     history: &History,
@@ -84,7 +88,8 @@ async fn replay(
 ) -> Result<Replayed, RecoveryError> {
     let (base, description) = recovery.download_full(full).await?;
     let mut last = history.reach(full).last;
-    let mut checks: Vec<Check> = history.hashes().filter(|check| check.index >= base.index).collect();
+    let mut checks: Vec<Check> =
+        history.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
 
     if let Some(next) = next.filter(|next| next.at_least <= last) {
@@ -94,7 +99,8 @@ async fn replay(
 
     checks.retain(|check| check.index <= last || Some(*check) == description.check);
     checks.sort_by_key(|check| check.index);
-    let mut cursor = Cursor::new(recovery, base, Wal::fetch(recovery.store, history, full, Some(last)));
+    let mut cursor =
+        Cursor::new(recovery, base, Wal::fetch(recovery.store, history, full, Some(last)));
     for Check { index, hash } in checks {
         cursor.advance_to(index.min(last)).await?;
         if cursor.compare(hash).await? {
@@ -108,7 +114,8 @@ async fn replay(
     Ok(Replayed { recovered: cursor.finish().await?, lacks_v2 })
 }
 
-/// Reads the parts that the replay didn't need. Returns the times without marks that the listing still offers.
+/// Reads the parts that the replay didn't need. Returns the times without marks that the listing
+/// still offers.
 async fn find_unlisted(
     store: &Store,
     history: &History,
@@ -116,14 +123,19 @@ async fn find_unlisted(
     mut read: BTreeMap<Part, Vec<Mark>>,
 ) -> Result<Vec<Unmarked>, ReplayError> {
     let unread = history.timeline.parts.iter().filter(|part| !read.contains_key(part));
-    let rest: Vec<Part> = unread.filter(|part| follows_snapshot(history, fulls, part)).copied().collect();
+    let rest: Vec<Part> =
+        unread.filter(|part| follows_snapshot(history, fulls, part)).copied().collect();
 
     let mut fetched = prefetch(store, history, &rest);
     for part in rest {
-        read.insert(part, parse_part(history.directory(), &part, &fetched.next().await?)?.marks().collect());
+        read.insert(
+            part,
+            parse_part(history.directory(), &part, &fetched.next().await?)?.marks().collect(),
+        );
     }
 
-    let mut marks: Vec<Mark> = read.into_values().flatten().chain(fulls.iter().map(mark_of)).collect();
+    let mut marks: Vec<Mark> =
+        read.into_values().flatten().chain(fulls.iter().map(mark_of)).collect();
     marks.sort_by_key(|mark| mark.time);
     let mut highest = 0;
     for mark in &mut marks {

@@ -43,8 +43,9 @@ pub enum VerifyError {
     Tools(#[from] ToolsError),
     /// The recovered keys differ from the cluster's keys.
     #[error(
-        "the backup differs from the cluster: at revision {revision}, the hash of all keys was {expected:08x}, and is \
-         {found:08x}. Take a full snapshot now, and check the members' data: etcdctl endpoint hashkv --cluster"
+        "the backup differs from the cluster: at revision {revision}, the hash of all keys was \
+         {expected:08x}, and is {found:08x}. Take a full snapshot now, and check the members' \
+         data: etcdctl endpoint hashkv --cluster"
     )]
     Differs {
         /// The revision at which the keys were compared.
@@ -56,7 +57,8 @@ pub enum VerifyError {
     },
 }
 
-/// Recovers the newest backup in `scratch`, and compares the keys with the cluster's hashes on the way.
+/// Recovers the newest backup in `scratch`, and compares the keys with the cluster's hashes on the
+/// way.
 pub async fn verify(
     store: &Store,
     timeline: &Timeline,
@@ -75,7 +77,9 @@ pub async fn verify(
         Ok(Verified { recovered, until, compared, .. }) => {
             Ok(Outcome { recovered, until, compared: compared.last().copied() })
         }
-        Err(RecoveryError::Refused(Refusal::NoSnapshot(id))) => Err(Unrecoverable::Empty(id.cluster).into()),
+        Err(RecoveryError::Refused(Refusal::NoSnapshot(id))) => {
+            Err(Unrecoverable::Empty(id.cluster).into())
+        }
         Err(RecoveryError::Differs { revision, expected, found }) => {
             Err(VerifyError::Differs { revision, expected, found })
         }

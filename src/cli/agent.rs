@@ -43,7 +43,13 @@ pub(super) struct Args {
     #[arg(long, help_heading = MEMBER, value_name = "NAME", required_unless_present = "copy_to")]
     etcd_name: Option<String>,
     /// URLs for clients of the cluster: the client Service, then the endpoints of the source
-    #[arg(long, help_heading = MEMBER, value_name = "URL,…", value_delimiter = ',', required_unless_present = "copy_to")]
+    #[arg(
+        long,
+        help_heading = MEMBER,
+        value_name = "URL,…",
+        value_delimiter = ',',
+        required_unless_present = "copy_to"
+    )]
     service_endpoints: Vec<String>,
     /// Directory with the member's volume
     #[arg(long, help_heading = MEMBER, value_name = "DIRECTORY", default_value = "/var/etcd/data")]
@@ -70,7 +76,13 @@ pub(super) struct Args {
     #[arg(long, help_heading = MEMBER, value_name = "NAME=VALUE", value_parser = parse_setting)]
     setting: Vec<(String, String)>,
     /// Waits at least so long for each answer of its own etcd
-    #[arg(long, help_heading = MEMBER, value_name = "SECONDS", default_value_t = 0, hide_default_value = true)]
+    #[arg(
+        long,
+        help_heading = MEMBER,
+        value_name = "SECONDS",
+        default_value_t = 0,
+        hide_default_value = true
+    )]
     health_timeout: u64,
     /// Is only ready while it can commit a write
     #[arg(long, help_heading = MEMBER)]
@@ -82,16 +94,40 @@ pub(super) struct Args {
     #[arg(long, help_heading = MEMBER, value_name = "SECONDS", default_value_t = 300)]
     stalled_after: u64,
     /// Name of the pod
-    #[arg(long, help_heading = POD, env = "POD_NAME", value_name = "NAME", required_unless_present = "copy_to")]
+    #[arg(
+        long,
+        help_heading = POD,
+        env = "POD_NAME",
+        value_name = "NAME",
+        required_unless_present = "copy_to"
+    )]
     pod_name: Option<String>,
     /// Namespace of the pod
-    #[arg(long, help_heading = POD, env = "POD_NAMESPACE", value_name = "NAME", required_unless_present = "copy_to")]
+    #[arg(
+        long,
+        help_heading = POD,
+        env = "POD_NAMESPACE",
+        value_name = "NAME",
+        required_unless_present = "copy_to"
+    )]
     pod_namespace: Option<String>,
     /// UID of the pod
-    #[arg(long, help_heading = POD, env = "POD_UID", value_name = "UID", required_unless_present = "copy_to")]
+    #[arg(
+        long,
+        help_heading = POD,
+        env = "POD_UID",
+        value_name = "UID",
+        required_unless_present = "copy_to"
+    )]
     pod_uid: Option<String>,
     /// Format of the log. Lines of etcd stay as they are
-    #[arg(long, help_heading = LOGS, value_name = "FORMAT", default_value = "auto", hide_possible_values = true)]
+    #[arg(
+        long,
+        help_heading = LOGS,
+        value_name = "FORMAT",
+        default_value = "auto",
+        hide_possible_values = true
+    )]
     log_format: Format,
     /// Level of the log, for example debug
     #[arg(long, help_heading = LOGS, value_name = "LEVEL", default_value = "info")]
@@ -106,7 +142,8 @@ enum Port {
 }
 
 fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE, such as election-timeout=2500")?;
+    let (name, value) =
+        text.split_once('=').ok_or("write NAME=VALUE, such as election-timeout=2500")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
@@ -117,8 +154,9 @@ const LOGS: &str = "Logs";
 
 pub(super) fn run(args: Args) -> Result<(), Failure> {
     if let Some(path) = &args.copy_to {
-        return copy_to(path)
-            .map_err(|error| failed(format!("can't copy this program to {}: {error}", path.display())));
+        return copy_to(path).map_err(|error| {
+            failed(format!("can't copy this program to {}: {error}", path.display()))
+        });
     }
 
     telemetry::init(args.log_format, &args.log_level)
@@ -127,17 +165,20 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn run_agent(args: Args) -> Result<(), Failure> {
-    let signals = Signals::listen().map_err(|error| failed(format!("can't listen for signals: {error}")))?;
+    let signals =
+        Signals::listen().map_err(|error| failed(format!("can't listen for signals: {error}")))?;
     let Some(cluster) = Cluster::connect(args.kubeconfig.as_deref()).await.map_err(failed)? else {
         return Err(failed(
-            "an agent needs its pod's service account token: set automountServiceAccountToken: true",
+            "an agent needs its pod's service account token: set automountServiceAccountToken: \
+             true",
         ));
     };
 
     let address = args.listen.unwrap_or_else(all_addresses);
     let stop = CancellationToken::new();
     let (tell_port, port) = oneshot::channel();
-    let settings = args.setting.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
+    let settings =
+        args.setting.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
 
     let context = build_context(args, cluster, address, tell_port).await;
     let probes = tokio::spawn(probes::serve(address, port, Arc::clone(&context.local)));
@@ -167,16 +208,22 @@ async fn build_context(
     };
 
     let search = std::env::var_os("PATH").unwrap_or_default();
-    let mode =
-        |port| Mode { is_plain: args.plain.contains(&port), is_automatic: args.auto_tls.contains(&port) };
-    let modes =
-        Modes { peers: mode(Port::Peers), clients: mode(Port::Clients), token_seconds: args.token_lifetime };
+    let mode = |port| Mode {
+        is_plain: args.plain.contains(&port),
+        is_automatic: args.auto_tls.contains(&port),
+    };
+    let modes = Modes {
+        peers: mode(Port::Peers),
+        clients: mode(Port::Clients),
+        token_seconds: args.token_lifetime,
+    };
 
     let api = ApiServer::new(cluster.client, identity.clone());
     let user = args
         .password_secret
         .map(|secret| root_user(api.clone(), PasswordRef::new(secret, args.password_key)));
-    let mounted = Mounted::below(Path::new("/")).of_pod(&identity.etcd, &identity.namespace, modes, user);
+    let mounted =
+        Mounted::below(Path::new("/")).of_pod(&identity.etcd, &identity.namespace, modes, user);
     let mut endpoints = args.service_endpoints;
 
     // The Service may lead to a member with either scheme.

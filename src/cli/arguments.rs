@@ -29,7 +29,8 @@ pub(super) fn normalize(root: &Command, arguments: Vec<OsString>) -> Vec<OsStrin
     arguments
 }
 
-/// Moves kubectl's global flags behind the name of the command. Returns `None` if no command follows the flags.
+/// Moves kubectl's global flags behind the name of the command. Returns `None` if no command
+/// follows the flags.
 fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsString>> {
     let mut rest = arguments.iter();
     let mut names = vec![rest.next()?];
@@ -39,7 +40,9 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
         let word = rest.next()?;
         match word.to_str()? {
             flag if GLOBAL.contains(&flag) => flags.extend([word, rest.next()?]),
-            flag if flag.starts_with("-n") || GLOBAL.contains(&flag.split('=').next()?) => flags.push(word),
+            flag if flag.starts_with("-n") || GLOBAL.contains(&flag.split('=').next()?) => {
+                flags.push(word)
+            }
             flag if flag.starts_with('-') => return None,
             name => {
                 names.push(word);
@@ -59,7 +62,9 @@ fn with_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let of_root = ["-h", "--help", "-V", "--version"].map(OsStr::new);
     let names_none = match arguments.get(1) {
         None => true,
-        Some(first) => first.as_encoded_bytes().starts_with(b"-") && !of_root.contains(&first.as_os_str()),
+        Some(first) => {
+            first.as_encoded_bytes().starts_with(b"-") && !of_root.contains(&first.as_os_str())
+        }
     };
 
     if names_none {
@@ -98,7 +103,10 @@ mod tests {
         for (given, meant) in [
             ("it -n shop status main", "it status -n shop main"),
             ("it -n backup --context=a defrag main", "it defrag -n backup --context=a main"),
-            ("it --kubeconfig k backup -nshop list main", "it backup list --kubeconfig k -nshop main"),
+            (
+                "it --kubeconfig k backup -nshop list main",
+                "it backup list --kubeconfig k -nshop main",
+            ),
             ("it -n shop etcdctl main -- get -n", "it etcdctl -n shop main -- get -n"),
             ("it -n shop explain NoSpace", "it explain NoSpace"),
             ("it -n shop stauts main", "it stauts -n shop main"),

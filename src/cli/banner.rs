@@ -15,7 +15,8 @@ const FAULTY_REVIEW: &str = r#"{"apiVersion":"admission.k8s.io/v1","kind":"Admis
 /// Prints how to try a server that makes its own certificates.
 pub(super) fn print(addresses: Addresses, files: &Files, done: Done, operator: Operator) {
     // A reader that has closed standard output doesn't want the banner.
-    let _ = io::stdout().lock().write_all(format_banner(addresses, files, done, operator).as_bytes());
+    let _ =
+        io::stdout().lock().write_all(format_banner(addresses, files, done, operator).as_bytes());
 }
 
 fn format_banner(
@@ -34,8 +35,8 @@ fn format_banner(
     };
 
     format!(
-        "etcd-warden checks Etcds at https://{https} (metrics: http://{probes}/metrics). Ctrl-C ends it.\n{new_ca}\
-         It applies the rules for {operator}.\n\
+        "etcd-warden checks Etcds at https://{https} (metrics: http://{probes}/metrics). Ctrl-C \
+         ends it.\n{new_ca}It applies the rules for {operator}.\n\
          Send it a faulty Etcd from another terminal:\n\n{curl}\n\n",
         curl = curl_command(https, &files.ca_certificate),
     )
@@ -46,19 +47,25 @@ fn curl_command(https: SocketAddr, ca: &Path) -> String {
     let review = quote(FAULTY_REVIEW);
     let (target, resolve) = curl_target(https);
     format!(
-        "curl --cacert {ca}{resolve} -H 'Content-Type: application/json' -d {review} https://{target}/validate"
+        "curl --cacert {ca}{resolve} -H 'Content-Type: application/json' -d {review} \
+         https://{target}/validate"
     )
 }
 
-/// Returns the host and port for the URL, with a host that the certificate contains. If that host doesn't resolve to the server, also returns curl's `--resolve` flag.
+/// Returns the host and port for the URL, with a host that the certificate contains. If that host
+/// doesn't resolve to the server, also returns curl's `--resolve` flag.
 fn curl_target(https: SocketAddr) -> (String, String) {
     let port = https.port();
     match https.ip() {
-        ip if ip.is_unspecified() => (SocketAddr::new(loopback(ip), port).to_string(), String::new()),
+        ip if ip.is_unspecified() => {
+            (SocketAddr::new(loopback(ip), port).to_string(), String::new())
+        }
         IpAddr::V4(Ipv4Addr::LOCALHOST) | IpAddr::V6(Ipv6Addr::LOCALHOST) => {
             (https.to_string(), String::new())
         }
-        ip => (format!("localhost:{port}"), format!(" --resolve 'localhost:{port}:{}'", in_url(ip))),
+        ip => {
+            (format!("localhost:{port}"), format!(" --resolve 'localhost:{port}:{}'", in_url(ip)))
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! Background tasks that need a Kubernetes cluster: the watch of Etcds, self-managed certificates and the controller.
+//! Background tasks that need a Kubernetes cluster: the watch of Etcds, self-managed certificates
+//! and the controller.
 
 use std::io;
 use std::path::PathBuf;
@@ -35,10 +36,23 @@ pub(super) const CONTROLLER: &str = "Controller";
 #[derive(Debug, clap::Args)]
 pub(super) struct ClusterArgs {
     /// Kubernetes cluster [default: the one that this pod runs in]
-    #[arg(long, env = "ETCD_WARDEN_KUBECONFIG", hide_env = true, value_name = "FILE", help_heading = CLUSTER)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_KUBECONFIG",
+        hide_env = true,
+        value_name = "FILE",
+        help_heading = CLUSTER
+    )]
     kubeconfig: Option<PathBuf>,
-    /// Namespace of the Lease, the Secret and the Service [default: the one of this pod or of the kubeconfig]
-    #[arg(long, env = "ETCD_WARDEN_NAMESPACE", hide_env = true, value_name = "NAME", help_heading = CLUSTER)]
+    /// Namespace of the Lease, the Secret and the Service [default: the one of this pod or of the
+    /// kubeconfig]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_NAMESPACE",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = CLUSTER
+    )]
     namespace: Option<String>,
 }
 
@@ -46,25 +60,77 @@ pub(super) struct ClusterArgs {
 #[derive(Debug, clap::Args)]
 pub(super) struct CertificateArgs {
     /// Lease of the server that renews the CA
-    #[arg(long, env = "ETCD_WARDEN_LEASE", hide_env = true, value_name = "NAME", help_heading = SELF_MANAGED, default_value = "etcd-warden")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_LEASE",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = SELF_MANAGED,
+        default_value = "etcd-warden"
+    )]
     lease: String,
     /// Secret with the CA. It must exist, and can be empty
-    #[arg(long, env = "ETCD_WARDEN_CA_SECRET", hide_env = true, value_name = "NAME", help_heading = SELF_MANAGED, default_value = "etcd-warden-ca")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CA_SECRET",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = SELF_MANAGED,
+        default_value = "etcd-warden-ca"
+    )]
     ca_secret: String,
     /// Service that the API server calls. The certificate is for NAME.NAMESPACE.svc
-    #[arg(long, env = "ETCD_WARDEN_SERVICE", hide_env = true, value_name = "NAME", help_heading = SELF_MANAGED, default_value = "etcd-warden")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_SERVICE",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = SELF_MANAGED,
+        default_value = "etcd-warden"
+    )]
     service: String,
     /// Name of both webhook configurations, in which the server maintains caBundle
-    #[arg(long, env = "ETCD_WARDEN_WEBHOOK_CONFIGURATION", hide_env = true, value_name = "NAME", help_heading = SELF_MANAGED, default_value = "etcd-warden")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_WEBHOOK_CONFIGURATION",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = SELF_MANAGED,
+        default_value = "etcd-warden"
+    )]
     webhook_configuration: String,
     /// Lifetime of a CA. It is replaced after two thirds of it
-    #[arg(long, env = "ETCD_WARDEN_CA_LIFETIME", hide_env = true, value_name = "DURATION", help_heading = SELF_MANAGED, default_value = "8760h", value_parser = duration)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CA_LIFETIME",
+        hide_env = true,
+        value_name = "DURATION",
+        help_heading = SELF_MANAGED,
+        default_value = "8760h",
+        value_parser = duration
+    )]
     ca_lifetime: Duration,
     /// Lifetime of the server's certificate. It is replaced after two thirds of it
-    #[arg(long, env = "ETCD_WARDEN_LEAF_LIFETIME", hide_env = true, value_name = "DURATION", help_heading = SELF_MANAGED, default_value = "24h", value_parser = duration)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_LEAF_LIFETIME",
+        hide_env = true,
+        value_name = "DURATION",
+        help_heading = SELF_MANAGED,
+        default_value = "24h",
+        value_parser = duration
+    )]
     leaf_lifetime: Duration,
     /// Time between adding a new CA to caBundle and using it, because API servers cache caBundle
-    #[arg(long, env = "ETCD_WARDEN_CA_SETTLE_TIME", hide_env = true, value_name = "DURATION", help_heading = SELF_MANAGED, default_value = "1m", value_parser = duration)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CA_SETTLE_TIME",
+        hide_env = true,
+        value_name = "DURATION",
+        help_heading = SELF_MANAGED,
+        default_value = "1m",
+        value_parser = duration
+    )]
     ca_settle_time: Duration,
 }
 
@@ -72,56 +138,171 @@ pub(super) struct CertificateArgs {
 #[derive(Debug, clap::Args)]
 pub(super) struct ControllerArgs {
     /// Lease of the replica whose controller is active
-    #[arg(long, env = "ETCD_WARDEN_CONTROLLER_LEASE", hide_env = true, value_name = "NAME", help_heading = CONTROLLER, default_value = controller::LEASE)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CONTROLLER_LEASE",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = CONTROLLER,
+        default_value = controller::LEASE
+    )]
     controller_lease: String,
     /// Image for Etcds without spec.etcd.image [default: none, they get no pods]
-    #[arg(long, env = "ETCD_WARDEN_ETCD_IMAGE", hide_env = true, value_name = "IMAGE", help_heading = CONTROLLER)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_ETCD_IMAGE",
+        hide_env = true,
+        value_name = "IMAGE",
+        help_heading = CONTROLLER
+    )]
     etcd_image: Option<String>,
     /// Image of etcd-warden. Members copy their agent from it
-    #[arg(long, env = "ETCD_WARDEN_AGENT_IMAGE", hide_env = true, value_name = "IMAGE", help_heading = CONTROLLER)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AGENT_IMAGE",
+        hide_env = true,
+        value_name = "IMAGE",
+        help_heading = CONTROLLER
+    )]
     agent_image: Option<String>,
-    /// Architecture of --agent-image, if it has only one. Members then run only on such nodes [default: any node]
-    #[arg(long, env = "ETCD_WARDEN_AGENT_ARCHITECTURE", hide_env = true, value_name = "NAME", help_heading = CONTROLLER, value_parser = ["amd64", "arm64"])]
+    /// Architecture of --agent-image, if it has only one. Members then run only on such nodes
+    /// [default: any node]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AGENT_ARCHITECTURE",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = CONTROLLER,
+        value_parser = ["amd64", "arm64"]
+    )]
     agent_architecture: Option<String>,
     #[command(flatten)]
     pub(super) allowed: AllowanceArgs,
     /// Secrets in each Etcd's namespace with which its pods pull images, separated by commas
-    #[arg(long, env = "ETCD_WARDEN_IMAGE_PULL_SECRETS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = parse_word)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_IMAGE_PULL_SECRETS",
+        hide_env = true,
+        value_name = "NAMES",
+        help_heading = CONTROLLER,
+        value_delimiter = ',',
+        value_parser = parse_word
+    )]
     image_pull_secrets: Vec<String>,
     /// User of the members: fixed (65532), or assigned (by the platform, as on OpenShift)
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
-    #[arg(long, env = "ETCD_WARDEN_MEMBER_USER", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "fixed", value_parser = ["fixed", "assigned"], hide_possible_values = true)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_MEMBER_USER",
+        hide_env = true,
+        value_name = "MODE",
+        help_heading = CONTROLLER,
+        default_value = "fixed",
+        value_parser = ["fixed", "assigned"],
+        hide_possible_values = true
+    )]
     member_user: String,
-    /// CPU and memory of the members' init container, for a LimitRange, such as cpu=100m,memory=64Mi
+    /// CPU and memory of the members' init container, for a LimitRange, such as
+    /// cpu=100m,memory=64Mi
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
-    #[arg(long, env = "ETCD_WARDEN_INIT_RESOURCES", hide_env = true, value_name = "SIZES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = parse_resource)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_INIT_RESOURCES",
+        hide_env = true,
+        value_name = "SIZES",
+        help_heading = CONTROLLER,
+        value_delimiter = ',',
+        value_parser = parse_resource
+    )]
     init_resources: Vec<(String, String)>,
     /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
-    #[arg(long, env = "ETCD_WARDEN_CONCURRENT_UPGRADES", hide_env = true, value_name = "NUMBER", help_heading = CONTROLLER, default_value = "5")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CONCURRENT_UPGRADES",
+        hide_env = true,
+        value_name = "NUMBER",
+        help_heading = CONTROLLER,
+        default_value = "5"
+    )]
     concurrent_upgrades: std::num::NonZeroUsize,
-    /// Time for which a member keeps serving after it has left the Service, up to 30s. With 0s, it stops, leaves and defragments at once
-    #[arg(long, env = "ETCD_WARDEN_MEMBER_DRAIN_TIME", hide_env = true, value_name = "DURATION", help_heading = CONTROLLER, default_value = "5s", value_parser = duration_up_to::<30>)]
+    /// Time for which a member keeps serving after it has left the Service, up to 30s. With 0s, it
+    /// stops, leaves and defragments at once
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_MEMBER_DRAIN_TIME",
+        hide_env = true,
+        value_name = "DURATION",
+        help_heading = CONTROLLER,
+        default_value = "5s",
+        value_parser = duration_up_to::<30>
+    )]
     member_drain_time: Duration,
-    /// Time between a member's return and the next planned disruption, up to 2m. Make it as long as DNS caches an address
-    #[arg(long, env = "ETCD_WARDEN_CLIENT_RECONNECT_TIME", hide_env = true, value_name = "DURATION", help_heading = CONTROLLER, default_value = "30s", value_parser = duration_up_to::<120>)]
+    /// Time between a member's return and the next planned disruption, up to 2m. Make it as long as
+    /// DNS caches an address
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CLIENT_RECONNECT_TIME",
+        hide_env = true,
+        value_name = "DURATION",
+        help_heading = CONTROLLER,
+        default_value = "30s",
+        value_parser = duration_up_to::<120>
+    )]
     client_reconnect_time: Duration,
 }
 
-/// The flags about what the controller allows pods. The admission server and `lint` take them too, to warn of the rest.
+/// The flags about what the controller allows pods. The admission server and `lint` take them too,
+/// to warn of the rest.
 #[derive(Debug, clap::Args)]
 pub(super) struct AllowanceArgs {
-    /// Namespaces whose Etcds the controller manages, separated by commas. Other Etcds get the warning no-controller [default: all]
-    #[arg(long, env = "ETCD_WARDEN_NAMESPACES", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = namespace)]
+    /// Namespaces whose Etcds the controller manages, separated by commas. Other Etcds get the
+    /// warning no-controller [default: all]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_NAMESPACES",
+        hide_env = true,
+        value_name = "NAMES",
+        help_heading = CONTROLLER,
+        value_delimiter = ',',
+        value_parser = namespace
+    )]
     namespaces: Vec<String>,
-    /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no other namespace uses), namespace (containers with its name), or none
-    #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
+    /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no
+    /// other namespace uses), namespace (containers with its name), or none
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_LOCAL_STORES",
+        hide_env = true,
+        value_name = "MODE",
+        help_heading = CONTROLLER,
+        default_value = "exclusive",
+        hide_possible_values = true
+    )]
     local_stores: LocalStores,
     /// Types of volumes that spec.volumes may have, separated by commas
-    #[arg(long, env = "ETCD_WARDEN_VOLUME_TYPES", hide_env = true, value_name = "TYPES", help_heading = CONTROLLER, value_delimiter = ',', default_values = VOLUME_TYPES, value_parser = parse_word)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_VOLUME_TYPES",
+        hide_env = true,
+        value_name = "TYPES",
+        help_heading = CONTROLLER,
+        value_delimiter = ',',
+        default_values = VOLUME_TYPES,
+        value_parser = parse_word
+    )]
     volume_types: Vec<String>,
-    /// Accounts that spec.serviceAccountName may name, separated by commas: NAME or NAMESPACE/NAME, with * for any [default: none]
+    /// Accounts that spec.serviceAccountName may name, separated by commas: NAME or NAMESPACE/NAME,
+    /// with * for any [default: none]
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
-    #[arg(long, env = "ETCD_WARDEN_SERVICE_ACCOUNTS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = parse_word)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_SERVICE_ACCOUNTS",
+        hide_env = true,
+        value_name = "NAMES",
+        help_heading = CONTROLLER,
+        value_delimiter = ',',
+        value_parser = parse_word
+    )]
     service_accounts: Vec<String>,
 }
 
@@ -144,7 +325,9 @@ fn parse_word(text: &str) -> Result<String, std::convert::Infallible> {
 fn namespace(text: &str) -> Result<String, &'static str> {
     let name = text.trim();
     if !is_rfc1123_label(name) {
-        return Err("write names of namespaces, such as shop,billing, or omit the flag for all namespaces");
+        return Err(
+            "write names of namespaces, such as shop,billing, or omit the flag for all namespaces",
+        );
     }
     Ok(name.to_owned())
 }
@@ -153,21 +336,27 @@ fn namespace(text: &str) -> Result<String, &'static str> {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Contradiction {
     #[error(
-        "--certificates self-managed needs a cluster: run in a pod whose service account token is mounted, or give --kubeconfig"
+        "--certificates self-managed needs a cluster: run in a pod whose service account token is \
+         mounted, or give --kubeconfig"
     )]
     NoCluster,
     #[error(
-        "the controller needs a cluster: run in a pod whose service account token is mounted, or give --kubeconfig"
+        "the controller needs a cluster: run in a pod whose service account token is mounted, or \
+         give --kubeconfig"
     )]
     ControllerWithoutCluster,
     #[error("the controller needs --agent-image: give the image that this program is run from")]
     ControllerWithoutAgent,
-    #[error("--leaf-lifetime {leaf:?} is longer than --ca-lifetime {ca:?}: no certificate outlives its CA")]
+    #[error(
+        "--leaf-lifetime {leaf:?} is longer than --ca-lifetime {ca:?}: no certificate outlives its \
+         CA"
+    )]
     LeafOutlivesCa { leaf: Duration, ca: Duration },
     #[error("{flag} is 0: give a time such as {example}")]
     NoTime { flag: &'static str, example: &'static str },
     #[error(
-        "--ca-settle-time {settle:?} is not shorter than a third of --ca-lifetime {ca:?}: the old CA would expire before the new one signs"
+        "--ca-settle-time {settle:?} is not shorter than a third of --ca-lifetime {ca:?}: the old \
+         CA would expire before the new one signs"
     )]
     SettlesTooLong { settle: Duration, ca: Duration },
 }
@@ -222,7 +411,9 @@ impl CertificateArgs {
         let ca = self.ca_lifetime;
         let settle = self.ca_settle_time;
 
-        for (flag, example, time) in [("--leaf-lifetime", "24h", leaf), ("--ca-lifetime", "8760h", ca)] {
+        for (flag, example, time) in
+            [("--leaf-lifetime", "24h", leaf), ("--ca-lifetime", "8760h", ca)]
+        {
             if time < Duration::from_secs(1) {
                 return Err(Contradiction::NoTime { flag, example });
             }
@@ -265,7 +456,8 @@ pub(super) struct BackgroundTasks {
     pub(super) stored: Option<Arc<dyn Stored>>,
     /// Passes self-managed certificates to the server.
     pub(super) held: CertificateHandle,
-    /// The user that the controller acts as; `None` if no controller runs here, or if the user isn't known.
+    /// The user that the controller acts as; `None` if no controller runs here, or if the user
+    /// isn't known.
     pub(super) controller_user: Option<String>,
     answers_reviews: bool,
     cluster: Option<Cluster>,
@@ -273,8 +465,8 @@ pub(super) struct BackgroundTasks {
 }
 
 impl BackgroundTasks {
-    /// Prepares the background tasks of an admission server, and sends no request yet. Manages certificates and runs a
-    /// controller only if their flags are given.
+    /// Prepares the background tasks of an admission server, and sends no request yet. Manages
+    /// certificates and runs a controller only if their flags are given.
     pub(super) async fn serving(
         args: &ClusterArgs,
         certificates: Option<&CertificateArgs>,
@@ -314,7 +506,8 @@ impl BackgroundTasks {
         self.tasks.into_iter().map(move |(name, start)| (name, start(stop.clone())))
     }
 
-    /// Caches and checks the stored Etcds. Watches the cluster or, without a cluster, uses the Etcds of a file.
+    /// Caches and checks the stored Etcds. Watches the cluster or, without a cluster, uses the
+    /// Etcds of a file.
     pub(super) fn keep_etcds(&mut self, settings: ReviewSettings, of_file: Option<Vec<Watched>>) {
         let metrics = stored_etcds::Metrics::default();
         let etcds = Arc::new(Etcds::scanning(metrics.clone(), settings));
@@ -335,7 +528,12 @@ impl BackgroundTasks {
         });
     }
 
-    fn manage_certificates(&mut self, cluster: &Cluster, cluster_args: &ClusterArgs, args: &CertificateArgs) {
+    fn manage_certificates(
+        &mut self,
+        cluster: &Cluster,
+        cluster_args: &ClusterArgs,
+        args: &CertificateArgs,
+    ) {
         let settings = args.settings(cluster_args.namespace(cluster));
         let identity = lease::identity();
         let metrics = managed::Metrics::default();
@@ -343,7 +541,8 @@ impl BackgroundTasks {
         let status = Arc::new(Status::new(metrics.clone()));
 
         let lease = KubernetesLease::new(cluster.client.clone(), &settings.namespace, &args.lease);
-        let elector = Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
+        let elector =
+            Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
 
         let access = Access::new(cluster.client.clone(), settings, identity);
         let keeper = Keeper::new(access.clone(), Arc::clone(&status));
@@ -361,7 +560,12 @@ impl BackgroundTasks {
         });
     }
 
-    fn add_controller(&mut self, cluster: &Cluster, cluster_args: &ClusterArgs, args: &ControllerArgs) {
+    fn add_controller(
+        &mut self,
+        cluster: &Cluster,
+        cluster_args: &ClusterArgs,
+        args: &ControllerArgs,
+    ) {
         let namespace = cluster_args.namespace(cluster);
         let identity = lease::identity();
         let metrics = controller::Metrics::default();
@@ -369,15 +573,19 @@ impl BackgroundTasks {
         let health = Arc::new(controller::Health::new(metrics.clone()));
         let allowances = args.allowed.allowances();
 
-        // The controller has its own Lease: certificates may not be self-managed, and different replicas may hold the two Leases.
-        let lease = KubernetesLease::new(cluster.client.clone(), &namespace, &args.controller_lease)
-            .with_annotation(Namespaces::ANNOTATION, allowances.namespaces.to_annotation());
-        let elector = Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
+        // The controller has its own Lease: certificates may not be self-managed, and different
+        // replicas may hold the two Leases.
+        let lease =
+            KubernetesLease::new(cluster.client.clone(), &namespace, &args.controller_lease)
+                .with_annotation(Namespaces::ANNOTATION, allowances.namespaces.to_annotation());
+        let elector =
+            Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
 
         let installation = args.installation();
         let settings = installation.settings.clone();
-        let controller = Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
-            .with_installation(installation);
+        let controller =
+            Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
+                .with_installation(installation);
 
         self.controller_user.clone_from(&cluster.user);
         self.add_metrics(move |registry| metrics.register(registry));
@@ -386,7 +594,10 @@ impl BackgroundTasks {
         self.report_lease("controller-lease", &elector);
 
         self.start("controller", move |stop| async move {
-            elector.run(stop, move |over| controller.clone().run(over)).await.map_err(io::Error::other)
+            elector
+                .run(stop, move |over| controller.clone().run(over))
+                .await
+                .map_err(io::Error::other)
         });
     }
 
@@ -399,8 +610,11 @@ impl BackgroundTasks {
         self.attached.metrics.push(Arc::new(register));
     }
 
-    fn start<F>(&mut self, name: &'static str, task: impl FnOnce(CancellationToken) -> F + Send + 'static)
-    where
+    fn start<F>(
+        &mut self,
+        name: &'static str,
+        task: impl FnOnce(CancellationToken) -> F + Send + 'static,
+    ) where
         F: Future<Output = io::Result<()>> + Send + 'static,
     {
         self.tasks.push((name, Box::new(move |stop| Box::pin(task(stop)))));

@@ -38,8 +38,8 @@ mod tests {
     use crate::rules::ids;
     use clap::ValueEnum;
 
-    /// Every script completes the commands. Only those for Bash and Zsh contain the values of arguments, such as rule
-    /// ids.
+    /// Every script completes the commands. Only those for Bash and Zsh contain the values of
+    /// arguments, such as rule ids.
     #[test]
     fn commands_and_ids_are_completed() {
         let commands: Vec<String> =
@@ -48,7 +48,8 @@ mod tests {
 
         for shell in Shell::value_variants() {
             let script = String::from_utf8(script(*shell)).unwrap();
-            let missing: Vec<_> = commands.iter().filter(|name| !script.contains(name.as_str())).collect();
+            let missing: Vec<_> =
+                commands.iter().filter(|name| !script.contains(name.as_str())).collect();
             assert!(missing.is_empty(), "{shell}: {missing:?}");
             if matches!(shell, Shell::Bash | Shell::Zsh) {
                 assert!(ids().all(|id| script.contains(id)), "{shell}");

@@ -21,7 +21,15 @@ Never run it next to etcd-druid.
 Each flag has an environment variable: --agent-image is ETCD_WARDEN_AGENT_IMAGE, and so on.")]
 pub(super) struct Args {
     /// Address for plain HTTP (/livez, /readyz, /metrics)
-    #[arg(long, env = "ETCD_WARDEN_PROBES_LISTEN", hide_env = true, value_name = "ADDRESS", help_heading = "Listening", default_value = "127.0.0.1:8080", value_parser = address)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_PROBES_LISTEN",
+        hide_env = true,
+        value_name = "ADDRESS",
+        help_heading = "Listening",
+        default_value = "127.0.0.1:8080",
+        value_parser = address
+    )]
     probes_listen: SocketAddr,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -41,7 +49,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
 async fn control(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen_as_daemon().map_err(failed)?;
-    let background = BackgroundTasks::controlling(&args.cluster, &args.controller).await.map_err(failed)?;
+    let background =
+        BackgroundTasks::controlling(&args.cluster, &args.controller).await.map_err(failed)?;
     let mut server = ProbeServer::bind(args.probes_listen, &background.attached).map_err(failed)?;
     let shutdown = server.shutdown();
     for (name, task) in background.tasks(&shutdown) {

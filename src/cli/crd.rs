@@ -7,9 +7,9 @@ use clap::ValueEnum;
 
 /// The flags of `crd`.
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "Examples:\n  etcd-warden crd --validation structural | kubectl apply --server-side -f -\n  etcd-warden crd --validation full | kubectl diff -f -\n  etcd-warden crd --json-schema > etcd_v1alpha1.json"
-)]
+#[command(after_help = "Examples:\n  etcd-warden crd --validation structural | kubectl apply \
+                  --server-side -f -\n  etcd-warden crd --validation full | kubectl diff -f -\n  \
+                  etcd-warden crd --json-schema > etcd_v1alpha1.json")]
 pub(super) struct Args {
     /// Which rules the CRD contains
     #[arg(long, value_name = "HOW", default_value = "full")]
@@ -52,7 +52,8 @@ fn yaml(args: &Args) -> Result<String, Failure> {
 mod tests {
     use super::*;
 
-    /// Parsing the YAML must return the same definition: expressions and patterns are full of special characters.
+    /// Parsing the YAML must return the same definition: expressions and patterns are full of
+    /// special characters.
     #[test]
     fn printed_yaml_parses_to_the_same_definition() {
         for (validation, strength) in
@@ -67,7 +68,8 @@ mod tests {
     #[test]
     fn without_cel_no_cel_rule_is_printed() {
         let text =
-            yaml(&Args { validation: Validation::Full, without_cel: true, json_schema: false }).unwrap();
+            yaml(&Args { validation: Validation::Full, without_cel: true, json_schema: false })
+                .unwrap();
         assert!(text.contains("maxItems"));
         assert!(!text.contains("x-kubernetes-validations"));
     }

@@ -1,5 +1,5 @@
-//! Environment variables of flags: names the variable that an invalid value came from, and warns of variables that no
-//! flag has.
+//! Environment variables of flags: names the variable that an invalid value came from, and warns of
+//! variables that no flag has.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -37,7 +37,8 @@ pub(super) fn warn_of_unknown(command: &Command) {
                 tracing::warn!(%variable, %meant, "no flag has this variable, and it sets nothing: use the one that is meant");
             }
             None => {
-                tracing::warn!(%variable, "no flag has this variable, and it sets nothing: `etcd-warden help serve` lists the flags");
+                tracing::warn!(%variable, "no flag has this variable, and it sets nothing: \
+                    `etcd-warden help serve` lists the flags");
             }
         }
     }
@@ -53,7 +54,10 @@ fn find_unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<U
     let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !is_known(name, variables));
     let unknown = ours.filter(|name| !is_service_link(name, names));
     unknown
-        .map(|name| UnknownVariable { name: name.clone(), nearest: suggest_variable(name, variables) })
+        .map(|name| UnknownVariable {
+            name: name.clone(),
+            nearest: suggest_variable(name, variables),
+        })
         .collect()
 }
 
@@ -62,9 +66,10 @@ fn is_known(name: &str, variables: &BTreeSet<String>) -> bool {
     variables.iter().any(|known| known == name || former_variable(known) == Some(name))
 }
 
-/// Whether Kubernetes set a variable for a Service, in a pod with `enableServiceLinks`. For a Service called
-/// `etcd-warden` with port 443, the variables are `ETCD_WARDEN_SERVICE_HOST`, `…_SERVICE_PORT`, `…_SERVICE_PORT_<name>`,
-/// `…_PORT`, and `…_PORT_443_TCP` with `_PROTO`, `_PORT` and `_ADDR`.
+/// Whether Kubernetes set a variable for a Service, in a pod with `enableServiceLinks`. For a
+/// Service called `etcd-warden` with port 443, the variables are `ETCD_WARDEN_SERVICE_HOST`,
+/// `…_SERVICE_PORT`, `…_SERVICE_PORT_<name>`, `…_PORT`, and `…_PORT_443_TCP` with `_PROTO`, `_PORT`
+/// and `_ADDR`.
 fn is_service_link(name: &str, names: &BTreeSet<String>) -> bool {
     ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT"].into_iter().any(|mark| {
         name.match_indices(mark).any(|(at, _)| {
@@ -85,10 +90,12 @@ fn is_link_suffix(mark: &str, suffix: &str) -> bool {
     }
 }
 
-/// Returns the variable that was probably meant. Of two equally similar variables, the later one wins.
+/// Returns the variable that was probably meant. Of two equally similar variables, the later one
+/// wins.
 fn suggest_variable(name: &str, variables: &BTreeSet<String>) -> Option<String> {
     let harmless = variables.iter().rev().filter(|variable| *variable != CONTROLLER_VARIABLE);
-    let similar = rank_similar(without_prefix(name), harmless.map(|variable| without_prefix(variable)));
+    let similar =
+        rank_similar(without_prefix(name), harmless.map(|variable| without_prefix(variable)));
     let best = *similar.first()?;
     variables.iter().rfind(|variable| without_prefix(variable) == best).cloned()
 }
@@ -107,8 +114,13 @@ pub(super) fn with_variable(mut error: Error, command: &Command, arguments: &[Os
     };
 
     let is_given = |argument: &OsString| argument.to_string_lossy().starts_with(&shown);
-    let Some(variable) = find_flag_variable(command, shown.trim_start_matches('-')) else { return error };
-    if !shown.starts_with("--") || arguments.iter().any(is_given) || std::env::var_os(&variable).is_none() {
+    let Some(variable) = find_flag_variable(command, shown.trim_start_matches('-')) else {
+        return error;
+    };
+    if !shown.starts_with("--")
+        || arguments.iter().any(is_given)
+        || std::env::var_os(&variable).is_none()
+    {
         return error;
     }
 
@@ -120,7 +132,8 @@ pub(super) fn with_variable(mut error: Error, command: &Command, arguments: &[Os
 /// Returns the variable of a flag. Searches subcommands, too.
 fn find_flag_variable(command: &Command, flag: &str) -> Option<String> {
     let mut own = command.get_arguments().filter(|argument| argument.get_long() == Some(flag));
-    let own = own.find_map(|argument| argument.get_env()).map(|name| name.to_string_lossy().into_owned());
+    let own =
+        own.find_map(|argument| argument.get_env()).map(|name| name.to_string_lossy().into_owned());
     own.or_else(|| command.get_subcommands().find_map(|below| find_flag_variable(below, flag)))
 }
 
@@ -146,7 +159,10 @@ mod tests {
             ("ETCD_WARDEN_PORT", None),
             ("ETCD_WARDEN_LISTEN_PORT", None),
         ] {
-            let found = find_unknown(&set(&[name, "ETCD_WARDEN_LISTEN", "PATH", "ETCD_WARDENER"]), &serve());
+            let found = find_unknown(
+                &set(&[name, "ETCD_WARDEN_LISTEN", "PATH", "ETCD_WARDENER"]),
+                &serve(),
+            );
             let nearest = nearest.map(str::to_owned);
             assert_eq!(found, [UnknownVariable { name: name.to_owned(), nearest }]);
         }
@@ -173,7 +189,10 @@ mod tests {
         assert_eq!(find_unknown(&set(&LINKS), &serve()), []);
         for variable in serve() {
             let with_links = &set(&LINKS) | &set(&[&variable]);
-            assert!(!is_service_link(&variable, &with_links), "{variable} may come from Kubernetes");
+            assert!(
+                !is_service_link(&variable, &with_links),
+                "{variable} may come from Kubernetes"
+            );
         }
     }
 }

@@ -15,34 +15,102 @@ const CONNECTION: &str = "Connection, as for etcdctl";
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct EtcdAccess {
     /// Client URLs, separated by commas [default: 127.0.0.1:2379]
-    #[arg(long, env = "ETCDCTL_ENDPOINTS", hide_env = true, value_name = "URLS", value_delimiter = ',', help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_ENDPOINTS",
+        hide_env = true,
+        value_name = "URLS",
+        value_delimiter = ',',
+        help_heading = CONNECTION
+    )]
     endpoints: Vec<String>,
     /// Domain whose SRV records name the endpoints
-    #[arg(short, long, env = "ETCDCTL_DISCOVERY_SRV", hide_env = true, value_name = "DOMAIN", help_heading = CONNECTION)]
+    #[arg(
+        short,
+        long,
+        env = "ETCDCTL_DISCOVERY_SRV",
+        hide_env = true,
+        value_name = "DOMAIN",
+        help_heading = CONNECTION
+    )]
     discovery_srv: Option<String>,
     /// Suffix of the service in these records
-    #[arg(long, env = "ETCDCTL_DISCOVERY_SRV_NAME", hide_env = true, value_name = "NAME", help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_DISCOVERY_SRV_NAME",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = CONNECTION
+    )]
     discovery_srv_name: Option<String>,
     /// CA of the servers' certificates
-    #[arg(long, env = "ETCDCTL_CACERT", hide_env = true, value_name = "FILE", help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_CACERT",
+        hide_env = true,
+        value_name = "FILE",
+        help_heading = CONNECTION
+    )]
     cacert: Option<PathBuf>,
     /// Client certificate
-    #[arg(long, env = "ETCDCTL_CERT", hide_env = true, value_name = "FILE", requires = "key", help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_CERT",
+        hide_env = true,
+        value_name = "FILE",
+        requires = "key",
+        help_heading = CONNECTION
+    )]
     cert: Option<PathBuf>,
     /// Its key
-    #[arg(long, env = "ETCDCTL_KEY", hide_env = true, value_name = "FILE", requires = "cert", help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_KEY",
+        hide_env = true,
+        value_name = "FILE",
+        requires = "cert",
+        help_heading = CONNECTION
+    )]
     key: Option<PathBuf>,
     /// Accepts any certificate of a server
-    #[arg(long, env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY", hide_env = true, help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY",
+        hide_env = true,
+        help_heading = CONNECTION
+    )]
     insecure_skip_tls_verify: bool,
     /// User, as NAME or NAME:PASSWORD
-    #[arg(long, env = "ETCDCTL_USER", hide_env = true, value_name = "NAME", help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_USER",
+        hide_env = true,
+        value_name = "NAME",
+        help_heading = CONNECTION
+    )]
     user: Option<String>,
     /// Its password. Other users of this machine can read flags, and not the variable
-    #[arg(long, env = "ETCDCTL_PASSWORD", hide_env = true, value_name = "TEXT", requires = "user", help_heading = CONNECTION)]
+    #[arg(
+        long,
+        env = "ETCDCTL_PASSWORD",
+        hide_env = true,
+        value_name = "TEXT",
+        requires = "user",
+        help_heading = CONNECTION
+    )]
     password: Option<String>,
     /// Time for each answer
-    #[arg(long, alias = "dial-timeout", env = "ETCDCTL_COMMAND_TIMEOUT", hide_env = true, value_name = "DURATION", default_value = "5s", value_parser = duration, overrides_with = "command_timeout", help_heading = CONNECTION)]
+    #[arg(
+        long,
+        alias = "dial-timeout",
+        env = "ETCDCTL_COMMAND_TIMEOUT",
+        hide_env = true,
+        value_name = "DURATION",
+        default_value = "5s",
+        value_parser = duration,
+        overrides_with = "command_timeout",
+        help_heading = CONNECTION
+    )]
     command_timeout: Duration,
 }
 
@@ -54,8 +122,11 @@ impl EtcdAccess {
 
     /// Returns the URLs, each with its scheme.
     pub(super) async fn urls(&self) -> Result<Vec<String>, Failure> {
-        let given =
-            self.endpoints.iter().map(|url| url.trim().trim_end_matches('/')).filter(|url| !url.is_empty());
+        let given = self
+            .endpoints
+            .iter()
+            .map(|url| url.trim().trim_end_matches('/'))
+            .filter(|url| !url.is_empty());
         let mut given: Vec<&str> = given.collect();
         let has_tls = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
 
@@ -78,9 +149,11 @@ impl EtcdAccess {
         };
 
         match urls.iter().find(|url| url.starts_with("https:")) {
-            Some(url) if self.cacert.is_none() && !self.insecure_skip_tls_verify => Err(Failure::Usage(
-                format!("{url} needs --cacert, or --insecure-skip-tls-verify for etcd's automatic TLS"),
-            )),
+            Some(url) if self.cacert.is_none() && !self.insecure_skip_tls_verify => {
+                Err(Failure::Usage(format!(
+                    "{url} needs --cacert, or --insecure-skip-tls-verify for etcd's automatic TLS"
+                )))
+            }
             _ => Ok(urls),
         }
     }
@@ -90,7 +163,8 @@ impl EtcdAccess {
             (None, _) => None,
             (Some(name), Some(password)) => Some((name.as_str(), password.as_str())),
             (Some(both), None) => Some(
-                both.split_once(':').ok_or_else(|| usage("--user has no password: set ETCDCTL_PASSWORD"))?,
+                both.split_once(':')
+                    .ok_or_else(|| usage("--user has no password: set ETCDCTL_PASSWORD"))?,
             ),
         };
 

@@ -1,4 +1,5 @@
-//! `etcdctl`: runs etcdctl as root against an Etcd. etcdctl runs in a member's pod, so keys and passwords stay in the cluster.
+//! `etcdctl`: runs etcdctl as root against an Etcd. etcdctl runs in a member's pod, so keys and
+//! passwords stay in the cluster.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
@@ -44,13 +45,17 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     run_until_done(async {
         let (mut command, remedy) = match &args.in_pod {
-            Some(password) => {
-                (in_pod_command(&args.etcd.name, password).await?, "use an image of etcd that contains it")
-            }
+            Some(password) => (
+                in_pod_command(&args.etcd.name, password).await?,
+                "use an image of etcd that contains it",
+            ),
             None => (kubectl_exec_command(args).await?, "install it"),
         };
         let error = command.args(&args.arguments).exec();
-        Err(Failure::Failed(format!("can't run {}: {error}; {remedy}", command.get_program().display())))
+        Err(Failure::Failed(format!(
+            "can't run {}: {error}; {remedy}",
+            command.get_program().display()
+        )))
     })
 }
 
@@ -60,10 +65,26 @@ async fn kubectl_exec_command(args: &Args) -> Result<Command, Failure> {
     let pod = etcd.pod_name(ordinal(&etcd, args.member.as_deref())?);
 
     let mut command = args.etcd.cluster.kubectl();
-    command.args(["exec", "--stdin", &pod, "--namespace", &named.namespace, "--container", CONTAINER]);
+    command.args([
+        "exec",
+        "--stdin",
+        &pod,
+        "--namespace",
+        &named.namespace,
+        "--container",
+        CONTAINER,
+    ]);
     command.args((io::stdin().is_terminal() && io::stdout().is_terminal()).then_some("--tty"));
-    command.args(["--", &format!("{PROGRAM_DIRECTORY}/etcd-warden"), "etcdctl", &etcd.name, "--in-pod"]);
-    command.args(root_password(&etcd).into_iter().flat_map(|place| [place.secret, place.key])).arg("--");
+    command.args([
+        "--",
+        &format!("{PROGRAM_DIRECTORY}/etcd-warden"),
+        "etcdctl",
+        &etcd.name,
+        "--in-pod",
+    ]);
+    command
+        .args(root_password(&etcd).into_iter().flat_map(|place| [place.secret, place.key]))
+        .arg("--");
     Ok(command)
 }
 
@@ -72,12 +93,14 @@ fn ready_ordinals(etcd: &Etcd) -> impl Iterator<Item = u32> {
     ready.filter_map(|member| etcd.ordinal(&member.name))
 }
 
-/// Counts the members that may be running. Members keep running while a hibernation or a scale-in waits.
+/// Counts the members that may be running. Members keep running while a hibernation or a scale-in
+/// waits.
 pub(super) fn count_members(etcd: &Etcd) -> u32 {
     ready_ordinals(etcd).map(|ordinal| ordinal + 1).fold(etcd.spec.replicas, u32::max)
 }
 
-/// Chooses a member. Without a quorum no member is ready, but each member can still show its status.
+/// Chooses a member. Without a quorum no member is ready, but each member can still show its
+/// status.
 pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure> {
     let members = count_members(etcd);
     if members == 0 {
@@ -91,7 +114,8 @@ pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure>
     })
 }
 
-/// Returns the client URL in etcd's configuration file, if the URL is this pod's. The file is on the volume, so a copied or swapped volume has the URL of another member, or of another cluster.
+/// Returns the client URL in etcd's configuration file, if the URL is this pod's. The file is on
+/// the volume, so a copied or swapped volume has the URL of another member, or of another cluster.
 fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -> Option<String> {
     let settings: serde_json::Value = serde_json::from_slice(file).ok()?;
     let url = settings.get("advertise-client-urls")?.as_str()?.split(',').next()?;
@@ -99,9 +123,11 @@ fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -
     is_own.then(|| url.to_owned())
 }
 
-/// Returns an etcdctl command for this pod's etcd. The settings are environment variables, since other processes can read arguments.
+/// Returns an etcdctl command for this pod's etcd. The settings are environment variables, since
+/// other processes can read arguments.
 async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Failure> {
-    let variable = |name| std::env::var(name).map_err(|_| usage("--in-pod only works in a member's pod"));
+    let variable =
+        |name| std::env::var(name).map_err(|_| usage("--in-pod only works in a member's pod"));
     let identity = Identity {
         etcd: etcd.to_owned(),
         namespace: variable("POD_NAMESPACE")?,
@@ -112,7 +138,9 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Fail
     let file = std::fs::read("/var/etcd/data/etcd.conf.yaml").unwrap_or_default();
     let url = find_own_url(&file, &identity).ok_or_else(|| {
         let Identity { pod, namespace, .. } = &identity;
-        Failure::Failed(format!("etcd hasn't started in {pod}: see etcd-warden status {etcd} -n {namespace}"))
+        Failure::Failed(format!(
+            "etcd hasn't started in {pod}: see etcd-warden status {etcd} -n {namespace}"
+        ))
     })?;
 
     let mut command = Command::new("etcdctl");
@@ -130,7 +158,10 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Fail
             ("ETCDCTL_KEY", paths.client_key),
         ]);
     } else if url.starts_with("https:") {
-        command.envs([("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true"), ("ETCDCTL_INSECURE_TRANSPORT", "false")]);
+        command.envs([
+            ("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true"),
+            ("ETCDCTL_INSECURE_TRANSPORT", "false"),
+        ]);
     }
 
     if let [secret, key] = password
@@ -169,9 +200,14 @@ mod tests {
             find_own_url(json!({"advertise-client-urls": urls}).to_string().as_bytes(), &identity)
         };
         let own = "https://main-0.main-peer.shop.svc:2379";
-        assert_eq!(find(&format!("{own},http://main-0.main-peer.shop.svc:2379")).as_deref(), Some(own));
+        assert_eq!(
+            find(&format!("{own},http://main-0.main-peer.shop.svc:2379")).as_deref(),
+            Some(own)
+        );
 
-        for host in ["main-0.main-peer.prod.svc", "main-1.main-peer.shop.svc", "old-0.old-peer.shop.svc"] {
+        for host in
+            ["main-0.main-peer.prod.svc", "main-1.main-peer.shop.svc", "old-0.old-peer.shop.svc"]
+        {
             assert_eq!(find(&format!("http://{host}:2379")), None, "{host}");
         }
         assert_eq!(find_own_url(b"", &identity), None);

@@ -26,15 +26,18 @@ impl Output {
 /// Returns a document as indented JSON.
 pub(super) fn pretty_json(value: &impl serde::Serialize) -> Result<String, Failure> {
     let text = serde_json::to_string_pretty(value);
-    text.map(|text| text + "\n").map_err(|error| Failure::Failed(format!("can't write JSON: {error}")))
+    text.map(|text| text + "\n")
+        .map_err(|error| Failure::Failed(format!("can't write JSON: {error}")))
 }
 
 /// Returns a record or a document as YAML.
 pub(super) fn yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
-    serde_saphyr::to_string(value).map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))
+    serde_saphyr::to_string(value)
+        .map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))
 }
 
-/// Returns a document as YAML for a terminal. A document with characters that a terminal would interpret is returned as JSON, which is YAML too, and can escape these characters.
+/// Returns a document as YAML for a terminal. A document with characters that a terminal would
+/// interpret is returned as JSON, which is YAML too, and can escape these characters.
 pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
     let text = yaml(value)?;
     if !text.contains(is_hidden) {
@@ -51,7 +54,11 @@ fn is_hidden(character: char) -> bool {
 }
 
 fn escape_if_hidden(character: char) -> String {
-    if is_hidden(character) { format!("\\u{:04x}", u32::from(character)) } else { character.to_string() }
+    if is_hidden(character) {
+        format!("\\u{:04x}", u32::from(character))
+    } else {
+        character.to_string()
+    }
 }
 
 /// Returns one item of a YAML list, so that a list can be printed item by item.
@@ -68,7 +75,17 @@ mod tests {
 
     #[test]
     fn items_in_yaml_are_read_as_they_were() {
-        let texts = ["12e45678", "0123", "no", "null", "", "a: b", "two\nlines\n\n", "\u{1b}[2J", "\u{202e}"];
+        let texts = [
+            "12e45678",
+            "0123",
+            "no",
+            "null",
+            "",
+            "a: b",
+            "two\nlines\n\n",
+            "\u{1b}[2J",
+            "\u{202e}",
+        ];
         let items = texts.map(|text| json!({"id": 1, "text": text}));
         let list: String = items.iter().map(|item| yaml_item(item).unwrap()).collect();
         assert_eq!(serde_saphyr::from_str::<Value>(&list).unwrap(), json!(items), "{list}");

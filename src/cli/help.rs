@@ -6,13 +6,19 @@ use clap::{Arg, ArgAction, Command};
 
 /// The commands by task.
 const COMMANDS_BY_TASK: [(&str, &[&str]); 7] = [
-    ("Validate manifests", &["serve", "lint", "review", "render", "scan", "explain", "audit", "crd"]),
+    (
+        "Validate manifests",
+        &["serve", "lint", "review", "render", "scan", "explain", "audit", "crd"],
+    ),
     ("Inspect clusters", &["status", "recommendations", "top", "ui", "etcdctl", "report"]),
     (
         "Maintain a cluster",
         &["restart", "lead", "compact", "defragment", "replace-member", "rotate-ca", "cancel"],
     ),
-    ("Back up and restore", &["backup", "restore", "recover", "revert", "discard", "rescue-volumes"]),
+    (
+        "Back up and restore",
+        &["backup", "restore", "recover", "revert", "discard", "rescue-volumes"],
+    ),
     ("Migrate", &["import", "takeover", "hand-back"]),
     ("Run in pods", &["controller", "agent"]),
     ("Other commands", &["version", "completions", "man"]),
@@ -27,14 +33,18 @@ pub(super) fn group(root: Command) -> Command {
         let _ = writeln!(list, "{heading}{task}:{heading:#}");
         for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
             let names = command.get_name_and_visible_aliases().join(", ");
-            let _ =
-                writeln!(list, "  {literal}{names:21}{literal:#}{}", command.get_about().unwrap_or_default());
+            let _ = writeln!(
+                list,
+                "  {literal}{names:21}{literal:#}{}",
+                command.get_about().unwrap_or_default()
+            );
         }
         list.push('\n');
     }
 
     let template = format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}{heading}Options:{heading:#}\n\
+         {{options}}{{after-help}}"
     );
     root.help_template(template)
 }
@@ -59,7 +69,9 @@ const COMMON_FLAGS: [&str; 12] = [
 pub(super) fn shorten(serve: Command) -> Command {
     let common = |argument: &Arg| COMMON_FLAGS.contains(&argument.get_id().as_str());
     serve
-        .mut_args(|argument| if common(&argument) { argument } else { argument.hide_short_help(true) })
+        .mut_args(
+            |argument| if common(&argument) { argument } else { argument.hide_short_help(true) },
+        )
         .disable_help_flag(true)
         .arg(
             Arg::new("help")
@@ -68,7 +80,12 @@ pub(super) fn shorten(serve: Command) -> Command {
                 .action(ArgAction::HelpShort)
                 .help("Print the most important flags"),
         )
-        .arg(Arg::new("help_all").long("help-all").action(ArgAction::HelpLong).help("Print all flags"))
+        .arg(
+            Arg::new("help_all")
+                .long("help-all")
+                .action(ArgAction::HelpLong)
+                .help("Print all flags"),
+        )
 }
 
 #[cfg(test)]
@@ -95,8 +112,10 @@ mod tests {
         }
 
         let help = |flag: &str| {
-            let error =
-                command().term_width(100).try_get_matches_from(["etcd-warden", "serve", flag]).unwrap_err();
+            let error = command()
+                .term_width(100)
+                .try_get_matches_from(["etcd-warden", "serve", flag])
+                .unwrap_err();
             error.to_string()
         };
         let shown = |help: &str| help.lines().filter(|line| line.starts_with("      --")).count();

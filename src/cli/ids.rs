@@ -1,4 +1,5 @@
-//! Parses ids of rules and warnings on the command line. The error for an unknown id suggests the nearest known id.
+//! Parses ids of rules and warnings on the command line. The error for an unknown id suggests the
+//! nearest known id.
 
 use std::ffi::OsStr;
 
@@ -16,7 +17,12 @@ pub(super) struct IdParser;
 impl TypedValueParser for IdParser {
     type Value = Entry;
 
-    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<Entry, Error> {
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<Entry, Error> {
         find(&value.to_string_lossy()).map_err(|unknown| {
             let flag = arg.and_then(Arg::get_long).map(|flag| format!("--{flag}: "));
             let message = format!("{}{unknown}\n", flag.unwrap_or_default());
@@ -45,7 +51,12 @@ impl TextParser {
 impl TypedValueParser for TextParser {
     type Value = String;
 
-    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<String, Error> {
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<String, Error> {
         StringValueParser::new().parse_ref(command, arg, value)
     }
 
@@ -65,8 +76,11 @@ mod tests {
 
     fn parse(flag: bool, value: &str) -> Result<&'static str, Error> {
         let arg = Arg::new("rule").value_parser(IdParser);
-        let (arg, words) =
-            if flag { (arg.long("skip"), vec!["test", "--skip", value]) } else { (arg, vec!["test", value]) };
+        let (arg, words) = if flag {
+            (arg.long("skip"), vec!["test", "--skip", value])
+        } else {
+            (arg, vec!["test", value])
+        };
         let found = Command::new("test").arg(arg).try_get_matches_from(words)?;
         Ok(found.get_one::<Entry>("rule").map(|entry| entry.id).unwrap_or_default())
     }

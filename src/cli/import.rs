@@ -48,7 +48,8 @@ pub(super) struct Args {
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
     #[arg(long, value_name = "TEXT", value_parser = parse_patch, help_heading = NEW)]
     patch: Option<Value>,
-    /// Also compare more than 8 MiB by etcd's hash, which covers the history and needs no client port. Each member in turn stops serving, and leases can expire
+    /// Also compare more than 8 MiB by etcd's hash, which covers the history and needs no client
+    /// port. Each member in turn stops serving, and leases can expire
     #[arg(long, help_heading = "Comparison")]
     allow_pause: bool,
     #[command(flatten)]
@@ -56,7 +57,8 @@ pub(super) struct Args {
 }
 
 fn parse_patch(text: &str) -> Result<Value, &'static str> {
-    const ADVICE: &str = "write an object with spec or metadata, such as '{spec: {storageClass: fast}}'";
+    const ADVICE: &str =
+        "write an object with spec or metadata, such as '{spec: {storageClass: fast}}'";
 
     let file = manifest::read(text);
     if !file.errors.is_empty() {
@@ -87,7 +89,11 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let survey = survey.map_err(|error| Failure::Failed(escaped(&error.to_string())))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
         let wish = Wish {
-            peer_auto_tls: if args.peer_auto_tls { Some(true) } else { detect_automatic_tls(peers).await },
+            peer_auto_tls: if args.peer_auto_tls {
+                Some(true)
+            } else {
+                detect_automatic_tls(peers).await
+            },
             client_auto_tls: detect_automatic_tls(urls.iter()).await == Some(true),
             name: args.name,
             namespace: args.namespace,
@@ -121,9 +127,13 @@ async fn detect_automatic_tls(urls: impl Iterator<Item = &String>) -> Option<boo
         .next()
 }
 
-fn print_import(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result<(), Failure> {
+fn print_import(
+    survey: &Survey,
+    Import { manifest, faults, notes }: &Import,
+) -> Result<(), Failure> {
     let releases: Vec<String> = survey.releases().iter().map(ToString::to_string).collect();
-    let agreed = survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::Equal);
+    let agreed =
+        survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::Equal);
     let agreed = agreed.map(|comparison| format!("; {}", comparison.message)).unwrap_or_default();
     let members = counted(survey.members.len(), "member");
     let found = format!(

@@ -10,10 +10,25 @@ const LOGS: &str = "Logs";
 #[derive(Debug, clap::Args)]
 pub(super) struct LogArgs {
     /// Format of the log on standard error
-    #[arg(long, env = "ETCD_WARDEN_LOG_FORMAT", hide_env = true, value_name = "FORMAT", help_heading = LOGS, default_value = "auto")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_LOG_FORMAT",
+        hide_env = true,
+        value_name = "FORMAT",
+        help_heading = LOGS,
+        default_value = "auto"
+    )]
     log_format: Format,
-    /// Level of the log: error, warn, info (with rejections), debug (with every review), or a filter by module
-    #[arg(long, env = "ETCD_WARDEN_LOG_LEVEL", hide_env = true, value_name = "FILTER", help_heading = LOGS, default_value = DEFAULT_LEVEL)]
+    /// Level of the log: error, warn, info (with rejections), debug (with every review), or a
+    /// filter by module
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_LOG_LEVEL",
+        hide_env = true,
+        value_name = "FILTER",
+        help_heading = LOGS,
+        default_value = DEFAULT_LEVEL
+    )]
     log_level: String,
 }
 
@@ -21,7 +36,8 @@ pub(super) struct LogArgs {
 const DEFAULT_LEVEL: &str = "info";
 
 impl LogArgs {
-    /// Omits the messages of a module from the default level, because the user sees the same information elsewhere.
+    /// Omits the messages of a module from the default level, because the user sees the same
+    /// information elsewhere.
     pub(super) fn omit(&mut self, module: &str) {
         if self.log_level == DEFAULT_LEVEL {
             self.log_level = format!("{DEFAULT_LEVEL},{module}=warn");

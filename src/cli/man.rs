@@ -24,7 +24,8 @@ pub(super) struct Args {
 
 /// Prints the program's page, or writes the pages of all commands to a directory.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let pages = pages().map_err(|error| Failure::Failed(format!("can't make manual pages: {error}")))?;
+    let pages =
+        pages().map_err(|error| Failure::Failed(format!("can't make manual pages: {error}")))?;
     match (&args.dir, pages.first()) {
         (Some(directory), _) => write_pages(directory, &pages).map_err(|error| {
             Failure::Failed(format!("can't write manual pages to {}: {error}", directory.display()))
@@ -99,8 +100,10 @@ mod tests {
             let file = format!("etcd-warden-{}.1", command.get_name());
             let (_, page) = pages.iter().find(|(name, _)| *name == file).unwrap();
             let page = String::from_utf8(page.clone()).unwrap();
-            for flag in
-                command.get_arguments().filter(|flag| !flag.is_hide_set()).filter_map(clap::Arg::get_long)
+            for flag in command
+                .get_arguments()
+                .filter(|flag| !flag.is_hide_set())
+                .filter_map(clap::Arg::get_long)
             {
                 assert!(page.contains(&flag.replace('-', "\\-")), "{file}: {flag}");
             }
@@ -115,9 +118,10 @@ mod tests {
     #[test]
     fn synopsis_shows_whether_the_command_is_optional() {
         let pages = pages().unwrap();
-        for (file, synopsis) in
-            [("etcd-warden.1", "[\\fIcommand\\fR]\n"), ("etcd-warden-audit.1", "<\\fIsubcommands\\fR>\n")]
-        {
+        for (file, synopsis) in [
+            ("etcd-warden.1", "[\\fIcommand\\fR]\n"),
+            ("etcd-warden-audit.1", "<\\fIsubcommands\\fR>\n"),
+        ] {
             let (_, page) = pages.iter().find(|(name, _)| name == file).unwrap();
             let page = String::from_utf8(page.clone()).unwrap();
             assert!(page.contains(synopsis), "{page}");
@@ -129,7 +133,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let below = directory.path().join("share/man1");
         run(&Args { dir: Some(below.clone()) }).unwrap();
-        assert!(fs::read_to_string(below.join("etcd-warden-explain.1")).unwrap().starts_with(".ie"));
+        assert!(
+            fs::read_to_string(below.join("etcd-warden-explain.1")).unwrap().starts_with(".ie")
+        );
 
         let taken = below.join("etcd-warden.1");
         let error = run(&Args { dir: Some(taken) }).unwrap_err().to_string();

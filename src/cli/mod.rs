@@ -63,7 +63,8 @@ const VERSION: &str = env!("VERSION_WITH_COMMIT");
     name = NAME,
     version = VERSION,
     max_term_width = HELP_WIDTH,
-    // Without a command, `serve` runs. The usage and the manual page show that the command is optional.
+    // Without a command, `serve` runs. The usage and the manual page show that the command is
+    // optional.
     subcommand_required = false,
     arg_required_else_help = false,
     subcommand_value_name = "COMMAND",
@@ -175,7 +176,8 @@ fn usage(why: impl Display) -> Failure {
     Failure::Usage(why.to_string())
 }
 
-/// Runs the command that the arguments name, and returns the exit status. The first argument is the program's name.
+/// Runs the command that the arguments name, and returns the exit status. The first argument is the
+/// program's name.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     crate::util::crypto::install();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
@@ -184,7 +186,8 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         None => match parse_arguments(arguments, |name| std::env::var_os(name)) {
             Ok(cli) => run_command(cli.command),
             Err(error) => {
-                // clap returns help and version as errors, too. If printing fails, there is no other place to report to.
+                // clap returns help and version as errors, too. If printing fails, there is no
+                // other place to report to.
                 let _ = error.print();
                 return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
             }
@@ -231,15 +234,18 @@ fn run_command(command: Command) -> Result<(), Failure> {
     }
 }
 
-/// Runs a long-running command. Afterwards the process can exit even if a task is still blocked on a disk.
+/// Runs a long-running command. Afterwards the process can exit even if a task is still blocked on
+/// a disk.
 fn run_until_done(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     run_boxed(Box::pin(work))
 }
 
-/// Runs boxed work. This function isn't generic, so that the runtime is compiled once for all commands.
+/// Runs boxed work. This function isn't generic, so that the runtime is compiled once for all
+/// commands.
 fn run_boxed(work: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::Failed(format!("can't start threads: {error}")))?;
+    let runtime =
+        runtime.map_err(|error| Failure::Failed(format!("can't start threads: {error}")))?;
     let done = runtime.block_on(work);
     runtime.shutdown_background();
     done
@@ -253,8 +259,12 @@ fn command() -> clap::Command {
 /// Returns the value of an environment variable.
 type ReadVariable = fn(&OsStr) -> Option<OsString>;
 
-/// Parses the command line. clap itself reads the variables of flags, except the variables that `read_variable` finds empty.
-fn parse_arguments(arguments: Vec<OsString>, read_variable: ReadVariable) -> Result<Cli, clap::Error> {
+/// Parses the command line. clap itself reads the variables of flags, except the variables that
+/// `read_variable` finds empty.
+fn parse_arguments(
+    arguments: Vec<OsString>,
+    read_variable: ReadVariable,
+) -> Result<Cli, clap::Error> {
     let mut command = with_variables(command(), read_variable);
     if arguments::is_plugin(&arguments) {
         command = command.bin_name("kubectl etcd-warden");
@@ -276,13 +286,15 @@ fn with_variables(command: clap::Command, read_variable: ReadVariable) -> clap::
         .mut_subcommands(|subcommand| with_variables(subcommand, read_variable))
 }
 
-/// Ignores a flag's variable if the variable is empty: templates leave an empty variable for a value that was not given.
+/// Ignores a flag's variable if the variable is empty: templates leave an empty variable for a
+/// value that was not given.
 fn unset_if_empty(argument: clap::Arg, read_variable: ReadVariable) -> clap::Arg {
     let is_empty = argument.get_env().and_then(read_variable).is_some_and(|value| value.is_empty());
     if is_empty { argument.env(None::<&str>) } else { argument }
 }
 
-/// Parses the command line as if every variable were empty, so that a test doesn't depend on its environment.
+/// Parses the command line as if every variable were empty, so that a test doesn't depend on its
+/// environment.
 #[cfg(test)]
 fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
     parse_arguments(arguments, |_| Some(OsString::new()))
@@ -338,8 +350,13 @@ mod tests {
 
     #[test]
     fn only_the_empty_variable_is_ignored() {
-        assert_eq!(listen_variable(|name| (name == "ETCD_WARDEN_LISTEN").then(OsString::new)), None);
-        assert!(listen_variable(|name| (name != "ETCD_WARDEN_LISTEN").then(OsString::new)).is_some());
+        assert_eq!(
+            listen_variable(|name| (name == "ETCD_WARDEN_LISTEN").then(OsString::new)),
+            None
+        );
+        assert!(
+            listen_variable(|name| (name != "ETCD_WARDEN_LISTEN").then(OsString::new)).is_some()
+        );
     }
 
     #[test]
@@ -359,10 +376,14 @@ mod tests {
         let version = text.trim().strip_prefix("etcd-warden ").unwrap();
         let commit = version.strip_prefix(env!("CARGO_PKG_VERSION")).unwrap();
         let in_brackets = commit.strip_prefix(" (").and_then(|rest| rest.strip_suffix(')'));
-        assert!(commit.is_empty() || in_brackets.is_some_and(|commit| commit.len() >= 7), "{version}");
+        assert!(
+            commit.is_empty() || in_brackets.is_some_and(|commit| commit.len() >= 7),
+            "{version}"
+        );
     }
 
-    /// Collects the names after the program's name, for the program itself and for every command below it.
+    /// Collects the names after the program's name, for the program itself and for every command
+    /// below it.
     fn commands(command: &clap::Command, path: &[String], found: &mut Vec<Vec<String>>) {
         found.push(path.to_vec());
         for below in command.get_subcommands() {
@@ -383,8 +404,10 @@ mod tests {
             for flag in ["--help", "-h"] {
                 let words = [NAME].into_iter().chain(path.iter().map(String::as_str)).chain([flag]);
                 let help = parse(words.map(OsString::from).collect()).unwrap_err().to_string();
-                let examples = help.split_once("\nExamples:\n  ").map_or("", |(_, examples)| examples);
-                let named = [&[NAME.to_owned()], path.get(..1).unwrap_or_default()].concat().join(" ");
+                let examples =
+                    help.split_once("\nExamples:\n  ").map_or("", |(_, examples)| examples);
+                let named =
+                    [&[NAME.to_owned()], path.get(..1).unwrap_or_default()].concat().join(" ");
                 assert!(examples.contains(&named), "{path:?} {flag}: {help}");
 
                 for line in help.lines() {
@@ -398,10 +421,12 @@ mod tests {
     fn flags_are_spelled_alike_in_all_commands() {
         let root = command();
         for path in every_command() {
-            let command = path.iter().fold(&root, |command, name| command.find_subcommand(name).unwrap());
+            let command =
+                path.iter().fold(&root, |command, name| command.find_subcommand(name).unwrap());
             for flag in command.get_arguments() {
-                let takes =
-                    |format| flag.get_possible_values().iter().any(|value| value.get_name() == format);
+                let takes = |format| {
+                    flag.get_possible_values().iter().any(|value| value.get_name() == format)
+                };
                 match flag.get_long() {
                     Some("yes") => assert_eq!(flag.get_short(), Some('y'), "{path:?}"),
                     Some("output" | "format") => {
@@ -441,7 +466,8 @@ mod tests {
         const GLANCE: usize = 6;
         for path in every_command() {
             let root = command();
-            let command = path.iter().fold(&root, |command, name| command.find_subcommand(name).unwrap());
+            let command =
+                path.iter().fold(&root, |command, name| command.find_subcommand(name).unwrap());
             let flags: Vec<_> = command.get_opts().filter(|flag| !is_help(flag)).collect();
             for flag in flags.iter().filter(|_| flags.len() > GLANCE) {
                 assert!(flag.get_help_heading().is_some(), "{path:?}: {}", flag.get_id());

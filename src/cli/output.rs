@@ -13,7 +13,12 @@ use crate::diagnostics::text::Style;
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(super) struct ColorArgs {
     /// Uses colours. auto: on a terminal, unless `NO_COLOR` is set
-    #[arg(long = "color", value_name = "WHEN", default_value = "auto", hide_possible_values = true)]
+    #[arg(
+        long = "color",
+        value_name = "WHEN",
+        default_value = "auto",
+        hide_possible_values = true
+    )]
     when: When,
 }
 
@@ -44,7 +49,8 @@ impl From<ColorArgs> for Style {
     }
 }
 
-/// Prints text on standard output. Removes the colours unless the flag or the terminal asks for colours.
+/// Prints text on standard output. Removes the colours unless the flag or the terminal asks for
+/// colours.
 pub(super) fn print(text: &str, color: ColorArgs) -> Result<(), Failure> {
     let choice = if color.on_stdout() { ColorChoice::Always } else { ColorChoice::Never };
     let mut out = AutoStream::new(io::stdout().lock(), choice);
@@ -86,7 +92,8 @@ pub(super) fn ignore_closed_output(done: Result<(), Failure>) -> Result<(), Fail
     }
 }
 
-/// Whether the reader of standard output is gone. Polls, because a pipe reports a closed reader only on a write.
+/// Whether the reader of standard output is gone. Polls, because a pipe reports a closed reader
+/// only on a write.
 pub(super) fn reader_is_gone() -> bool {
     let out = io::stdout();
     // macOS reports a hangup only together with a requested event.

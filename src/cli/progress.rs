@@ -9,8 +9,10 @@ use crate::backup::replay::Progress;
 /// The bar of the present stage, and the count at which the stage began.
 static CURRENT_BAR: Mutex<Option<(ProgressBar, u64)>> = Mutex::new(None);
 
-const BYTES_TEMPLATE: &str = "{prefix} {wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
-const ITEMS_TEMPLATE: &str = "{prefix} {wide_bar} {human_pos} of {human_len}, {per_sec:0}, {eta} left";
+const BYTES_TEMPLATE: &str =
+    "{prefix} {wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
+const ITEMS_TEMPLATE: &str =
+    "{prefix} {wide_bar} {human_pos} of {human_len}, {per_sec:0}, {eta} left";
 
 /// Shows the progress of a recovery.
 pub(super) fn show_progress(progress: Progress) {
@@ -25,7 +27,8 @@ pub(super) fn show_bytes(stage: &'static str, done: u64, all: u64) {
     show(stage, BYTES_TEMPLATE, done, all);
 }
 
-/// Shows how many items of a stage are done, not counting the items that were done at the first call.
+/// Shows how many items of a stage are done, not counting the items that were done at the first
+/// call.
 pub(super) fn show_items(stage: &'static str, done: u64, all: u64) {
     show(stage, ITEMS_TEMPLATE, done, all);
 }
@@ -39,7 +42,8 @@ fn show(stage: &'static str, template: &str, done: u64, all: u64) {
     }
 
     let (bar, first) = shown.get_or_insert_with(|| {
-        let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
+        let style =
+            ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
         let bar = ProgressBar::no_length().with_style(style).with_prefix(stage);
         let first = if template == BYTES_TEMPLATE { 0 } else { done };
         (bar, first)

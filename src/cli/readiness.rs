@@ -39,9 +39,12 @@ pub(super) fn authority(status: Arc<Status>) -> impl Condition {
     })
 }
 
-/// Reports a controller that can't watch the cluster as degraded: the controller waits, but admission still works.
+/// Reports a controller that can't watch the cluster as degraded: the controller waits, but
+/// admission still works.
 pub(super) fn watching(health: Arc<controller::Health>) -> impl Condition {
-    Check("controller", move || health.fault().map_or(State::Good, |why| State::Degraded(why.into())))
+    Check("controller", move || {
+        health.fault().map_or(State::Good, |why| State::Degraded(why.into()))
+    })
 }
 
 /// Reports a replica that can't take part in a leader election.
@@ -52,7 +55,8 @@ pub(super) fn lease_access(
 ) -> impl Condition {
     Check(name, move || match fault.borrow().clone() {
         None => State::Good,
-        // An admission server stays ready, because no Etcd could be changed without an admission server.
+        // An admission server stays ready, because no Etcd could be changed without an admission
+        // server.
         Some(why) if answers_reviews => State::Degraded(why.into()),
         Some(why) => State::Failed(why.into()),
     })

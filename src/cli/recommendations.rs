@@ -69,10 +69,16 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let text = match args.output.document(&items)? {
             Some(document) => document,
             None if objects.is_empty() => args.which.describe_none(&named) + "\n",
-            None if items.is_empty() && unreadable.is_empty() => "There are no recommendations.\n".to_owned(),
+            None if items.is_empty() && unreadable.is_empty() => {
+                "There are no recommendations.\n".to_owned()
+            }
             None => items.iter().map(describe).collect(),
         };
         print_as_is(text.as_bytes())?;
-        if unreadable.is_empty() { Ok(()) } else { Err(Failure::Failed(escaped(&unreadable.join("; ")))) }
+        if unreadable.is_empty() {
+            Ok(())
+        } else {
+            Err(Failure::Failed(escaped(&unreadable.join("; "))))
+        }
     })
 }

@@ -57,7 +57,8 @@ pub(super) struct Args {
     /// Namespace of the Etcd, and of objects without one [default: the Etcd's, or "default"]
     #[arg(long, short, value_name = "NAME", help_heading = INPUT, value_parser = namespace)]
     namespace: Option<String>,
-    /// Time of the reconciliation, such as 2026-11-28T12:00:00Z [default: the one in a recording, or now]
+    /// Time of the reconciliation, such as 2026-11-28T12:00:00Z [default: the one in a recording,
+    /// or now]
     #[arg(long, value_name = "TIME", help_heading = INPUT)]
     now: Option<Timestamp>,
     /// Output format
@@ -82,7 +83,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(usage("standard input can be read once: write - only once"));
     }
 
-    let sources: Vec<Source> = args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
+    let sources: Vec<Source> =
+        args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
     let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
     let mut lint = Lint::new(settings, Filter::default());
     lint.namespace.clone_from(&args.namespace);
@@ -114,7 +116,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         if !preview.missing_secrets.is_empty() {
             let names = escaped(&preview.missing_secrets.join(", "));
             telemetry::write(
-                format!("note: these Secrets are in no file, and count as missing: {names}\n").as_bytes(),
+                format!("note: these Secrets are in no file, and count as missing: {names}\n")
+                    .as_bytes(),
             );
         }
 

@@ -36,8 +36,12 @@ pub(super) async fn report(args: Args) -> Result<(), Failure> {
     let named = args.etcd.connect().await?;
     let report = Report::collect(&named, &args.controller_namespace, VERSION).await?;
 
-    let title =
-        format!("report-{}-{}-{}", named.namespace, named.name, Timestamp::now().strftime("%Y%m%d-%H%M%S"));
+    let title = format!(
+        "report-{}-{}-{}",
+        named.namespace,
+        named.name,
+        Timestamp::now().strftime("%Y%m%d-%H%M%S")
+    );
     let path = args.file.unwrap_or_else(|| format!("{title}.zip").into());
     let failed = |why: &dyn std::fmt::Display| {
         Failure::Failed(format!("can't write {}: {why}; choose another --file", path.display()))

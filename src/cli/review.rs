@@ -67,7 +67,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         user: &args.user,
     };
 
-    let review = request.to_review(&manifest).map_err(|error| Failure::Unreadable(error.to_string()))?;
+    let review =
+        request.to_review(&manifest).map_err(|error| Failure::Unreadable(error.to_string()))?;
     if let Some(note) = review.note {
         telemetry::write(format!("note: {note}\n").as_bytes());
     }
@@ -76,7 +77,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
 pub(super) fn read(file: &Path) -> Result<Source, Failure> {
     let input = Input::from_path(file);
-    let text =
-        input.read_text().map_err(|why| Failure::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
+    let text = input
+        .read_text()
+        .map_err(|why| Failure::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
     Ok(Source::new(input.name, text))
 }

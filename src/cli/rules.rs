@@ -16,25 +16,61 @@ pub(super) const RULES: &str = "Rules";
 pub(super) struct RulesArgs {
     #[command(flatten)]
     pub(super) levels: LevelArgs,
-    /// Allowed beginnings of etcd images, comma-separated. End each with / or : [default: any image]
-    #[arg(long, env = "ETCD_WARDEN_ALLOWED_IMAGES", hide_env = true, value_name = "PREFIXES", help_heading = RULES, value_delimiter = ',')]
+    /// Allowed beginnings of etcd images, comma-separated. End each with / or : [default: any
+    /// image]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_ALLOWED_IMAGES",
+        hide_env = true,
+        value_name = "PREFIXES",
+        help_heading = RULES,
+        value_delimiter = ','
+    )]
     allowed_images: Vec<String>,
     /// Rejects the deletion of every Etcd
-    #[arg(long, env = "ETCD_WARDEN_DELETION_PROTECTION", hide_env = true, help_heading = RULES, value_parser = BoolishValueParser::new())]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_DELETION_PROTECTION",
+        hide_env = true,
+        help_heading = RULES,
+        value_parser = BoolishValueParser::new()
+    )]
     deletion_protection: bool,
-    /// Checks for etcd-warden's controller, without running it. --controller-user implies this [default: checks for etcd-druid]
-    #[arg(long, env = "ETCD_WARDEN_WITH_CONTROLLER", hide_env = true, help_heading = RULES, value_parser = BoolishValueParser::new())]
+    /// Checks for etcd-warden's controller, without running it. --controller-user implies this
+    /// [default: checks for etcd-druid]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_WITH_CONTROLLER",
+        hide_env = true,
+        help_heading = RULES,
+        value_parser = BoolishValueParser::new()
+    )]
     with_controller: bool,
-    /// User of the controller, who may remove finalizers [default: the one of this pod with --controller, otherwise no user]
-    #[arg(long, env = "ETCD_WARDEN_CONTROLLER_USER", hide_env = true, value_name = "USER", help_heading = RULES)]
+    /// User of the controller, who may remove finalizers [default: the one of this pod with
+    /// --controller, otherwise no user]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CONTROLLER_USER",
+        hide_env = true,
+        value_name = "USER",
+        help_heading = RULES
+    )]
     controller_user: Option<String>,
 }
 
 /// The flag that sets the levels of rules.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct LevelArgs {
-    /// Sets rules and warnings to reject, warn or off, everywhere or in a namespace: `ports=warn,prod/require-tls=reject`. `dev/*=warn` lowers all rules in dev
-    #[arg(long, env = "ETCD_WARDEN_RULE_LEVELS", hide_env = true, value_name = "LEVELS", help_heading = RULES, value_parser = parse_entries)]
+    /// Sets rules and warnings to reject, warn or off, everywhere or in a namespace:
+    /// `ports=warn,prod/require-tls=reject`. `dev/*=warn` lowers all rules in dev
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_RULE_LEVELS",
+        hide_env = true,
+        value_name = "LEVELS",
+        help_heading = RULES,
+        value_parser = parse_entries
+    )]
     rule_levels: Vec<Entries>,
 }
 
@@ -43,7 +79,8 @@ pub(super) struct LevelArgs {
 struct Entries(Vec<Setting>);
 
 fn parse_entries(text: &str) -> Result<Entries, String> {
-    // The value is empty for "$(cat FILE)" if the file is missing. The default levels would let a required rule pass unnoticed.
+    // The value is empty for "$(cat FILE)" if the file is missing. The default levels would let a
+    // required rule pass unnoticed.
     if text.is_empty() {
         return Err("it is empty: give levels or a comment, or leave the flag out".to_owned());
     }
@@ -60,28 +97,38 @@ fn parse_entries(text: &str) -> Result<Entries, String> {
 }
 
 impl LevelArgs {
-    /// Returns the default settings with the levels and these allowances, unless two entries contradict each other.
-    pub(super) fn review_settings(&self, allowed: &AllowanceArgs) -> Result<ReviewSettings, Failure> {
+    /// Returns the default settings with the levels and these allowances, unless two entries
+    /// contradict each other.
+    pub(super) fn review_settings(
+        &self,
+        allowed: &AllowanceArgs,
+    ) -> Result<ReviewSettings, Failure> {
         let settings = self.rule_levels.iter().flat_map(|entries| entries.0.clone()).collect();
-        let levels =
-            Levels::new(settings).map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))?;
+        let levels = Levels::new(settings)
+            .map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))?;
         Ok(ReviewSettings { allowances: allowed.allowances(), levels, ..ReviewSettings::default() })
     }
 }
 
 /// A list flag whose items are all blank. Treating such a flag as not set would allow everything.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0} names nothing, which would let everything in: give what it should name, or leave it out")]
+#[error(
+    "{0} names nothing, which would let everything in: give what it should name, or leave it out"
+)]
 pub(super) struct NamesNothing(pub(super) &'static str);
 
 impl RulesArgs {
     /// Checks that the flags make sense.
     pub(super) fn check(&self) -> Result<(), NamesNothing> {
-        if names_nothing(&self.allowed_images) { Err(NamesNothing("--allowed-images")) } else { Ok(()) }
+        if names_nothing(&self.allowed_images) {
+            Err(NamesNothing("--allowed-images"))
+        } else {
+            Ok(())
+        }
     }
 
-    /// Returns the settings for the rules. `controller_user` is the user of the controller in this process, if one
-    /// runs; `--controller-user` takes precedence.
+    /// Returns the settings for the rules. `controller_user` is the user of the controller in this
+    /// process, if one runs; `--controller-user` takes precedence.
     pub(super) fn settings(&self, controller_user: Option<String>) -> Settings {
         let unknown_user = self.with_controller.then(String::new);
         Settings {

@@ -43,8 +43,18 @@ pub(super) struct Args {
     /// Allowed beginnings of etcd images, comma-separated, as for the server [default: any image]
     #[arg(long, value_name = "PREFIXES", help_heading = RULES, value_delimiter = ',')]
     allowed_images: Vec<String>,
-    /// Checks for etcd-warden's controller, or with =false for etcd-druid [default: for the one whose CRD is installed]
-    #[arg(long, value_name = "BOOL", help_heading = RULES, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    /// Checks for etcd-warden's controller, or with =false for etcd-druid [default: for the one
+    /// whose CRD is installed]
+    #[arg(
+        long,
+        value_name = "BOOL",
+        help_heading = RULES,
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true",
+        value_parser = BoolishValueParser::new(),
+        hide_possible_values = true
+    )]
     with_controller: Option<bool>,
     #[command(flatten)]
     allowed: AllowanceArgs,
@@ -60,9 +70,15 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
     let settings = args.levels.review_settings(&args.allowed)?;
     run_until_done(async move {
-        let unreadable = |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
-        let named = args.cluster.connect("").await.map_err(|error| Failure::Unreadable(error.to_string()))?;
-        let etcds = list(&named.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
+        let unreadable =
+            |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
+        let named = args
+            .cluster
+            .connect("")
+            .await
+            .map_err(|error| Failure::Unreadable(error.to_string()))?;
+        let etcds =
+            list(&named.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
         if etcds.is_empty()
             && let Some(namespace) = args.cluster.namespace()
         {
@@ -100,7 +116,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     })
 }
 
-/// Warns of the namespaces that have levels and no Etcd, since a misspelt namespace protects nothing.
+/// Warns of the namespaces that have levels and no Etcd, since a misspelt namespace protects
+/// nothing.
 fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
     let mut unused: BTreeSet<&str> =
         levels.settings().iter().filter_map(|setting| setting.namespace.as_deref()).collect();
@@ -115,8 +132,9 @@ fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
 
 fn describe_scan(scan: &Scan, settings: &ReviewSettings) -> String {
     let mut text = String::new();
-    for findings in
-        scan.findings.chunk_by(|one, other| (&one.namespace, &one.name) == (&other.namespace, &other.name))
+    for findings in scan
+        .findings
+        .chunk_by(|one, other| (&one.namespace, &one.name) == (&other.namespace, &other.name))
     {
         if let Some(Finding { namespace, name, .. }) = findings.first() {
             let _ = writeln!(text, "{}/{}", escaped(namespace), escaped(name));
@@ -135,14 +153,22 @@ fn describe_scan(scan: &Scan, settings: &ReviewSettings) -> String {
     }
 
     for key in &scan.unchecked {
-        let _ = writeln!(text, "{} isn't checked: it is larger or deeper than a review may be", escaped(key));
+        let _ = writeln!(
+            text,
+            "{} isn't checked: it is larger or deeper than a review may be",
+            escaped(key)
+        );
     }
 
-    let warned =
-        scan.findings.iter().map(|finding| &finding.found).filter(|found| found.level == Level::Warn);
+    let warned = scan
+        .findings
+        .iter()
+        .map(|finding| &finding.found)
+        .filter(|found| found.level == Level::Warn);
     for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
         if let Some(by) = list_enforcers(rule, &settings.rules).next() {
-            let _ = writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
+            let _ =
+                writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
         }
     }
 
@@ -154,7 +180,10 @@ fn describe_scan(scan: &Scan, settings: &ReviewSettings) -> String {
     );
 
     if *rejected > 0 {
-        text.push_str("A stored Etcd keeps running, and stays editable. It is rejected if it is created again, or if such a value changes.\n");
+        text.push_str(
+            "A stored Etcd keeps running, and stays editable. It is rejected if it is created \
+             again, or if such a value changes.\n",
+        );
     }
     text
 }

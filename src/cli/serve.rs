@@ -42,88 +42,251 @@ Examples:
 Each flag has an environment variable: --listen is ETCD_WARDEN_LISTEN, and so on. The flag wins.")]
 pub(super) struct Args {
     /// Address for HTTPS (/validate, /mutate)
-    #[arg(long, env = "ETCD_WARDEN_LISTEN", hide_env = true, value_name = "ADDRESS", help_heading = LISTENING, default_value = "127.0.0.1:9443", value_parser = address)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_LISTEN",
+        hide_env = true,
+        value_name = "ADDRESS",
+        help_heading = LISTENING,
+        default_value = "127.0.0.1:9443",
+        value_parser = address
+    )]
     listen: SocketAddr,
     /// Address for plain HTTP (/livez, /readyz, /metrics)
-    #[arg(long, env = "ETCD_WARDEN_PROBES_LISTEN", hide_env = true, value_name = "ADDRESS", help_heading = LISTENING, default_value = "127.0.0.1:8080", value_parser = address)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_PROBES_LISTEN",
+        hide_env = true,
+        value_name = "ADDRESS",
+        help_heading = LISTENING,
+        default_value = "127.0.0.1:8080",
+        value_parser = address
+    )]
     probes_listen: SocketAddr,
-    /// Number of reviews above 64 KiB at the same time. Others wait, and then get 503, so that the API server tries
-    /// again
-    #[arg(long, env = "ETCD_WARDEN_MAX_CONCURRENT", hide_env = true, value_name = "NUMBER", help_heading = LISTENING, default_value = "16", value_parser = at_least_one)]
+    /// Number of reviews above 64 KiB at the same time. Others wait, and then get 503, so that the
+    /// API server tries again
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_MAX_CONCURRENT",
+        hide_env = true,
+        value_name = "NUMBER",
+        help_heading = LISTENING,
+        default_value = "16",
+        value_parser = at_least_one
+    )]
     max_concurrent: usize,
-    /// Number of connections at the same time. If there are more, the server closes the one that was idle longest
-    #[arg(long, env = "ETCD_WARDEN_MAX_CONNECTIONS", hide_env = true, value_name = "NUMBER", help_heading = LISTENING, default_value = "4096", value_parser = at_least_one)]
+    /// Number of connections at the same time. If there are more, the server closes the one that
+    /// was idle longest
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_MAX_CONNECTIONS",
+        hide_env = true,
+        value_name = "NUMBER",
+        help_heading = LISTENING,
+        default_value = "4096",
+        value_parser = at_least_one
+    )]
     max_connections: usize,
     /// At shutdown: how long to accept requests, because other machines still send them here
     /// [default: 10s, or 0s if only this machine can connect]
-    #[arg(long, env = "ETCD_WARDEN_DRAIN_TIME", hide_env = true, value_name = "DURATION", help_heading = LISTENING, value_parser = duration)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_DRAIN_TIME",
+        hide_env = true,
+        value_name = "DURATION",
+        help_heading = LISTENING,
+        value_parser = duration
+    )]
     drain_time: Option<Duration>,
     /// At shutdown, after that: how long to wait for requests that are being answered
-    #[arg(long, env = "ETCD_WARDEN_SHUTDOWN_GRACE", hide_env = true, value_name = "DURATION", help_heading = LISTENING, default_value = "30s", value_parser = duration)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_SHUTDOWN_GRACE",
+        hide_env = true,
+        value_name = "DURATION",
+        help_heading = LISTENING,
+        default_value = "30s",
+        value_parser = duration
+    )]
     shutdown_grace: Duration,
 
     /// Source of the certificate [default: files with --tls-cert, otherwise directory]
-    #[arg(long, env = "ETCD_WARDEN_CERTIFICATES", hide_env = true, value_name = "SOURCE", help_heading = TLS)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CERTIFICATES",
+        hide_env = true,
+        value_name = "SOURCE",
+        help_heading = TLS
+    )]
     certificates: Option<Certificates>,
     /// Certificate with its chain, in PEM. Read again if it changes
-    #[arg(long, env = "ETCD_WARDEN_TLS_CERT", hide_env = true, value_name = "FILE", help_heading = TLS)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_TLS_CERT",
+        hide_env = true,
+        value_name = "FILE",
+        help_heading = TLS
+    )]
     tls_cert: Option<PathBuf>,
     /// Key of the certificate, in PEM, not encrypted
-    #[arg(long, env = "ETCD_WARDEN_TLS_KEY", hide_env = true, value_name = "FILE", help_heading = TLS)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_TLS_KEY",
+        hide_env = true,
+        value_name = "FILE",
+        help_heading = TLS
+    )]
     tls_key: Option<PathBuf>,
-    /// Directory for a CA and a certificate that the server creates itself, with --certificates directory
-    #[arg(long, env = "ETCD_WARDEN_CERTS_DIR", hide_env = true, value_name = "DIRECTORY", help_heading = TLS, default_value = "certs")]
+    /// Directory for a CA and a certificate that the server creates itself, with --certificates
+    /// directory
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CERTS_DIR",
+        hide_env = true,
+        value_name = "DIRECTORY",
+        help_heading = TLS,
+        default_value = "certs"
+    )]
     certs_dir: PathBuf,
     /// Oldest accepted version of TLS
-    #[arg(long, env = "ETCD_WARDEN_TLS_MIN_VERSION", hide_env = true, value_name = "VERSION", help_heading = TLS, default_value = "1.2")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_TLS_MIN_VERSION",
+        hide_env = true,
+        value_name = "VERSION",
+        help_heading = TLS,
+        default_value = "1.2"
+    )]
     tls_min_version: MinimumVersion,
-    /// CA certificates for clients, in PEM. Rejects all other clients [default: accepts every client]
-    #[arg(long, env = "ETCD_WARDEN_CLIENT_CA", hide_env = true, value_name = "FILE", help_heading = TLS)]
+    /// CA certificates for clients, in PEM. Rejects all other clients [default: accepts every
+    /// client]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CLIENT_CA",
+        hide_env = true,
+        value_name = "FILE",
+        help_heading = TLS
+    )]
     client_ca: Option<PathBuf>,
     /// Accepted names in client certificates, comma-separated [default: any]
-    #[arg(long, env = "ETCD_WARDEN_CLIENT_NAMES", hide_env = true, value_name = "NAMES", help_heading = TLS, value_delimiter = ',')]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CLIENT_NAMES",
+        hide_env = true,
+        value_name = "NAMES",
+        help_heading = TLS,
+        value_delimiter = ','
+    )]
     client_names: Vec<String>,
 
     #[command(flatten)]
     cluster: ClusterArgs,
-    /// File with the stored Etcds, for trying the rules about Scales and about several Etcds without a cluster
-    #[arg(long, env = "ETCD_WARDEN_STORED_ETCDS", hide_env = true, value_name = "FILE", help_heading = CLUSTER)]
+    /// File with the stored Etcds, for trying the rules about Scales and about several Etcds
+    /// without a cluster
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_STORED_ETCDS",
+        hide_env = true,
+        value_name = "FILE",
+        help_heading = CLUSTER
+    )]
     stored_etcds: Option<PathBuf>,
     #[command(flatten)]
     managed: CertificateArgs,
 
     /// Also runs the controller in this process. Never use it next to etcd-druid
-    #[arg(long, env = "ETCD_WARDEN_CONTROLLER", hide_env = true, help_heading = CONTROLLER, value_parser = BoolishValueParser::new())]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CONTROLLER",
+        hide_env = true,
+        help_heading = CONTROLLER,
+        value_parser = BoolishValueParser::new()
+    )]
     controller: bool,
     #[command(flatten)]
     controlling: ControllerArgs,
 
     /// Which decisions to record
-    #[arg(long, env = "ETCD_WARDEN_AUDIT", hide_env = true, value_name = "WHICH", help_heading = AUDIT, default_value = "rejections")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT",
+        hide_env = true,
+        value_name = "WHICH",
+        help_heading = AUDIT,
+        default_value = "rejections"
+    )]
     audit: AuditScope,
     /// File for the records, one JSON object per line. - means standard output
-    #[arg(long, env = "ETCD_WARDEN_AUDIT_LOG", hide_env = true, value_name = "FILE", help_heading = AUDIT, default_value = "-")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_LOG",
+        hide_env = true,
+        value_name = "FILE",
+        help_heading = AUDIT,
+        default_value = "-"
+    )]
     audit_log: PathBuf,
     /// Size at which the file is rotated (Ki, Mi, Gi)
-    #[arg(long, env = "ETCD_WARDEN_AUDIT_MAX_SIZE", hide_env = true, value_name = "SIZE", help_heading = AUDIT, default_value = "100Mi", value_parser = bytes)]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_MAX_SIZE",
+        hide_env = true,
+        value_name = "SIZE",
+        help_heading = AUDIT,
+        default_value = "100Mi",
+        value_parser = bytes
+    )]
     audit_max_size: u64,
     /// Number of rotated files to keep: FILE.1 (the newest), FILE.2 and so on
-    #[arg(long, env = "ETCD_WARDEN_AUDIT_MAX_FILES", hide_env = true, value_name = "NUMBER", help_heading = AUDIT, default_value = "5")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_MAX_FILES",
+        hide_env = true,
+        value_name = "NUMBER",
+        help_heading = AUDIT,
+        default_value = "5"
+    )]
     audit_max_files: u32,
     /// Makes the server not ready while it can't write records
-    #[arg(long, env = "ETCD_WARDEN_AUDIT_REQUIRED", hide_env = true, help_heading = AUDIT, value_parser = BoolishValueParser::new())]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_REQUIRED",
+        hide_env = true,
+        help_heading = AUDIT,
+        value_parser = BoolishValueParser::new()
+    )]
     audit_required: bool,
-    /// Lets /mutate record a mistake only if no other mutating webhook repairs it. Needs the second mutating webhook of
-    /// the manifests
-    #[arg(long, env = "ETCD_WARDEN_AUDIT_AFTER_MUTATION", hide_env = true, help_heading = AUDIT, value_parser = BoolishValueParser::new())]
+    /// Lets /mutate record a mistake only if no other mutating webhook repairs it. Needs the second
+    /// mutating webhook of the manifests
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_AFTER_MUTATION",
+        hide_env = true,
+        help_heading = AUDIT,
+        value_parser = BoolishValueParser::new()
+    )]
     audit_after_mutation: bool,
 
     /// What to do with a mistake: deny rejects the request, warn only warns
-    #[arg(long, env = "ETCD_WARDEN_ENFORCEMENT", hide_env = true, value_name = "HOW", help_heading = RULES, default_value = "deny")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_ENFORCEMENT",
+        hide_env = true,
+        value_name = "HOW",
+        help_heading = RULES,
+        default_value = "deny"
+    )]
     enforcement: Enforced,
-    /// Address of a copy of the documentation. A rejection then links to the rule's page [default: names the
-    /// command that shows it]
-    #[arg(long, env = "ETCD_WARDEN_DOCS_URL", hide_env = true, value_name = "URL", help_heading = RULES, value_parser = website)]
+    /// Address of a copy of the documentation. A rejection then links to the rule's page [default:
+    /// names the command that shows it]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_DOCS_URL",
+        hide_env = true,
+        value_name = "URL",
+        help_heading = RULES,
+        value_parser = website
+    )]
     docs_url: Option<String>,
     #[command(flatten)]
     rules: RulesArgs,
@@ -173,38 +336,44 @@ enum AuditScope {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum Contradiction {
     #[error(
-        "--tls-cert needs --tls-key, and the other way round: give both, or neither to have a certificate made in --certs-dir"
+        "--tls-cert needs --tls-key, and the other way round: give both, or neither to have a \
+         certificate made in --certs-dir"
     )]
     HalfAPair,
     #[error("--certificates files needs --tls-cert and --tls-key: give both")]
     FilesWithoutFiles,
     #[error(
-        "--tls-cert and --tls-key are for --certificates files: leave them out, or give --certificates files"
+        "--tls-cert and --tls-key are for --certificates files: leave them out, or give \
+         --certificates files"
     )]
     FilesNotUsed,
     #[error(transparent)]
     Cluster(#[from] cluster::Contradiction),
     #[error(
-        "--stored-etcds is for a server without a cluster, and this one watches the Etcds of its own: leave it out"
+        "--stored-etcds is for a server without a cluster, and this one watches the Etcds of its \
+         own: leave it out"
     )]
     StoredWithCluster,
     #[error("--client-names needs --client-ca: give the CA that signs the clients' certificates")]
     NamesWithoutCa,
     #[error(
-        "--audit-required needs a file that is written: give one with --audit-log, and not --audit off; what becomes of standard output is not known here"
+        "--audit-required needs a file that is written: give one with --audit-log, and not --audit \
+         off; what becomes of standard output is not known here"
     )]
     RequiredWithoutFile,
     #[error("--audit-max-size 0 leaves no room for a record: give a size such as 100Mi")]
     NoRoom,
     #[error(
-        "--listen and --probes-listen are both {0}: give two ports, HTTPS and plain HTTP don't share one"
+        "--listen and --probes-listen are both {0}: give two ports, HTTPS and plain HTTP don't \
+         share one"
     )]
     SamePort(SocketAddr),
     #[error(transparent)]
     NamesNothing(#[from] NamesNothing),
 }
 
-/// Default of `--drain-time` if other machines can connect: other machines take some seconds to notice the shutdown.
+/// Default of `--drain-time` if other machines can connect: other machines take some seconds to
+/// notice the shutdown.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
 
 /// What standard output is for.
@@ -256,7 +425,8 @@ async fn serve(args: Args) -> Result<(), Failure> {
 
     let operator = settings.rules.operator();
     let rules = Arc::new(Rules { settings, stored: background.stored.clone() });
-    let (config, certs) = build_config(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
+    let (config, certs) =
+        build_config(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
     let mut server = Server::bind_with_rules(config, rules).map_err(failed)?;
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
@@ -280,7 +450,8 @@ async fn serve(args: Args) -> Result<(), Failure> {
 }
 
 impl Args {
-    /// Returns the settings for reviews, except the settings that depend on a controller in this process.
+    /// Returns the settings for reviews, except the settings that depend on a controller in this
+    /// process.
     fn review_settings(&self) -> Result<ReviewSettings, Failure> {
         Ok(ReviewSettings {
             audited: match self.audit {
@@ -312,7 +483,8 @@ fn log_levels(settings: &ReviewSettings) {
 
 impl Args {
     fn source(&self) -> Certificates {
-        let usual = if self.tls_cert.is_some() { Certificates::Files } else { Certificates::Directory };
+        let usual =
+            if self.tls_cert.is_some() { Certificates::Files } else { Certificates::Directory };
         self.certificates.unwrap_or(usual)
     }
 
@@ -334,7 +506,10 @@ fn check_flags(args: &Args) -> Result<(), Contradiction> {
             args.audit_required && (to_stdout || args.audit == AuditScope::Off),
             Contradiction::RequiredWithoutFile,
         ),
-        (args.stored_etcds.is_some() && args.cluster.is_available(), Contradiction::StoredWithCluster),
+        (
+            args.stored_etcds.is_some() && args.cluster.is_available(),
+            Contradiction::StoredWithCluster,
+        ),
         (args.audit_max_size == 0, Contradiction::NoRoom),
         (names_nothing(&args.client_names), NamesNothing("--client-names").into()),
         (share_a_port(args.listen, args.probes_listen), Contradiction::SamePort(args.listen)),
@@ -355,7 +530,8 @@ fn check_flags(args: &Args) -> Result<(), Contradiction> {
 }
 
 fn share_a_port(one: SocketAddr, other: SocketAddr) -> bool {
-    let overlap = one.ip() == other.ip() || one.ip().is_unspecified() || other.ip().is_unspecified();
+    let overlap =
+        one.ip() == other.ip() || one.ip().is_unspecified() || other.ip().is_unspecified();
     one.port() != 0 && one.port() == other.port() && overlap
 }
 
@@ -399,7 +575,9 @@ fn build_config(
     } = args;
 
     let (source, certs) = match (source, tls_cert, tls_key) {
-        (Certificates::SelfManaged, ..) => (Source::CertificateHandle(background.held.clone()), None),
+        (Certificates::SelfManaged, ..) => {
+            (Source::CertificateHandle(background.held.clone()), None)
+        }
         (_, Some(certificate), Some(key)) => (Source::Files { certificate, key }, None),
         _ => own_certificate(&certs_dir)?,
     };
@@ -410,7 +588,9 @@ fn build_config(
 
     let clients = client_ca.map(|ca| Clients { ca, names: given(client_names) });
     let (target, format) = match (audit_log.as_os_str() == "-", output) {
-        (true, StdoutUse::Terminal) => (Target::Stdout, Format::Text { coloured: telemetry::colours() }),
+        (true, StdoutUse::Terminal) => {
+            (Target::Stdout, Format::Text { coloured: telemetry::colours() })
+        }
         (true, _) => (Target::Stdout, Format::Json),
         (false, _) => {
             let rotation = Rotation { max_bytes: audit_max_size, max_files: audit_max_files };
@@ -437,7 +617,8 @@ fn build_config(
     Ok((config, certs))
 }
 
-/// The files of a server that creates its own certificate, and how this start has changed the files.
+/// The files of a server that creates its own certificate, and how this start has changed the
+/// files.
 type OwnFiles = Option<(Files, Done)>;
 
 fn own_certificate(directory: &std::path::Path) -> Result<(Source, OwnFiles), pki::CertsError> {

@@ -21,9 +21,9 @@ const OUTPUT: &str = "Output";
 
 /// The flags of `status`.
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "Examples:\n  etcd-warden status -A\n  etcd-warden status main -n shop\n  etcd-warden status main -n shop --watch\n  etcd-warden status main -n shop --output json | jq .votes"
-)]
+#[command(after_help = "Examples:\n  etcd-warden status -A\n  etcd-warden status main -n shop\n  \
+                  etcd-warden status main -n shop --watch\n  etcd-warden status main -n shop \
+                  --output json | jq .votes")]
 pub(super) struct Args {
     #[command(flatten)]
     which: Selection,
@@ -31,7 +31,13 @@ pub(super) struct Args {
     #[arg(short, long, help_heading = WATCHING)]
     watch: bool,
     /// Time between two checks
-    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration, help_heading = WATCHING)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        default_value = "2s",
+        value_parser = duration,
+        help_heading = WATCHING
+    )]
     interval: Duration,
     /// Output format. With --watch, JSON has one line for each change
     #[arg(short, long, value_name = "FORMAT", default_value = "text", help_heading = OUTPUT)]
@@ -71,8 +77,9 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), F
         match found {
             Ok(objects) => {
                 let lease = ControllerLease::find(&any.cluster.client).await;
-                let rows =
-                    ranked(objects.iter().map(Row::read), |namespace| lease.as_ref()?.absence(namespace));
+                let rows = ranked(objects.iter().map(Row::read), |namespace| {
+                    lease.as_ref()?.absence(namespace)
+                });
                 let none = || vec![Line { mark: Mark::Plain, text: args.which.describe_none(any) }];
                 screen.show(&rows, |_| if rows.is_empty() { none() } else { table(&rows) })?;
             }
@@ -88,8 +95,14 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), F
     }
 }
 
-/// Shows changes until the Etcd is deleted. If the API server doesn't answer, prints the error and tries again.
-async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen<'_>) -> Result<(), Failure> {
+/// Shows changes until the Etcd is deleted. If the API server doesn't answer, prints the error and
+/// tries again.
+async fn follow(
+    args: &Args,
+    etcd: &Named,
+    uid: &str,
+    screen: &mut Screen<'_>,
+) -> Result<(), Failure> {
     loop {
         tokio::time::sleep(args.interval).await;
         if reader_is_gone() {
@@ -144,7 +157,8 @@ impl<'a> Screen<'a> {
         print_as_is(text.as_bytes())
     }
 
-    /// Returns the lines that the last overview didn't have, with the time. Returns all lines of the first overview.
+    /// Returns the lines that the last overview didn't have, with the time. Returns all lines of
+    /// the first overview.
     fn new_lines(&mut self, now: Vec<Line>) -> String {
         let before = std::mem::replace(&mut self.shown, now);
         if before.is_empty() {
@@ -167,7 +181,8 @@ impl<'a> Screen<'a> {
     }
 }
 
-/// Returns the lines that aren't in `before`, each below its title, since a table's row says nothing without the title.
+/// Returns the lines that aren't in `before`, each below its title, since a table's row says
+/// nothing without the title.
 fn new(before: &[Line], now: &[Line]) -> Vec<Line> {
     let mut new = Vec::new();
     let mut title = None;
@@ -188,7 +203,8 @@ fn current_time() -> String {
     Timestamp::now().strftime("%H:%M:%SZ").to_string()
 }
 
-/// Draws from the terminal's first line on, and clears the rest of each line and everything below. Unlike clearing the screen first, this doesn't flicker.
+/// Draws from the terminal's first line on, and clears the rest of each line and everything below.
+/// Unlike clearing the screen first, this doesn't flicker.
 fn redraw_screen(lines: &[Line], with_colours: bool) -> String {
     let mut text = String::from("\u{1b}[H");
     for line in lines {
@@ -219,19 +235,23 @@ mod tests {
     #[test]
     fn changed_row_is_shown_below_its_heading() {
         let lines = |texts: [&str; 5]| -> Vec<Line> {
-            let mark =
-                |text: &str| if text.starts_with(char::is_uppercase) { Mark::Title } else { Mark::Plain };
+            let mark = |text: &str| {
+                if text.starts_with(char::is_uppercase) { Mark::Title } else { Mark::Plain }
+            };
             texts.into_iter().map(|text| Line { mark: mark(text), text: text.to_owned() }).collect()
         };
-        let before = lines(["Etcd main: Running", "votes 3", "MEMBER", "main-0 leader", "main-1 voter"]);
-        let shown = |now| new(&before, &lines(now)).into_iter().map(|line| line.text).collect::<Vec<_>>();
+        let before =
+            lines(["Etcd main: Running", "votes 3", "MEMBER", "main-0 leader", "main-1 voter"]);
+        let shown =
+            |now| new(&before, &lines(now)).into_iter().map(|line| line.text).collect::<Vec<_>>();
         let row = ["Etcd main: Running", "votes 3", "MEMBER", "main-0 voter", "main-1 leader"];
         assert_eq!(shown(row), ["MEMBER", "main-0 voter", "main-1 leader"]);
 
         let title = ["Etcd main: Updating", "votes 3", "MEMBER", "main-0 leader", "main-1 voter"];
         assert_eq!(shown(title), ["Etcd main: Updating"]);
         assert!(
-            shown(["Etcd main: Running", "votes 3", "MEMBER", "main-0 leader", "main-1 voter"]).is_empty()
+            shown(["Etcd main: Running", "votes 3", "MEMBER", "main-0 leader", "main-1 voter"])
+                .is_empty()
         );
     }
 }

@@ -13,17 +13,19 @@ use crate::stored_etcds::Watched;
 
 /// Reads Etcds that are YAML documents, items of a `List`, or items of an array.
 pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
-    let unreadable = |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
+    let unreadable =
+        |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
     let text = Input::from_path(file).read_text().map_err(|why| unreadable(&why.to_string()))?;
     let read = manifest::read(&text);
     if let Some(error) = read.errors.first() {
         return Err(unreadable(&error.message));
     }
 
-    let documents: Vec<Value> = read.documents.iter().map(|document| document.root(&text).value()).collect();
-    let objects = documents
-        .iter()
-        .flat_map(|root| [root].into_iter().chain(items_of(root)).chain(items_of(at(root, "items"))));
+    let documents: Vec<Value> =
+        read.documents.iter().map(|document| document.root(&text).value()).collect();
+    let objects = documents.iter().flat_map(|root| {
+        [root].into_iter().chain(items_of(root)).chain(items_of(at(root, "items")))
+    });
     let etcds: Vec<Watched> = objects
         .filter(|object| at(object, "kind") == KIND)
         .map(|etcd| Watched::from_json(&etcd.to_string()))

@@ -1,12 +1,13 @@
-//! The tips for an unknown command or flag. clap suggests what is spelled alike; these tables add what means the same.
+//! The tips for an unknown command or flag. clap suggests what is spelled alike; these tables add
+//! what means the same.
 
 use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, Error};
 
-/// The command and the flag that start an operator. No tip names either: next to etcd-druid, two operators would undo each
-/// other's work.
+/// The command and the flag that start an operator. No tip names either: next to etcd-druid, two
+/// operators would undo each other's work.
 const CONTROLLER: &str = "controller";
 const CONTROLLER_FLAG: &str = "--controller";
 
@@ -25,7 +26,8 @@ struct FlagTip {
     tip: &'static str,
 }
 
-const WARN_ONLY_FLAGS: &[&str] = &["--warn-only", "--warn", "--dry-run", "--audit-only", "--enforcement"];
+const WARN_ONLY_FLAGS: &[&str] =
+    &["--warn-only", "--warn", "--dry-run", "--audit-only", "--enforcement"];
 
 /// The first row that applies gives the tip.
 const FLAG_TIPS: [FlagTip; 6] = [
@@ -42,7 +44,8 @@ const FLAG_TIPS: [FlagTip; 6] = [
     FlagTip {
         tried: &["--controller-user", CONTROLLER_FLAG],
         flag: "with-controller",
-        tip: "if etcd-warden's controller runs your Etcds, write '--with-controller', which takes no value",
+        tip: "if etcd-warden's controller runs your Etcds, write '--with-controller', which takes \
+              no value",
     },
     FlagTip {
         tried: &["--port", "--address", "--host", "--bind"],
@@ -53,7 +56,8 @@ const FLAG_TIPS: [FlagTip; 6] = [
     FlagTip { tried: &["--json"], flag: "output", tip: "write '--output json'" },
 ];
 
-/// Replaces clap's suggestions where a table knows better, and removes the suggestions that would start an operator.
+/// Replaces clap's suggestions where a table knows better, and removes the suggestions that would
+/// start an operator.
 pub(super) fn improve(mut error: Error, root: &Command, arguments: &[OsString]) -> Error {
     match error.kind() {
         ErrorKind::InvalidSubcommand => suggest_command(&mut error, root),
@@ -92,7 +96,8 @@ fn suggest_flag(error: &mut Error, command: &Command) {
     }
 
     let has_flag = |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
-    let row = FLAG_TIPS.iter().find(|row| row.tried.contains(&tried.as_str()) && has_flag(row.flag));
+    let row =
+        FLAG_TIPS.iter().find(|row| row.tried.contains(&tried.as_str()) && has_flag(row.flag));
     if row.is_some() || is_like_controller {
         error.remove(ContextKind::SuggestedArg);
         // clap writes the suggestion into the usage, too.
@@ -177,7 +182,9 @@ mod tests {
     #[test]
     fn no_tip_starts_an_operator() {
         let mut words: Vec<String> =
-            ["with-controler", "no-controller", "controllers", "control", "config"].map(String::from).into();
+            ["with-controler", "no-controller", "controllers", "control", "config"]
+                .map(String::from)
+                .into();
         for at in 0..CONTROLLER.len() {
             let mut word = CONTROLLER.to_owned();
             word.remove(at);
@@ -185,7 +192,9 @@ mod tests {
         }
 
         for word in words {
-            for line in [format!("--{word}"), format!("serve --{word}"), format!("help {word}"), word] {
+            for line in
+                [format!("--{word}"), format!("serve --{word}"), format!("help {word}"), word]
+            {
                 let error = parse(&line).unwrap_err().to_string();
                 let mut shown = error.split([' ', '\'', '\n']);
                 assert!(!shown.any(|it| it == CONTROLLER_FLAG), "{error}");

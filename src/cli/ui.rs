@@ -39,7 +39,13 @@ pub(super) struct Args {
     #[arg(long, help_heading = SHOWN, conflicts_with_all = ["namespace", "kubeconfig", "context"])]
     no_cluster: bool,
     /// Port at 127.0.0.1 [default: a free one]
-    #[arg(long, value_name = "PORT", default_value = "0", hide_default_value = true, help_heading = SHOWN)]
+    #[arg(
+        long,
+        value_name = "PORT",
+        default_value = "0",
+        hide_default_value = true,
+        help_heading = SHOWN
+    )]
     port: u16,
     #[command(flatten)]
     cluster: ClusterAccess,
@@ -61,7 +67,9 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         })?;
 
         let url = format!("http://{}/{}/", listener.local_addr().map_err(failed)?, sources.token);
-        print_as_is(format!("Open {url}\nThe URL is the password. Ctrl-C stops the page.\n").as_bytes())?;
+        print_as_is(
+            format!("Open {url}\nThe URL is the password. Ctrl-C stops the page.\n").as_bytes(),
+        )?;
         tokio::select! {
             served = serve(listener, sources) => served.map_err(failed),
             _ = signals.next() => Ok(()),
@@ -78,13 +86,15 @@ impl Args {
             }
             Some(StoreName::Of(name)) => {
                 return Err(Failure::Usage(format!(
-                    "--store {name}: give a URL, or a path with a slash. An Etcd's backups are on its own page"
+                    "--store {name}: give a URL, or a path with a slash. An Etcd's backups are on \
+                     its own page"
                 )));
             }
             None => None,
         };
 
-        let rejected = (!self.audit_log.is_empty()).then(|| Rejected::follow(&self.audit_log)).transpose();
+        let rejected =
+            (!self.audit_log.is_empty()).then(|| Rejected::follow(&self.audit_log)).transpose();
         let rejected = rejected.map_err(|error| match error {
             FollowError::Log(_) => Failure::Unreadable(error.to_string()),
             FollowError::Thread(_) => failed(error),
@@ -93,7 +103,9 @@ impl Args {
         let has_others = store.is_some() || rejected.is_some();
         let cluster = match (self.no_cluster, has_others) {
             (true, false) => {
-                return Err(usage("--no-cluster leaves nothing to show: add --store or --audit-log"));
+                return Err(usage(
+                    "--no-cluster leaves nothing to show: add --store or --audit-log",
+                ));
             }
             (true, true) => None,
             _ => match self.cluster.connect("").await {
@@ -110,7 +122,8 @@ impl Args {
         };
 
         let cluster = cluster.map(|named| {
-            let fleet = Arc::new(Fleet::new(named.cluster.client.clone(), self.cluster.namespace()));
+            let fleet =
+                Arc::new(Fleet::new(named.cluster.client.clone(), self.cluster.namespace()));
             (named, fleet)
         });
 

@@ -7,36 +7,43 @@ use url::Url;
 
 use crate::server::go_duration;
 
-/// Maximum length of a website's address in bytes. The address is part of warnings, which can have 256 characters.
+/// Maximum length of a website's address in bytes. The address is part of warnings, which can have
+/// 256 characters.
 const WEBSITE_MAX: usize = 120;
 
 /// Parses an IP address with a port, such as `127.0.0.1:9443` or `[::]:9443`.
 pub(super) fn address(text: &str) -> Result<SocketAddr, &'static str> {
     text.parse().map_err(|_| {
-        "write an IP address and a port, such as 127.0.0.1:9443, or [::]:9443 for every address of this machine; \
-         names aren't looked up"
+        "write an IP address and a port, such as 127.0.0.1:9443, or [::]:9443 for every address of \
+         this machine; names aren't looked up"
     })
 }
 
 /// Parses the address of a website, and removes the slash at its end.
 pub(super) fn website(text: &str) -> Result<String, String> {
     let url = Url::parse(text).ok().filter(|url| {
-        matches!(url.scheme(), "http" | "https") && url.query().is_none() && url.fragment().is_none()
+        matches!(url.scheme(), "http" | "https")
+            && url.query().is_none()
+            && url.fragment().is_none()
     });
     let short = url.filter(|url| url.as_str().len() <= WEBSITE_MAX);
-    let url = short.ok_or("write the address of a website, such as https://docs.example/etcd-warden")?;
+    let url =
+        short.ok_or("write the address of a website, such as https://docs.example/etcd-warden")?;
     Ok(url.as_str().trim_end_matches('/').to_owned())
 }
 
 /// Parses a duration, such as `10s`, `500ms` or `1m30s`.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
-    go_duration(text).ok_or_else(|| "write a duration with its unit, such as 500ms, 10s or 1m30s".to_owned())
+    go_duration(text)
+        .ok_or_else(|| "write a duration with its unit, such as 500ms, 10s or 1m30s".to_owned())
 }
 
 /// Parses whole seconds, up to a limit.
 pub(super) fn duration_up_to<const SECONDS: u64>(text: &str) -> Result<Duration, String> {
     let fits = |time: &Duration| time.subsec_nanos() == 0 && time.as_secs() <= SECONDS;
-    go_duration(text).filter(fits).ok_or_else(|| format!("write whole seconds from 0s to {SECONDS}s"))
+    go_duration(text)
+        .filter(fits)
+        .ok_or_else(|| format!("write whole seconds from 0s to {SECONDS}s"))
 }
 
 /// Parses a number of bytes, such as `1048576`, `512Ki`, `100Mi` or `2Gi`.

@@ -17,6 +17,7 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let commit = VERSION.split(['(', ')']).nth(1);
-    let document = args.output.document(&json!({"version": env!("CARGO_PKG_VERSION"), "commit": commit}))?;
+    let document =
+        args.output.document(&json!({"version": env!("CARGO_PKG_VERSION"), "commit": commit}))?;
     print_as_is(document.unwrap_or_else(|| format!("{NAME} {VERSION}\n")).as_bytes())
 }

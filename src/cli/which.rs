@@ -67,10 +67,13 @@ pub(super) fn etcd_name(text: &str) -> Result<String, String> {
             Err(format!("write only {name}, and its namespace after -n"))
         }
         Some((start, _)) if start.is_empty() || start.contains(['.', ':', '~']) => {
-            Err("write the name of an Etcd. For a store or a file, use a command of backup, such as etcd-warden backup restore"
+            Err("write the name of an Etcd. For a store or a file, use a command of backup, such \
+                 as etcd-warden backup restore"
                 .to_owned())
         }
-        Some((namespace, name)) => Err(format!("write the namespace as a flag: {name} -n {namespace}")),
+        Some((namespace, name)) => {
+            Err(format!("write the namespace as a flag: {name} -n {namespace}"))
+        }
         None if text.is_empty() => Err("name an Etcd: etcd-warden status -A lists them".to_owned()),
         None => Ok(text.to_owned()),
     }
@@ -111,7 +114,9 @@ impl ClusterAccess {
     /// Returns kubectl for the same cluster.
     pub(super) fn kubectl(&self) -> Command {
         let mut command = Command::new("kubectl");
-        command.args(self.kubeconfig.iter().flat_map(|file| ["--kubeconfig".as_ref(), file.as_os_str()]));
+        command.args(
+            self.kubeconfig.iter().flat_map(|file| ["--kubeconfig".as_ref(), file.as_os_str()]),
+        );
         command.args(self.context.iter().flat_map(|context| ["--context", context]));
         command
     }

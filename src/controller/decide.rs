@@ -1,4 +1,5 @@
-//! The decision about an Etcd, as one function: inputs in; status, writes and events out. Only new keys are random.
+//! The decision about an Etcd, as one function: inputs in; status, writes and events out. Only new
+//! keys are random.
 
 use std::time::Duration;
 
@@ -34,7 +35,8 @@ const REQUEUE_WAITING: Duration = Duration::from_secs(15);
 const REQUEUE_TURN: Duration = Duration::from_mins(1);
 /// The delay while an Etcd belongs to etcd-druid.
 const REQUEUE_LEFT_ALONE: Duration = Duration::from_mins(2);
-/// The delay while a new Etcd only waits for its pods, which are watched. Thousands of Etcds may wait for long.
+/// The delay while a new Etcd only waits for its pods, which are watched. Thousands of Etcds may
+/// wait for long.
 const REQUEUE_STARTING: Duration = Duration::from_mins(5);
 /// The delay if nothing is to be done.
 const REQUEUE_IDLE: Duration = Duration::from_mins(10);
@@ -53,7 +55,8 @@ pub(super) struct Outcome {
     pub(super) progress: Vec<(Mechanism, Progress)>,
     /// The highest risk of the status and the writes.
     pub(super) risk: Risk,
-    /// The templates that the decision counts on without a trial. The decision isn't carried out before these templates are tried.
+    /// The templates that the decision counts on without a trial. The decision isn't carried out
+    /// before these templates are tried.
     pub(super) untried: Vec<Untried>,
     /// When time alone may change the decision.
     pub(super) again: Duration,
@@ -71,7 +74,13 @@ pub(super) struct Untried {
 pub(super) fn decide(inputs: Inputs) -> Outcome {
     // What is collected depends on the status, so the next reconciliation goes on from here.
     if let Some(status) = inputs.recall_status() {
-        return Outcome::new(inputs.etcd, Plan::default(), status, Risk::Irreversible, Duration::ZERO);
+        return Outcome::new(
+            inputs.etcd,
+            Plan::default(),
+            status,
+            Risk::Irreversible,
+            Duration::ZERO,
+        );
     }
 
     let mut derived = Derived::new(inputs);
@@ -81,7 +90,13 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     }
     if derived.etcd.is_terminating && !derived.etcd.has_finalizer() {
         let status = derived.etcd.status.clone();
-        return Outcome::new(derived.into_etcd(), Plan::default(), status, Risk::Reversible, REQUEUE_IDLE);
+        return Outcome::new(
+            derived.into_etcd(),
+            Plan::default(),
+            status,
+            Risk::Reversible,
+            REQUEUE_IDLE,
+        );
     }
 
     let observed = change::shape(derived);
@@ -89,8 +104,13 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     plan.time_waits(&observed, observed.security.changeover.is_some());
     let status = status(&observed, &plan);
 
-    // Without the finalizer, the Etcd could be deleted before its members leave, whose objects have no owner.
-    let first = if observed.etcd.has_finalizer() { adoptions(&observed) } else { vec![Write::AddFinalizer] };
+    // Without the finalizer, the Etcd could be deleted before its members leave, whose objects have
+    // no owner.
+    let first = if observed.etcd.has_finalizer() {
+        adoptions(&observed)
+    } else {
+        vec![Write::AddFinalizer]
+    };
 
     // An adoption fails if the ConfigMap has changed.
     let record = if first.is_empty() { record_status(&observed, &status) } else { None };
@@ -101,8 +121,11 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     let events = events(&observed, &status, &plan);
     let again = requeue_after(&observed, &plan, &status);
     let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();
-    let least =
-        if observed.security.is_changed || stops_pods { Risk::Irreversible } else { Risk::Reversible };
+    let least = if observed.security.is_changed || stops_pods {
+        Risk::Irreversible
+    } else {
+        Risk::Reversible
+    };
     let risk = risk(&observed.etcd, &plan, &status).max(least);
     let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
 
@@ -154,7 +177,8 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
 
 impl Outcome {
     fn new(etcd: Etcd, plan: Plan, status: OwnedStatus, risk: Risk, again: Duration) -> Self {
-        let progress = plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();
+        let progress =
+            plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();
         let waits = plan.waits.clone();
         Self {
             etcd,
@@ -172,11 +196,13 @@ impl Outcome {
 }
 
 fn risk(etcd: &Etcd, plan: &Plan, status: &OwnedStatus) -> Risk {
-    let of_status = if moves_on(&etcd.status, status) { Risk::Irreversible } else { Risk::Reversible };
+    let of_status =
+        if moves_on(&etcd.status, status) { Risk::Irreversible } else { Risk::Reversible };
     plan.writes().iter().map(Write::risk).fold(of_status, Risk::max)
 }
 
-/// Whether a status begins an attempt to bootstrap, or ends a stage. A watch may not have brought the last request yet.
+/// Whether a status begins an attempt to bootstrap, or ends a stage. A watch may not have brought
+/// the last request yet.
 pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
     let mut active = before.active_operations();
     after.bootstrap_attempt != before.bootstrap_attempt
@@ -187,12 +213,14 @@ fn stays_in_stage(operation: &Operation, after: &OwnedStatus) -> bool {
     after.active_operations().any(|next| next.id == operation.id && next.stage == operation.stage)
 }
 
-/// Lists the templates that need a trial: before the template changes, before a pod may be deleted, and to explain a missing pod.
+/// Lists the templates that need a trial: before the template changes, before a pod may be deleted,
+/// and to explain a missing pod.
 fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<Untried> {
     let is_needed = if observed.etcd.is_terminating {
         // A deletion changes the template and replaces pods only to let members leave.
         let applies = |write: &Write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. });
-        plan.is_open(Mechanism::Deletion) && (plan.may_delete_pod || plan.writes().iter().any(applies))
+        plan.is_open(Mechanism::Deletion)
+            && (plan.may_delete_pod || plan.writes().iter().any(applies))
     } else {
         // A takeover writes the template itself, and an operation may stop all members.
         let is_at_work = plan.is_open(Mechanism::Takeover) || plan.is_open(Mechanism::Operation);
@@ -206,13 +234,18 @@ fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) ->
     let Some(set) = observed.stateful_set() else { return Vec::new() };
 
     let all = next.into_iter().chain(observed.template());
-    let untried = all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
+    let untried =
+        all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
     untried
-        .map(|template| Untried { template: template.clone(), pod: trial_pod(&observed.etcd, set, template) })
+        .map(|template| Untried {
+            template: template.clone(),
+            pod: trial_pod(&observed.etcd, set, template),
+        })
         .collect()
 }
 
-/// Whether a pod is missing. In a new Etcd, a pod counts as missing only once the StatefulSet has failed to create it for a while.
+/// Whether a pod is missing. In a new Etcd, a pod counts as missing only once the StatefulSet has
+/// failed to create it for a while.
 fn lacks_pod(observed: &Derived) -> bool {
     if observed.missing_pod().is_none() {
         return false;
@@ -226,8 +259,9 @@ fn lacks_pod(observed: &Derived) -> bool {
         .and_then(|set| StatefulSetStatus::deserialize(set.object.get("status")?).ok());
     let created = status.and_then(|status| u32::try_from(status.replicas).ok()).unwrap_or_default();
     let is_short = observed.revision().is_some() && created < observed.target.pods;
-    let is_late =
-        |ready: &OwnedCondition| observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1));
+    let is_late = |ready: &OwnedCondition| {
+        observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
+    };
     is_short && observed.etcd.status.condition("Ready").is_some_and(is_late)
 }
 
@@ -249,7 +283,8 @@ fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Dura
     let has_written = plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. }));
     let lacks_security = is_bad(TLS_READY) || is_bad(AUTHENTICATION_READY);
     // Another Etcd that joins the same cluster changes no object that this Etcd watches.
-    if observed.is_joining() || has_written || lacks_security || !observed.broken_links().is_empty() {
+    if observed.is_joining() || has_written || lacks_security || !observed.broken_links().is_empty()
+    {
         times.push(REQUEUE_SOON);
     }
 
@@ -261,7 +296,8 @@ fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Dura
         times.extend(observed.pods.iter().filter_map(|pod| observed.time_to_reconnect(pod)));
     }
 
-    let expiries = observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
+    let expiries =
+        observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
     let deadlines =
         expiries.chain(plan.waits.time_to_deadline(observed.now)).chain(time_to_renewal(observed));
     times.extend(deadlines.map(|left: Duration| left + REQUEUE_AT_WORK));

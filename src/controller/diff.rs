@@ -1,7 +1,8 @@
 //! Compares a rendered object with the existing one, so that an up-to-date object isn't written.
 //!
-//! The API server adds fields and defaults, and other clients may add fields too: only what is rendered has to be there. A hash of what
-//! was applied last shows whether a field that isn't rendered any more has to go.
+//! The API server adds fields and defaults, and other clients may add fields too: only what is
+//! rendered has to be there. A hash of what was applied last shows whether a field that isn't
+//! rendered any more has to go.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +40,8 @@ impl Difference {
             ["data", ..]
             | [
                 "spec",
-                "replicas" | "updateStrategy" | "minAvailable" | "selector" | "ordinals" | RETENTION,
+                "replicas" | "updateStrategy" | "minAvailable" | "selector" | "ordinals"
+                | RETENTION,
                 ..,
             ] => true,
             ["metadata", "annotations", key] => key.starts_with(PREFIX),
@@ -52,8 +54,8 @@ impl Difference {
     }
 }
 
-/// How the API server has changed the objects that were applied last, by kind and name. The controller accepts these changes: a webhook or a
-/// platform would make the same change again.
+/// How the API server has changed the objects that were applied last, by kind and name. The
+/// controller accepts these changes: a webhook or a platform would make the same change again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Adjustments(BTreeMap<String, Vec<Difference>>);
 
@@ -67,12 +69,19 @@ pub(super) struct EssentialChange {
 }
 
 impl Adjustments {
-    /// Notes the answer to an apply. Returns a warning if the answer differs in a new way, and an error if an essential field differs.
-    pub(super) fn note(&mut self, wanted: &Value, answer: &Value) -> Result<Option<String>, EssentialChange> {
+    /// Notes the answer to an apply. Returns a warning if the answer differs in a new way, and an
+    /// error if an essential field differs.
+    pub(super) fn note(
+        &mut self,
+        wanted: &Value,
+        answer: &Value,
+    ) -> Result<Option<String>, EssentialChange> {
         let title = kind_and_name(wanted);
         let found = differences(wanted, answer);
         let before = self.0.remove(&title);
-        if let Some(path) = found.iter().find(|difference| difference.is_essential()).map(Difference::path) {
+        if let Some(path) =
+            found.iter().find(|difference| difference.is_essential()).map(Difference::path)
+        {
             return Err(EssentialChange { path, title });
         }
         if found.is_empty() {
@@ -80,8 +89,10 @@ impl Adjustments {
         }
 
         let paths: Vec<String> = found.iter().map(Difference::path).collect();
-        let warning =
-            format!("the API server has stored the {title} with other values: {}", paths.join(", "));
+        let warning = format!(
+            "the API server has stored the {title} with other values: {}",
+            paths.join(", ")
+        );
         let is_new = before.as_ref() != Some(&found);
         self.0.insert(title, found);
         Ok(is_new.then_some(warning))
@@ -153,7 +164,12 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
 }
 
 /// Compares each wanted object that a list lacks with the entry of the same name.
-fn compare_in_any_order(entries: &[Value], existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
+fn compare_in_any_order(
+    entries: &[Value],
+    existing: &Value,
+    keys: &[&str],
+    found: &mut Vec<Difference>,
+) {
     let all = items_of(existing);
     for (index, wanted) in entries.iter().enumerate() {
         let list = keys.last().copied().unwrap_or_default();
@@ -173,13 +189,14 @@ fn compare_in_any_order(entries: &[Value], existing: &Value, keys: &[&str], foun
     }
 }
 
-/// Whether an entry of a list is the wanted one with an edited key. An apply would keep both, and no pod could run.
+/// Whether an entry of a list is the wanted one with an edited key. An apply would keep both, and
+/// no pod could run.
 fn is_edited_copy(list: &str, wanted: &Value, entry: &Value) -> bool {
     let has_same_name = agree_on(&["name"], wanted, entry);
     match list {
         "ports" => {
-            let has_same_key =
-                agree_on(&["port", "containerPort"], wanted, entry) && protocol(wanted) == protocol(entry);
+            let has_same_key = agree_on(&["port", "containerPort"], wanted, entry)
+                && protocol(wanted) == protocol(entry);
             has_same_name && !has_same_key
         }
         // Of two variables with one name, the later one counts.
@@ -200,7 +217,8 @@ fn protocol(port: &Value) -> &str {
     at(port, "protocol").as_str().unwrap_or("TCP")
 }
 
-/// Whether an added field invalidates the wanted ones, or changes what they mean. An apply would keep the added field, which isn't rendered.
+/// Whether an added field invalidates the wanted ones, or changes what they mean. An apply would
+/// keep the added field, which isn't rendered.
 fn is_conflicting_field(wanted: &Value, name: &str, value: &Value) -> bool {
     let is_wanted = |field: &str| wanted.get(field).is_some();
     let conflicts = match name {
@@ -215,7 +233,8 @@ fn is_conflicting_field(wanted: &Value, name: &str, value: &Value) -> bool {
     conflicts && !is_wanted(name)
 }
 
-/// Returns a value in which the wanted entries replace their edited copies. `name` is the name of the field that has the value.
+/// Returns a value in which the wanted entries replace their edited copies. `name` is the name of
+/// the field that has the value.
 pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value) -> Value {
     match (wanted, existing) {
         (Value::Object(_), Value::Object(fields)) => fields
@@ -223,12 +242,15 @@ pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value
             .filter(|(name, field)| !is_conflicting_field(wanted, name, field))
             .map(|(name, field)| (name, without_edited_copies(name, &wanted[name], field)))
             .collect(),
-        (Value::Array(wanted), Value::Array(entries)) => replace_edited_entries(name, wanted, entries).into(),
+        (Value::Array(wanted), Value::Array(entries)) => {
+            replace_edited_entries(name, wanted, entries).into()
+        }
         _ => existing.clone(),
     }
 }
 
-/// Drops the edited copies from the entries of a list, and appends each original whose name the list lacks then.
+/// Drops the edited copies from the entries of a list, and appends each original whose name the
+/// list lacks then.
 fn replace_edited_entries(list: &str, wanted: &[Value], entries: &[Value]) -> Vec<Value> {
     let mut kept = Vec::new();
     let mut originals = Vec::new();
@@ -277,7 +299,13 @@ mod tests {
 
     #[test]
     fn answer_is_accepted_until_either_side_changes() {
-        let set = |cpu: &str, replicas: u32| json!({"kind": "StatefulSet", "metadata": {"annotations": {}}, "spec": {"replicas": replicas, "cpu": cpu, "class": ""}});
+        let set = |cpu: &str, replicas: u32| {
+            json!({
+                "kind": "StatefulSet",
+                "metadata": {"annotations": {}},
+                "spec": {"replicas": replicas, "cpu": cpu, "class": ""}
+            })
+        };
         let (wanted, mut all) = (set("50m", 3), Adjustments::default());
         let mut answer = with_hash(wanted.clone());
         answer["spec"] = json!({"replicas": 3, "cpu": "250m"});
@@ -289,7 +317,9 @@ mod tests {
 
         answer["spec"]["cpu"] = "1".into();
         assert!(!all.is_applied(&wanted, &answer));
-        assert!(all.note(&wanted, &set("50m", 2)).unwrap_err().to_string().contains("/spec/replicas"));
+        assert!(
+            all.note(&wanted, &set("50m", 2)).unwrap_err().to_string().contains("/spec/replicas")
+        );
     }
 
     #[test]
@@ -309,9 +339,18 @@ mod tests {
 
     #[test]
     fn what_others_add_makes_no_difference() {
-        let wanted = json!({"a": {"b": 1}, "list": [{"name": "x", "n": "1Gi"}], "empty": [], "none": {}, "words": ["a", "b"]});
+        let wanted = json!({
+            "a": {"b": 1},
+            "list": [{"name": "x", "n": "1Gi"}],
+            "empty": [],
+            "none": {},
+            "words": ["a", "b"]
+        });
         let stands = json!({
-            "a": {"b": 1, "c": 2}, "list": [{"name": "injected"}, {"name": "x", "n": "1024Mi", "m": 1}], "words": ["a", "b"], "z": 1
+            "a": {"b": 1, "c": 2},
+            "list": [{"name": "injected"}, {"name": "x", "n": "1024Mi", "m": 1}],
+            "words": ["a", "b"],
+            "z": 1
         });
         assert_eq!(difference(&wanted, &stands), None);
     }
@@ -353,7 +392,9 @@ mod tests {
 
         for edited in [
             json!({"containers": [etcd("etcd", &[&udp, &debug, &peer]), proxy]}),
-            json!({"containers": [etcd("renamed", &[&peer]), etcd("etcd", &[&debug, &peer]), proxy]}),
+            json!({
+                "containers": [etcd("renamed", &[&peer]), etcd("etcd", &[&debug, &peer]), proxy]
+            }),
         ] {
             assert!(!contains(&edited, &wanted));
             assert_eq!(without_edited_copies("", &wanted, &edited), sound);
@@ -366,7 +407,11 @@ mod tests {
         let get = json!({"path": "/livez"});
         let probe = json!({"httpGet": get});
         let variable = json!({"name": "POD_NAME", "valueFrom": {"fieldRef": {}}});
-        let set = |probe: &Value, variable: &Value| json!({"containers": [{"name": "etcd", "livenessProbe": probe, "env": [variable]}]});
+        let set = |probe: &Value, variable: &Value| {
+            json!({
+                "containers": [{"name": "etcd", "livenessProbe": probe, "env": [variable]}]
+            })
+        };
         let wanted = set(&probe, &variable);
 
         for edited in [
@@ -377,7 +422,10 @@ mod tests {
             assert!(!contains(&edited, &wanted), "{edited}");
             assert_eq!(without_edited_copies("", &wanted, &edited), wanted);
         }
-        assert!(contains(&set(&json!({"httpGet": get, "successThreshold": 1}), &variable), &wanted));
+        assert!(contains(
+            &set(&json!({"httpGet": get, "successThreshold": 1}), &variable),
+            &wanted
+        ));
     }
 
     #[test]
@@ -396,8 +444,11 @@ mod tests {
         ] {
             let mut edited = wanted.clone();
             let patch = json!([{"op": "add", "path": path, "value": value}]);
-            json_patch::patch(&mut edited, &serde_json::from_value::<json_patch::Patch>(patch).unwrap())
-                .unwrap();
+            json_patch::patch(
+                &mut edited,
+                &serde_json::from_value::<json_patch::Patch>(patch).unwrap(),
+            )
+            .unwrap();
 
             assert!(!contains(&edited, &wanted), "{path}");
             assert_eq!(without_edited_copies("", &wanted, &edited), wanted);
@@ -420,7 +471,9 @@ mod tests {
         let ports = json!([{"containerPort": 8080}, {"containerPort": 9090}]);
         for kept in [
             json!({"containers": [{"name": "proxy", "image": "envoy", "ports": ports}]}),
-            json!({"containers": [{"name": "a", "image": "envoy"}, {"name": "b", "image": "envoy"}]}),
+            json!({
+                "containers": [{"name": "a", "image": "envoy"}, {"name": "b", "image": "envoy"}]
+            }),
             json!({"env": [{"name": "TZ", "value": "UTC"}, {"name": "TZ", "value": "CET"}]}),
         ] {
             assert_eq!(without_edited_copies("", &kept, &kept), kept);

@@ -8,7 +8,9 @@ use serde_json::Value;
 
 use crate::etcd::desired::Desired;
 use crate::etcd::json::own::read_owned;
-use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, MemberNames, OwnedSpec, OwnedStatus, SOURCES_LEFT};
+use crate::etcd::{
+    ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, MemberNames, OwnedSpec, OwnedStatus, SOURCES_LEFT,
+};
 
 /// An Etcd.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -39,7 +41,10 @@ pub struct Etcd {
 
 /// An Etcd that the installed CRD accepts, and that this controller can't parse.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{part} can't be read: {cause}: correct it, or install the CRD of this version (etcd-warden crd)")]
+#[error(
+    "{part} can't be read: {cause}: correct it, or install the CRD of this version (etcd-warden \
+     crd)"
+)]
 pub struct Unreadable {
     part: &'static str,
     cause: String,
@@ -53,7 +58,12 @@ impl Etcd {
         let spec: OwnedSpec = read_part("spec", raw.clone())?;
         let status = read_part("status", object.data.get("status").cloned().unwrap_or_default())?;
         let mut unknown = Vec::new();
-        collect_unknown_fields(&raw, &serde_json::to_value(&spec).unwrap_or_default(), "spec", &mut unknown);
+        collect_unknown_fields(
+            &raw,
+            &serde_json::to_value(&spec).unwrap_or_default(),
+            "spec",
+            &mut unknown,
+        );
 
         Ok(Self {
             name: metadata.name.unwrap_or_default(),
@@ -95,11 +105,13 @@ impl Etcd {
 
     /// Returns the ordinal of a member, or `None` if no member of this Etcd can have the name.
     pub fn ordinal(&self, member: &str) -> Option<u32> {
-        let names = MemberNames { prefix: self.spec.member_name_prefix.as_deref(), name: &self.name };
+        let names =
+            MemberNames { prefix: self.spec.member_name_prefix.as_deref(), name: &self.name };
         names.ordinal(member).and_then(|ordinal| u32::try_from(ordinal).ok())
     }
 
-    /// Returns how many pods the members in the status need. During a scale-in, the number exceeds `spec.replicas`.
+    /// Returns how many pods the members in the status need. During a scale-in, the number exceeds
+    /// `spec.replicas`.
     pub(crate) fn pods_of_known_members(&self) -> u32 {
         let ordinals = self.status.members.iter().filter_map(|member| self.ordinal(&member.name));
         ordinals.max().map_or(0, |last| last.saturating_add(1))
@@ -130,7 +142,10 @@ impl Etcd {
     }
 }
 
-fn read_part<T: DeserializeOwned + Default>(part: &'static str, value: Value) -> Result<T, Unreadable> {
+fn read_part<T: DeserializeOwned + Default>(
+    part: &'static str,
+    value: Value,
+) -> Result<T, Unreadable> {
     if value.is_null() {
         return Ok(T::default());
     }
@@ -167,7 +182,13 @@ mod tests {
     use crate::controller::sample;
 
     fn object(spec: &Value, status: &Value) -> DynamicObject {
-        let object = json!({"apiVersion": "v", "kind": "Etcd", "metadata": {"name": "main"}, "spec": spec, "status": status});
+        let object = json!({
+            "apiVersion": "v",
+            "kind": "Etcd",
+            "metadata": {"name": "main"},
+            "spec": spec,
+            "status": status
+        });
         serde_json::from_value(object).unwrap()
     }
 
@@ -188,7 +209,12 @@ mod tests {
     fn nulls_are_absent_and_later_fields_are_named() {
         let spec = json!({
             "replicas": 3, "selector": null, "labels": null, "later": {}, "more": 1,
-            "etcd": {"quota": 5, "resources": {"limits": {"cpu": 1}}, "metrix": "basic", "clientService": {"x": [1]}}
+            "etcd": {
+                "quota": 5,
+                "resources": {"limits": {"cpu": 1}},
+                "metrix": "basic",
+                "clientService": {"x": [1]}
+            }
         });
         let etcd = read(&spec, &Value::Null).unwrap();
         assert_eq!(etcd.unknown, ["spec.etcd.clientService.x", "spec.etcd.metrix", "spec.more"]);
@@ -201,7 +227,10 @@ mod tests {
     fn a_quantity_may_be_a_number_of_more_than_32_bits() {
         let spec = json!({"storageCapacity": 17_179_869_184_i64, "etcd": {"quota": "8Gi"}});
         let spec = read(&spec, &Value::Null).unwrap().spec;
-        assert_eq!((&*spec.storage_capacity.as_text(), &*spec.etcd.quota.as_text()), ("17179869184", "8Gi"));
+        assert_eq!(
+            (&*spec.storage_capacity.as_text(), &*spec.etcd.quota.as_text()),
+            ("17179869184", "8Gi")
+        );
     }
 
     #[test]

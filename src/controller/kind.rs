@@ -118,9 +118,15 @@ mod tests {
     fn names_match_the_k8s_openapi_types() {
         for kind in Kind::ALL {
             let resource = kind.api_resource();
-            assert_eq!((kind.name(), kind.api_version()), (&*resource.kind, &*resource.api_version));
-            let group =
-                if resource.group.is_empty() { String::new() } else { format!(".{}", resource.group) };
+            assert_eq!(
+                (kind.name(), kind.api_version()),
+                (&*resource.kind, &*resource.api_version)
+            );
+            let group = if resource.group.is_empty() {
+                String::new()
+            } else {
+                format!(".{}", resource.group)
+            };
             assert_eq!(kind.resource(), format!("{}{group}", resource.plural));
         }
     }

@@ -1,4 +1,5 @@
-//! The controller: runs the cluster of each admitted `Etcd`, and reports the cluster's state in the Etcd's status.
+//! The controller: runs the cluster of each admitted `Etcd`, and reports the cluster's state in the
+//! Etcd's status.
 //!
 //! A module imports only those above it. All but `reconcile` and `apply` are free of I/O.
 //!

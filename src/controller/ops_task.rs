@@ -1,6 +1,8 @@
-//! An `EtcdOpsTask`: the request for an operation, and its history. The format extends etcd-druid's.
+//! An `EtcdOpsTask`: the request for an operation, and its history. The format extends
+//! etcd-druid's.
 //!
-//! The Etcd's status has the operation itself, so that one write decides about the operation. The task's status is a copy.
+//! The Etcd's status has the operation itself, so that one write decides about the operation. The
+//! task's status is a copy.
 
 use jiff::Timestamp;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
@@ -15,7 +17,8 @@ use crate::etcd::{GROUP, LastError, LastOperation, Operation, VERSION};
 /// Plural and group of the resource.
 pub(crate) const TASKS: &str = "etcdopstasks.druid.gardener.cloud";
 
-/// Annotation with the UID that a task had when the controller took it up. A backup tool restores a task without its status.
+/// Annotation with the UID that a task had when the controller took it up. A backup tool restores a
+/// task without its status.
 pub(super) const HANDLED_AS: &str = "etcd-warden.dev/task-uid";
 /// How long a finished task is kept, in seconds, if the task sets no `ttlSecondsAfterFinished`.
 const DEFAULT_TTL_SECONDS: u32 = 3600;
@@ -28,7 +31,10 @@ const SNAPSHOT_SECONDS_MAX: u64 = 24 * 3600;
 
 /// Describes `EtcdOpsTasks` for the API server's client.
 pub(crate) fn ops_tasks() -> ApiResource {
-    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, "EtcdOpsTask"), "etcdopstasks")
+    ApiResource::from_gvk_with_plural(
+        &GroupVersionKind::gvk(GROUP, VERSION, "EtcdOpsTask"),
+        "etcdopstasks",
+    )
 }
 
 /// Returns how long a full snapshot of an Etcd may take, in seconds.
@@ -121,7 +127,11 @@ impl OpsTask {
 
     /// Returns a task of which nothing else is known.
     pub(super) fn named(name: &str, created: Timestamp, has_ended: bool) -> Self {
-        Self { created, is_terminating: has_ended, ..Self::read(&DynamicObject::new(name, &ops_tasks())) }
+        Self {
+            created,
+            is_terminating: has_ended,
+            ..Self::read(&DynamicObject::new(name, &ops_tasks()))
+        }
     }
 
     /// Returns the task's state, or `None` if nothing has happened yet.
@@ -139,7 +149,8 @@ impl OpsTask {
         !self.is_terminating && self.state().is_none_or(State::is_active)
     }
 
-    /// Whether this is a copy of a task that was taken up before. Running the copy could take back all writes since then.
+    /// Whether this is a copy of a task that was taken up before. Running the copy could take back
+    /// all writes since then.
     pub(super) fn is_copy(&self) -> bool {
         self.handled_as.as_ref().is_some_and(|uid| *uid != self.uid)
     }
@@ -161,30 +172,40 @@ impl OpsTask {
         self.spec.config.get(kind) == Some(parameters)
     }
 
-    /// Decides the next write for the task, given the operations of its Etcd. `operations` is `None` if there is no such Etcd.
-    pub(super) fn next(&self, operations: Option<&[Operation]>, now: Timestamp) -> Option<TaskStep> {
+    /// Decides the next write for the task, given the operations of its Etcd. `operations` is
+    /// `None` if there is no such Etcd.
+    pub(super) fn next(
+        &self,
+        operations: Option<&[Operation]>,
+        now: Timestamp,
+    ) -> Option<TaskStep> {
         if self.is_terminating {
             return None;
         }
 
         if !self.is_active() {
-            // A task that is in Git would be created again, and each time take back all writes since its point in time.
+            // A task that is in Git would be created again, and each time take back all writes
+            // since its point in time.
             if self.spec.config.keys().any(|kind| NEVER_EXPIRING_KINDS.contains(&kind.as_str())) {
                 return None;
             }
 
             let ended = self.status.last_transition_time.as_ref()?.parse::<Timestamp>().ok()?;
             let kept = self.spec.ttl_seconds_after_finished.unwrap_or(DEFAULT_TTL_SECONDS);
-            return (now.duration_since(ended).as_secs() >= kept.into()).then_some(TaskStep::Delete);
+            return (now.duration_since(ended).as_secs() >= kept.into())
+                .then_some(TaskStep::Delete);
         }
 
         if self.is_copy() {
             let message = format!(
-                "it is a copy of a task that was taken up before. To run it again, create it without the annotation {HANDLED_AS}"
+                "it is a copy of a task that was taken up before. To run it again, create it \
+                 without the annotation {HANDLED_AS}"
             );
             return self.report_step(&self.unrecorded_outcome("ERR_COPIED_TASK", message), now);
         }
-        let Some(operations) = operations else { return self.report_step(&self.missing_etcd_outcome(), now) };
+        let Some(operations) = operations else {
+            return self.report_step(&self.missing_etcd_outcome(), now);
+        };
 
         let operation = operations.iter().find(|operation| operation.id == self.uid)?;
         self.report_step(operation, now)
@@ -196,14 +217,17 @@ impl OpsTask {
         let message = if name.is_empty() {
             "spec.etcdName is missing: name an Etcd of this namespace".to_owned()
         } else {
-            format!("spec.etcdName: namespace {namespace} has no Etcd {name:?}, or it is being deleted")
+            format!(
+                "spec.etcdName: namespace {namespace} has no Etcd {name:?}, or it is being deleted"
+            )
         };
         self.unrecorded_outcome("ERR_GET_ETCD", message)
     }
 
     /// Returns the outcome of a task that has no record in an Etcd.
     fn unrecorded_outcome(&self, code: &str, message: String) -> Operation {
-        let state = if self.state() == Some(State::InProgress) { State::Failed } else { State::Rejected };
+        let state =
+            if self.state() == Some(State::InProgress) { State::Failed } else { State::Rejected };
         Operation {
             kind: self.spec.config.keys().next().cloned().unwrap_or_default(),
             state: state.name().to_owned(),
@@ -214,7 +238,8 @@ impl OpsTask {
         }
     }
 
-    /// Returns the new status, or `None` if state and message are unchanged. Only what etcd-druid's CRD stores is compared.
+    /// Returns the new status, or `None` if state and message are unchanged. Only what etcd-druid's
+    /// CRD stores is compared.
     fn report_step(&self, operation: &Operation, now: Timestamp) -> Option<TaskStep> {
         let (state, phase, progress) = match State::read(&operation.state)? {
             State::Pending => (State::Pending, "Admit", "InProgress"),
@@ -231,10 +256,9 @@ impl OpsTask {
 
         let now = format!("{now:.0}");
         let description = operation.message.clone();
-        let last_errors = operation
-            .code
-            .clone()
-            .map(|code| vec![LastError { code, description: description.clone(), observed_at: now.clone() }]);
+        let last_errors = operation.code.clone().map(|code| {
+            vec![LastError { code, description: description.clone(), observed_at: now.clone() }]
+        });
 
         Some(TaskStep::Report(Box::new(TaskStatus {
             state: Some(state.name().to_owned()),

@@ -1,4 +1,5 @@
-//! What failed: a code for programs, and a message for people. Both go into `status.lastErrors` and into an event.
+//! What failed: a code for programs, and a message for people. Both go into `status.lastErrors` and
+//! into an event.
 
 use std::fmt;
 
@@ -60,8 +61,8 @@ pub enum ProblemCode {
 }
 
 impl ProblemCode {
-    /// Whether the problem needs no entry in `status.lastErrors`: a pod that can't be resized is replaced, and a volume that can't grow shows in the
-    /// condition `Supported`.
+    /// Whether the problem needs no entry in `status.lastErrors`: a pod that can't be resized is
+    /// replaced, and a volume that can't grow shows in the condition `Supported`.
     pub(super) const fn is_shown_elsewhere(self) -> bool {
         matches!(self, Self::ResizeUnsupported | Self::GrowVolume(_))
     }
@@ -81,8 +82,12 @@ impl fmt::Display for ProblemCode {
             Self::Render => "ERR_RENDER",
             Self::Record => "ERR_RECORD",
             Self::ForeignObject | Self::ForeignOptionalObject => "ERR_FOREIGN_OBJECT",
-            Self::Sync(kind) => return write!(formatter, "ERR_SYNC_{}", kind.name().to_uppercase()),
-            Self::Delete(kind) => return write!(formatter, "ERR_DELETE_{}", kind.name().to_uppercase()),
+            Self::Sync(kind) => {
+                return write!(formatter, "ERR_SYNC_{}", kind.name().to_uppercase());
+            }
+            Self::Delete(kind) => {
+                return write!(formatter, "ERR_DELETE_{}", kind.name().to_uppercase());
+            }
             Self::Finalizer => "ERR_FINALIZER",
             Self::PatchEtcd => "ERR_PATCH_ETCD",
             Self::ReplacePod => "ERR_REPLACE_POD",

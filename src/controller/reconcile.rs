@@ -1,7 +1,8 @@
-//! One reconciliation: read, decide, try, decide again, write. The program and the model each supply an [`Environment`].
+//! One reconciliation: read, decide, try, decide again, write. The program and the model each
+//! supply an [`Environment`].
 //!
-//! Before an irreversible write, everything is read and decided again. The status is written first, then the status
-//! record, and then the other writes.
+//! Before an irreversible write, everything is read and decided again. The status is written first,
+//! then the status record, and then the other writes.
 
 use std::time::Duration;
 
@@ -26,7 +27,8 @@ pub(super) trait Environment {
     /// Held while a voter is taken away.
     type Lock;
 
-    /// Reads the inputs from the watches, or with `is_fresh` from the API server. Returns `None` if the Etcd is gone.
+    /// Reads the inputs from the watches, or with `is_fresh` from the API server. Returns `None` if
+    /// the Etcd is gone.
     async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, Self::Error>;
     /// Calls `decide`, and gives the Etcd a turn for an upgrade if a turn is free.
     fn decide(&mut self, inputs: Inputs) -> Outcome;
@@ -34,7 +36,8 @@ pub(super) trait Environment {
     async fn try_pod(&mut self, pod: &Value) -> Trial;
     /// Waits until no other Etcd of the cluster takes a voter away.
     async fn lock(&mut self) -> Self::Lock;
-    /// Whether the lock covers all that the decisions have seen of the cluster. A fresh read can show more.
+    /// Whether the lock covers all that the decisions have seen of the cluster. A fresh read can
+    /// show more.
     fn covers(&self, _lock: &Self::Lock) -> bool {
         true
     }
@@ -58,7 +61,8 @@ pub(super) enum WriteError {
     Unsupported(String),
 }
 
-/// What became of an Etcd's last writes. A restarted controller learns the same again by repeating the writes.
+/// What became of an Etcd's last writes. A restarted controller learns the same again by repeating
+/// the writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Memory {
     failures: Vec<Problem>,
@@ -92,7 +96,8 @@ pub(super) async fn reconcile<E: Environment>(
         trials.push((template, environment.try_pod(&pod).await));
     }
 
-    // One voter is taken away at a time, in all Etcds of a cluster. The next reconciliation sees the result.
+    // One voter is taken away at a time, in all Etcds of a cluster. The next reconciliation sees
+    // the result.
     let mut lock = None;
     let mut is_provisional = outcome.risk > Risk::Reversible || !trials.is_empty();
     while is_provisional {
@@ -116,8 +121,12 @@ pub(super) async fn reconcile<E: Environment>(
     carry_out(environment, &outcome, memory, now).await?;
 
     // A watch brings what was written to Secrets late, or not at all.
-    let has_new_secrets = memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
-    let urgent = memory.failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
+    let has_new_secrets =
+        memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
+    let urgent = memory
+        .failures
+        .iter()
+        .filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
     let urgent: Vec<&str> = urgent.map(|problem| problem.message.as_str()).collect();
 
     // A new failure, and the end of a failure, are written into the status at once.
@@ -134,7 +143,8 @@ const fn is_about_secrets(write: &Write) -> bool {
     matches!(write, Write::PutSecret(_) | Write::ApplyCertificate(_))
 }
 
-/// Writes the status, and then sends the writes. Only a status that can't be written stops everything.
+/// Writes the status, and then sends the writes. Only a status that can't be written stops
+/// everything.
 async fn carry_out<E: Environment>(
     environment: &mut E,
     outcome: &Outcome,
@@ -142,7 +152,8 @@ async fn carry_out<E: Environment>(
     now: Timestamp,
 ) -> Result<(), E::Error> {
     let Outcome { etcd, status, writes, events, .. } = outcome;
-    let unkept = if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
+    let unkept =
+        if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
     memory.failures = Vec::from_iter(unkept);
     memory.secrets_fault = None;
     memory.verification_fault = None;
@@ -159,7 +170,10 @@ async fn carry_out<E: Environment>(
     let mut skips_secrets = false;
     for write in writes {
         // After a loss of the status, an earlier stage would be carried out again.
-        if !is_recorded && write.risk() > Risk::Reversible && status.active_operations().next().is_some() {
+        if !is_recorded
+            && write.risk() > Risk::Reversible
+            && status.active_operations().next().is_some()
+        {
             continue;
         }
         if skips_secrets && is_about_secrets(write) {
@@ -183,13 +197,16 @@ async fn carry_out<E: Environment>(
     Ok(())
 }
 
-/// Says what to do if the namespace is deleted under an Etcd that stays. The API server then rejects every creation.
+/// Says what to do if the namespace is deleted under an Etcd that stays. The API server then
+/// rejects every creation.
 fn with_remedy(error: WriteError, etcd: &Etcd) -> WriteError {
     match error {
-        WriteError::Failed(why) if why.contains("because it is being terminated") && !etcd.is_terminating => {
+        WriteError::Failed(why)
+            if why.contains("because it is being terminated") && !etcd.is_terminating =>
+        {
             WriteError::Failed(format!(
-                "the namespace is being deleted, and no lost pod can return: save the data and the Secrets now. See \
-                 etcd-warden explain docs/delete.md#delete-the-namespace. {why}"
+                "the namespace is being deleted, and no lost pod can return: save the data and the \
+                 Secrets now. See etcd-warden explain docs/delete.md#delete-the-namespace. {why}"
             ))
         }
         other => other,
@@ -204,22 +221,30 @@ impl Memory {
             waits: self.waits.clone(),
             adjustments: self.adjustments.clone(),
             secrets_fault: inputs.secrets_fault.or_else(|| self.secrets_fault.clone()),
-            verification_fault: inputs.verification_fault.or_else(|| self.verification_fault.clone()),
+            verification_fault: inputs
+                .verification_fault
+                .or_else(|| self.verification_fault.clone()),
             ..inputs
         }
     }
 
-    /// Records the answer to an apply. Returns a warning if the stored object differs from the applied object.
-    fn accept(&mut self, write: &Write, answer: Option<&Value>) -> Result<Option<String>, WriteError> {
+    /// Records the answer to an apply. Returns a warning if the stored object differs from the
+    /// applied object.
+    fn accept(
+        &mut self,
+        write: &Write,
+        answer: Option<&Value>,
+    ) -> Result<Option<String>, WriteError> {
         self.setback.take_if(|setback| write.needs_grant() && setback.is_about(write.code()));
         let Some(answer) = answer else { return Ok(None) };
         match write {
             Write::Apply { object, .. }
             | Write::Hibernate { object, .. }
             | Write::ApplyCertificate(object)
-            | Write::ApplyJob(object, _) => {
-                self.adjustments.note(object, answer).map_err(|change| WriteError::Failed(change.to_string()))
-            }
+            | Write::ApplyJob(object, _) => self
+                .adjustments
+                .note(object, answer)
+                .map_err(|change| WriteError::Failed(change.to_string())),
             _ => Ok(None),
         }
     }
@@ -234,7 +259,8 @@ impl Memory {
                 Some(code) => {
                     let problem = Problem::new(code, why);
                     if write.needs_grant() {
-                        self.setback = Some(Setback::after(self.setback.take(), problem.clone(), now));
+                        self.setback =
+                            Some(Setback::after(self.setback.take(), problem.clone(), now));
                     }
                     self.failures.push(problem);
                 }

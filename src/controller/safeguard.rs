@@ -1,4 +1,5 @@
-//! The checks that the model switches off, one at a time, to show that the model finds the fault which each check prevents.
+//! The checks that the model switches off, one at a time, to show that the model finds the fault
+//! which each check prevents.
 
 /// A check that is always on in the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +60,9 @@ pub(super) enum Safeguard {
 }
 
 #[cfg(test)]
-thread_local!(pub(super) static OFF: std::cell::Cell<Option<Safeguard>> = const { std::cell::Cell::new(None) });
+thread_local!(pub(super) static OFF: std::cell::Cell<Option<Safeguard>> = const {
+    std::cell::Cell::new(None)
+});
 
 impl Safeguard {
     #[cfg_attr(not(test), allow(clippy::unused_self, reason = "only tests switch one off"))]

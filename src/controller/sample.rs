@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use crate::etcd::crd::{Strength, schema};
 
-/// Returns a sample of one of Kubernetes' own types, if the CRD has one at this path. The fields of such a type are not visited
-/// one by one.
+/// Returns a sample of one of Kubernetes' own types, if the CRD has one at this path. The fields of
+/// such a type are not visited one by one.
 fn kubernetes_sample(path: &str) -> Option<Value> {
     Some(match path {
         "spec.selector" | "status.labelSelector" => json!({"matchLabels": {"a": "b"}}),
@@ -35,7 +35,8 @@ const FORMATTED_STRINGS: &[(&str, &str)] = &[
     ("spec.etcd.additionalAdvertisePeerURLs.memberName", "main-0"),
 ];
 
-/// Returns the sample's `spec` and `status`. The sample has no metadata, which the CRD doesn't describe.
+/// Returns the sample's `spec` and `status`. The sample has no metadata, which the CRD doesn't
+/// describe.
 pub(in crate::controller) fn etcd() -> Value {
     let schema = schema(Strength::Full, /* with_cel */ false).unwrap();
     ["spec", "status"]
@@ -52,7 +53,9 @@ fn sample_value(schema: &Value, path: &str) -> Value {
         Some("object") => match schema["properties"].as_object() {
             Some(fields) => fields
                 .iter()
-                .map(|(name, schema)| (name.clone(), sample_value(schema, &format!("{path}.{name}"))))
+                .map(|(name, schema)| {
+                    (name.clone(), sample_value(schema, &format!("{path}.{name}")))
+                })
                 .collect(),
             None => json!({"key": "value"}),
         },
@@ -85,7 +88,12 @@ fn collect_leaves(value: &Value, path: &str, pointer: &str, found: &mut Vec<Plac
     match value {
         Value::Object(fields) if kubernetes_sample(path).is_none() => {
             for (name, value) in fields {
-                collect_leaves(value, &format!("{path}.{name}"), &format!("{pointer}/{name}"), found);
+                collect_leaves(
+                    value,
+                    &format!("{path}.{name}"),
+                    &format!("{pointer}/{name}"),
+                    found,
+                );
             }
         }
         Value::Array(items) if kubernetes_sample(path).is_none() && items[0].is_object() => {

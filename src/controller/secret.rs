@@ -16,7 +16,8 @@ pub struct Secret {
     pub name: String,
     /// The resource version. `None` if the Secret is yet to be created.
     pub version: Option<String>,
-    /// The Etcd for which the controller has created the Secret. `None` if the Secret is another owner's.
+    /// The Etcd for which the controller has created the Secret. `None` if the Secret is another
+    /// owner's.
     pub etcd: Option<String>,
     /// The Secret's `type`.
     pub kind: String,

@@ -19,7 +19,8 @@ struct WalTail {
     state: HardState,
 }
 
-/// Appends requests as committed entries, in the WAL's last term. Returns the index of the last entry. etcd applies the entries at the next start.
+/// Appends requests as committed entries, in the WAL's last term. Returns the index of the last
+/// entry. etcd applies the entries at the next start.
 pub fn append(data: &Path, requests: impl IntoIterator<Item = Vec<u8>>) -> Result<u64, WalError> {
     let files = wal::files(data)?.unwrap_or_default();
     let file = files.last().ok_or_else(|| WalError::NoFile(data.to_owned()))?;
@@ -28,7 +29,11 @@ pub fn append(data: &Path, requests: impl IntoIterator<Item = Vec<u8>>) -> Resul
     write_entries(file, tail, requests).map_err(unreadable)
 }
 
-fn write_entries(file: &Path, tail: WalTail, requests: impl IntoIterator<Item = Vec<u8>>) -> io::Result<u64> {
+fn write_entries(
+    file: &Path,
+    tail: WalTail,
+    requests: impl IntoIterator<Item = Vec<u8>>,
+) -> io::Result<u64> {
     let WalTail { offset, mut checksum, mut last, state } = tail;
     let mut writer = BufWriter::new(OpenOptions::new().write(true).open(file)?);
     writer.seek(SeekFrom::Start(offset))?;
@@ -39,13 +44,23 @@ fn write_entries(file: &Path, tail: WalTail, requests: impl IntoIterator<Item = 
         checksum = write_record(&mut writer, checksum, ENTRY, entry.encode_to_vec())?;
     }
 
-    write_record(&mut writer, checksum, STATE, HardState { commit: last, ..state }.encode_to_vec())?;
+    write_record(
+        &mut writer,
+        checksum,
+        STATE,
+        HardState { commit: last, ..state }.encode_to_vec(),
+    )?;
     writer.flush()?;
     Ok(last)
 }
 
 /// Writes a record that continues the checksum `before`. Returns the record's checksum.
-fn write_record(writer: &mut BufWriter<File>, before: u32, r#type: i64, data: Vec<u8>) -> io::Result<u32> {
+fn write_record(
+    writer: &mut BufWriter<File>,
+    before: u32,
+    r#type: i64,
+    data: Vec<u8>,
+) -> io::Result<u32> {
     let crc = wal::checksum(before, &data);
     writer.write_all(&wal::framed(&Record { r#type, crc, data }))?;
     Ok(crc)

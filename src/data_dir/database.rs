@@ -1,6 +1,9 @@
-//! Reads the consistent index, the revision and the keys of an etcd database. The file may be a snapshot, or in use by etcd.
+//! Reads the consistent index, the revision and the keys of an etcd database. The file may be a
+//! snapshot, or in use by etcd.
 //!
-//! The database is a bbolt file: a tree of pages, after two meta pages that each point to a root. bbolt never changes a page that the newer meta page leads to, so the tree can be read while etcd writes. Only a read that outlasts etcd's next writes may find pages that were reused.
+//! The database is a bbolt file: a tree of pages, after two meta pages that each point to a root.
+//! bbolt never changes a page that the newer meta page leads to, so the tree can be read while etcd
+//! writes. Only a read that outlasts etcd's next writes may find pages that were reused.
 
 use std::fs::File;
 use std::io;
@@ -10,7 +13,9 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FlockOperation, flock};
 
 use super::leaf::{self, Fields, Revision};
-use super::page::{self, BRANCH, BucketRoot, DEPTH_MAX, Entry, LEAF, MetaPage, PAGE_MAX, PageBuffer, bytes};
+use super::page::{
+    self, BRANCH, BucketRoot, DEPTH_MAX, Entry, LEAF, MetaPage, PAGE_MAX, PageBuffer, bytes,
+};
 
 /// How much is read before the length of a page is known, in bytes.
 const READ_AHEAD_MAX: u64 = 16 * 1024;
@@ -60,7 +65,8 @@ pub fn position(path: &Path) -> Result<Position, DatabaseError> {
     read(path, Database::position)
 }
 
-/// Whether the older meta page leads to later writes than the newer one. The disk has then lost a write, or etcd's last commit was interrupted.
+/// Whether the older meta page leads to later writes than the newer one. The disk has then lost a
+/// write, or etcd's last commit was interrupted.
 pub(super) fn is_behind_older_root(path: &Path) -> bool {
     read(path, |newer| has_later_writes_in_older_root(newer, path)).unwrap_or(false)
 }
@@ -80,7 +86,8 @@ fn has_later_writes_in_older_root(newer: &Database, path: &Path) -> Result<bool,
     Ok(older.index()? > position.index && !is_restored)
 }
 
-/// Whether etcd gives this name to a database in `member/snap`: the member's database, a received snapshot, or the copy of a defragmentation.
+/// Whether etcd gives this name to a database in `member/snap`: the member's database, a received
+/// snapshot, or the copy of a defragmentation.
 pub(super) fn is_named_by_etcd(name: &str) -> bool {
     name == "db" || name.ends_with(".snap.db") || name.starts_with("db.tmp")
 }
@@ -90,12 +97,14 @@ pub(crate) fn compacted(path: &Path) -> Result<i64, DatabaseError> {
     read(path, Database::compacted)
 }
 
-/// Returns the revision of the last change that a database still has, which is what etcdutl adds a bump to.
+/// Returns the revision of the last change that a database still has, which is what etcdutl adds a
+/// bump to.
 pub(crate) fn last_change(path: &Path) -> Result<i64, DatabaseError> {
     read(path, |database| Ok(database.last_change()?.unwrap_or_default()))
 }
 
-/// Returns the version that the cluster had agreed on when a database was last written, such as `3.5.0`.
+/// Returns the version that the cluster had agreed on when a database was last written, such as
+/// `3.5.0`.
 pub(crate) fn cluster_version(path: &Path) -> Result<Option<String>, DatabaseError> {
     read(path, |database| {
         let version = database.bucket(b"cluster")?.get(b"clusterVersion")?;
@@ -103,7 +112,8 @@ pub(crate) fn cluster_version(path: &Path) -> Result<Option<String>, DatabaseErr
     })
 }
 
-/// Returns the alarms in a database, each as an encoded `AlarmMember`. A cluster has too few for a second page.
+/// Returns the alarms in a database, each as an encoded `AlarmMember`. A cluster has too few for a
+/// second page.
 pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     read(path, |database| {
         let page = database.bucket(b"alarm")?.leaf(|_| 0)?;
@@ -111,7 +121,8 @@ pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     })
 }
 
-/// Returns the members in a database, each as JSON. A page has room for more than a cluster should have.
+/// Returns the members in a database, each as JSON. A page has room for more than a cluster should
+/// have.
 pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     read(path, |database| {
         let page = database.bucket(b"members")?.leaf(|_| 0)?;
@@ -121,7 +132,8 @@ pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
 
 /// Returns the revision of the users and roles in a database.
 pub(crate) fn auth_revision(path: &Path) -> Option<u64> {
-    let Ok(Some(value)) = read(path, |database| database.bucket(b"auth")?.get(b"authRevision")) else {
+    let Ok(Some(value)) = read(path, |database| database.bucket(b"auth")?.get(b"authRevision"))
+    else {
         return None;
     };
     bytes(&value, 0).map(u64::from_be_bytes)
@@ -146,14 +158,18 @@ pub(crate) struct Change<'a> {
 
 impl<'a> Change<'a> {
     pub(crate) fn decode(self) -> io::Result<Fields<'a>> {
-        let fields = Fields::decode(self.pair).filter(|fields| fields.fit(self.revision, self.is_deletion));
-        fields.ok_or_else(|| io::Error::other(format!("the key of revision {} is unreadable", self.revision)))
+        let fields =
+            Fields::decode(self.pair).filter(|fields| fields.fit(self.revision, self.is_deletion));
+        fields.ok_or_else(|| {
+            io::Error::other(format!("the key of revision {} is unreadable", self.revision))
+        })
     }
 
     /// Whether the value looks damaged. A client may have written such a value, though.
     pub(super) fn seems_overwritten(self) -> bool {
-        self.place
-            .is_some_and(|EntryInPage { entry, page, page_size }| entry.seems_overwritten(page, page_size))
+        self.place.is_some_and(|EntryInPage { entry, page, page_size }| {
+            entry.seems_overwritten(page, page_size)
+        })
     }
 }
 
@@ -172,8 +188,8 @@ pub(crate) struct Revisions {
     pub(crate) last: i64,
 }
 
-/// Visits the changes after a revision, the newest first. Returns `None` if etcd has written meanwhile, so that the visits must be
-/// discarded.
+/// Visits the changes after a revision, the newest first. Returns `None` if etcd has written
+/// meanwhile, so that the visits must be discarded.
 pub(crate) fn visit_changes(
     path: &Path,
     after: i64,
@@ -182,7 +198,8 @@ pub(crate) fn visit_changes(
     visit_checked(path, after, /* is_strict */ false, visit)
 }
 
-/// Visits the changes like [`visit_changes`]. With `is_strict`, also fails at everything that a salvage would call damaged, apart from suspect values.
+/// Visits the changes like [`visit_changes`]. With `is_strict`, also fails at everything that a
+/// salvage would call damaged, apart from suspect values.
 pub(super) fn visit_checked(
     path: &Path,
     after: i64,
@@ -194,7 +211,8 @@ pub(super) fn visit_checked(
             ChangeWalker { database, after, is_strict, compacted, oldest: None, visit }.run()?;
             Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
         });
-        let is_consistent = Database::open(File::open(path)?)?.root.transaction == database.root.transaction;
+        let is_consistent =
+            Database::open(File::open(path)?)?.root.transaction == database.root.transaction;
         is_consistent.then_some(visited).transpose()
     })
 }
@@ -203,13 +221,15 @@ fn read<T>(
     path: &Path,
     read: impl FnOnce(&Database) -> Result<T, DatabaseFault>,
 ) -> Result<T, DatabaseError> {
-    let found = File::open(path).map_err(DatabaseFault::from).and_then(|file| read(&Database::open(file)?));
+    let found =
+        File::open(path).map_err(DatabaseFault::from).and_then(|file| read(&Database::open(file)?));
     found.map_err(|fault| DatabaseError { path: path.to_owned(), fault })
 }
 
 /// Whether no etcd uses a data directory. etcd closes the WAL before the database.
 pub fn is_closed(data: &Path) -> bool {
-    // etcd holds an exclusive lock. A file that can't be opened says nothing, and is no reason to wait.
+    // etcd holds an exclusive lock. A file that can't be opened says nothing, and is no reason to
+    // wait.
     let file = File::open(data.join("member/snap/db"));
     file.map_or(true, |file| flock(&file, FlockOperation::NonBlockingLockShared).is_ok())
 }
@@ -230,13 +250,15 @@ struct Bucket<'a> {
 impl Database {
     fn open(file: File) -> Result<Self, DatabaseFault> {
         // Of the two meta pages, one may be half written.
-        let root =
-            *MetaPage::read(&file).first().ok_or(DatabaseFault::Damaged("both meta pages are damaged"))?;
+        let root = *MetaPage::read(&file)
+            .first()
+            .ok_or(DatabaseFault::Damaged("both meta pages are damaged"))?;
         Ok(Self { length: file.metadata()?.len(), file, root })
     }
 
     fn position(&self) -> Result<Position, DatabaseFault> {
-        // The first key of an empty store gets revision 2. A compaction can remove the last change, if that change was a deletion.
+        // The first key of an empty store gets revision 2. A compaction can remove the last change,
+        // if that change was a deletion.
         Ok(Position {
             index: self.index()?,
             revision: self.last_change()?.unwrap_or(1).max(self.compacted()?),
@@ -292,7 +314,8 @@ impl Database {
     fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, DatabaseFault> {
         let value = Bucket { database: self, tree: BucketRoot::Page(self.root.page) }.get(name)?;
         let value = value.ok_or(DatabaseFault::Damaged("a bucket is missing"))?;
-        let tree = BucketRoot::parse(&value).ok_or(DatabaseFault::Damaged("a bucket is cut off"))?;
+        let tree =
+            BucketRoot::parse(&value).ok_or(DatabaseFault::Damaged("a bucket is cut off"))?;
         Ok(Bucket { database: self, tree })
     }
 }
@@ -310,13 +333,21 @@ struct ChangeWalker<'a, V> {
 
 impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
     fn run(mut self) -> Result<(), DatabaseFault> {
-        let has_seen_all = self.enter(&self.database.bucket(b"key")?.first_page()?, None, DEPTH_MAX)?;
+        let has_seen_all =
+            self.enter(&self.database.bucket(b"key")?.first_page()?, None, DEPTH_MAX)?;
         if has_seen_all { self.check_follows(Revision::MIN) } else { Ok(()) }
     }
 
-    /// Visits the leaves below a page, whose first key must be `first`, according to the parent. Returns whether older changes are wanted.
-    fn enter(&mut self, page: &[u8], first: Option<&[u8]>, depth: usize) -> Result<bool, DatabaseFault> {
-        let below = depth.checked_sub(1).ok_or(DatabaseFault::Damaged("its pages lead in a circle"))?;
+    /// Visits the leaves below a page, whose first key must be `first`, according to the parent.
+    /// Returns whether older changes are wanted.
+    fn enter(
+        &mut self,
+        page: &[u8],
+        first: Option<&[u8]>,
+        depth: usize,
+    ) -> Result<bool, DatabaseFault> {
+        let below =
+            depth.checked_sub(1).ok_or(DatabaseFault::Damaged("its pages lead in a circle"))?;
         let entries = entries(page)?;
 
         // bbolt removes empty pages. If many paths led to an empty page, the visit would never end.
@@ -356,7 +387,8 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
         ends_leaf: bool,
     ) -> Result<bool, DatabaseFault> {
         let revision = Revision::parse(entry.key);
-        let Some(revision) = revision.filter(|revision| *revision >= Revision::MIN && !entry.is_bucket)
+        let Some(revision) =
+            revision.filter(|revision| *revision >= Revision::MIN && !entry.is_bucket)
         else {
             return Err(DatabaseFault::Damaged("a revision is impossible"));
         };
@@ -411,7 +443,10 @@ impl Bucket<'_> {
             let after = entries.iter().position(|entry| entry.key > key);
             after.unwrap_or(entries.len()).saturating_sub(1)
         })?;
-        Ok(entries(&page)?.into_iter().find(|entry| entry.key == key).map(|entry| entry.value.to_vec()))
+        Ok(entries(&page)?
+            .into_iter()
+            .find(|entry| entry.key == key)
+            .map(|entry| entry.value.to_vec()))
     }
 
     /// Returns the last key.
@@ -464,8 +499,9 @@ mod tests {
 
         let mut data = Vec::new();
         for (position, (key, value)) in entries.iter().enumerate() {
-            let offset =
-                u32::try_from((entries.len() - position) * HEADER_BYTES + data.len()).unwrap().to_le_bytes();
+            let offset = u32::try_from((entries.len() - position) * HEADER_BYTES + data.len())
+                .unwrap()
+                .to_le_bytes();
             let length = u32::try_from(key.len()).unwrap().to_le_bytes();
             if flags == BRANCH {
                 page.extend([offset, length].concat());
@@ -496,14 +532,22 @@ mod tests {
 
     /// Creates a database whose older root leads nowhere.
     fn database() -> Vec<Vec<u8>> {
-        let index = page(0, 2, &[(b"consistent_index", 812_u64.to_be_bytes().to_vec()), (b"term", vec![2])]);
+        let index = page(
+            0,
+            2,
+            &[(b"consistent_index", 812_u64.to_be_bytes().to_vec()), (b"term", vec![2])],
+        );
         let (low, high) = (revision(2), revision(7));
         vec![
             meta(0, 3, 9),
             meta(1, 8, 8),
             Vec::new(),
             page(3, 2, &[(b"key", bucket(4, &[])), (b"meta", bucket(0, &index))]),
-            page(4, BRANCH, &[(&low, 5_u64.to_le_bytes().to_vec()), (&high, 6_u64.to_le_bytes().to_vec())]),
+            page(
+                4,
+                BRANCH,
+                &[(&low, 5_u64.to_le_bytes().to_vec()), (&high, 6_u64.to_le_bytes().to_vec())],
+            ),
             page(5, 2, &[(&low, vec![1]), (&revision(3), vec![2])]),
             page(6, 2, &[(&high, vec![3]), (&revision(9), vec![4])]),
         ]

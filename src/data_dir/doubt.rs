@@ -9,18 +9,20 @@ use crate::text::counted;
 /// Evidence that contradicts a database, or unreadable evidence that may do so.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Doubt {
-    #[error("a meta page of {} is damaged, so its last writes can be missing: --salvage searches for them", .0.display())]
+    #[error("a meta page of {} is damaged, so its last writes can be missing: --salvage searches \
+             for them", .0.display())]
     MetaPage(PathBuf),
     #[error(
-        "{} has no WAL, so the last writes can be missing: if etcd ran with --wal-dir, give that flag here too",
+        "{} has no WAL, so the last writes can be missing: if etcd ran with --wal-dir, give that \
+         flag here too",
         .0.display()
     )]
     NoWal(PathBuf),
     #[error("{} has a WAL too, which isn't used: if that is the member's, leave out --wal-dir", .0.display())]
     SecondWal(PathBuf),
     #[error(
-        "the WAL can't be replayed: it doesn't have the cluster's whole history, and no database shows where to begin. If you \
-         have a recent snapshot, salvage that, with --wal-dir"
+        "the WAL can't be replayed: it doesn't have the cluster's whole history, and no database \
+         shows where to begin. If you have a recent snapshot, salvage that, with --wal-dir"
     )]
     NoStart,
     #[error("{0}, so the last writes can be missing")]
@@ -34,11 +36,13 @@ pub(crate) enum Doubt {
     #[error("the WAL lacks entry {next}, although the member had reached entry {highest}")]
     MissingEntries { next: u64, highest: u64 },
     #[error(
-        "the WAL ends with entry {last}, before the database's entry {applied}, so the last writes can be missing"
+        "the WAL ends with entry {last}, before the database's entry {applied}, so the last writes \
+         can be missing"
     )]
     ShortWal { last: u64, applied: u64 },
     #[error(
-        "the WAL in {} doesn't continue the database, and isn't used: check that both are of the same cluster, with no restore in between",
+        "the WAL in {} doesn't continue the database, and isn't used: check that both are of the \
+         same cluster, with no restore in between",
         .0.display()
     )]
     ForeignWal(PathBuf),
@@ -58,7 +62,8 @@ pub(crate) enum Doubt {
 }
 
 impl Doubt {
-    /// Adds the revisions or values in doubt to the loss of a database whose last revision is `revision`.
+    /// Adds the revisions or values in doubt to the loss of a database whose last revision is
+    /// `revision`.
     pub(crate) fn add_to(&self, loss: &mut Loss, revision: i64) {
         match self {
             Self::EarlierBreak(_) => {}
@@ -137,7 +142,8 @@ pub(crate) struct CorruptMember {
 
 impl CorruptMember {
     fn describe(&self) -> String {
-        const ADVICE: &str = "Any value in its database may be wrong: use another member's data, or a backup";
+        const ADVICE: &str =
+            "Any value in its database may be wrong: use another member's data, or a backup";
 
         let member = match &self.name {
             Some(name) => format!("member {name} ({})", self.id),
@@ -145,7 +151,9 @@ impl CorruptMember {
         };
 
         match self.is_own {
-            _ if self.id.0 == 0 => format!("a member that it can't name, which may be this one. {ADVICE}"),
+            _ if self.id.0 == 0 => {
+                format!("a member that it can't name, which may be this one. {ADVICE}")
+            }
             Some(true) => format!("{member}, which is this one. {ADVICE}"),
             None => format!("{member}, which may be this one. {ADVICE}"),
             Some(false) => format!("{member}. This data is another member's"),

@@ -1,6 +1,8 @@
 //! Reads the entries of a WAL while etcd appends to the WAL.
 //!
-//! Until an entry is committed, another entry with the same index can replace it. The WAL records the commit index, but only together with the next entry. So for the newest entries, the follower relies on the member's applied index.
+//! Until an entry is committed, another entry with the same index can replace it. The WAL records
+//! the commit index, but only together with the next entry. So for the newest entries, the follower
+//! relies on the member's applied index.
 
 use std::collections::VecDeque;
 use std::io::{BufReader, Seek as _, SeekFrom};
@@ -11,7 +13,8 @@ use prost::Message as _;
 use super::wal::{self, CHECKSUM, ENTRY, ENTRY_MAX, SNAPSHOT, STATE, WalError};
 use crate::pb::walpb::{Entry, HardState, Snapshot};
 
-/// How much of a WAL is read at once, in bytes. The bound limits the memory if there is much to catch up with.
+/// How much of a WAL is read at once, in bytes. The bound limits the memory if there is much to
+/// catch up with.
 const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// Why the entries of a WAL can't be read without a gap.
@@ -33,7 +36,8 @@ pub enum FollowError {
     Replaced(u64),
 }
 
-/// Reads the entries of a WAL by index, and in later calls the entries that etcd has appended since.
+/// Reads the entries of a WAL by index, and in later calls the entries that etcd has appended
+/// since.
 #[derive(Debug)]
 pub struct Follower {
     /// The directory with the WAL files.
@@ -77,7 +81,8 @@ impl Bookmark {
 struct WalCursor {
     file: PathBuf,
     offset: u64,
-    /// Checksum of all earlier records. `None` at the beginning of a file, whose first record repeats that checksum.
+    /// Checksum of all earlier records. `None` at the beginning of a file, whose first record
+    /// repeats that checksum.
     checksum: Option<u32>,
     /// Where the previous record begins.
     previous: u64,
@@ -99,7 +104,8 @@ impl WalCursor {
 }
 
 impl Follower {
-    /// Creates a follower of the WAL in a data directory. The first entry to return has the index `next`.
+    /// Creates a follower of the WAL in a data directory. The first entry to return has the index
+    /// `next`.
     pub fn new(data: &Path, next: u64) -> Self {
         Self::in_directory(&wal::directory(data), next)
     }
@@ -126,7 +132,8 @@ impl Follower {
         self.cursor.clone().map(Bookmark)
     }
 
-    /// Returns the next entries, about `size` bytes at most. An entry must be committed in the WAL, or have at most the index `applied`, which the member reported a moment ago.
+    /// Returns the next entries, about `size` bytes at most. An entry must be committed in the WAL,
+    /// or have at most the index `applied`, which the member reported a moment ago.
     pub fn entries(&mut self, applied: u64, size: usize) -> Result<Vec<Entry>, FollowError> {
         let mut entries = Vec::new();
         let mut length = 0;
@@ -166,7 +173,8 @@ impl Follower {
             self.read_file(&mut cursor, left)?;
             left = left.saturating_sub(cursor.offset - before);
 
-            // etcd creates a file only after the last record of the previous file, and `files` was listed before the read.
+            // etcd creates a file only after the last record of the previous file, and `files` was
+            // listed before the read.
             match files.iter().find(|file| **file > cursor.file) {
                 Some(following) if left > 0 => cursor = WalCursor::at_start_of(following.clone()),
                 _ => {
@@ -210,14 +218,18 @@ impl Follower {
             cursor.previous = cursor.offset;
             cursor.offset = reader.stream_position().map_err(unreadable)?;
             match record.r#type {
-                ENTRY => self.add_entry(Entry::decode(record.data.as_slice()).unwrap_or_default())?,
+                ENTRY => {
+                    self.add_entry(Entry::decode(record.data.as_slice()).unwrap_or_default())?
+                }
                 STATE => {
                     let state = HardState::decode(record.data.as_slice()).unwrap_or_default();
                     self.committed = self.committed.max(state.commit);
                     self.unconfirmed.retain(|(index, _)| *index > state.commit);
                 }
                 SNAPSHOT => {
-                    self.check_snapshot(Snapshot::decode(record.data.as_slice()).unwrap_or_default())?;
+                    self.check_snapshot(
+                        Snapshot::decode(record.data.as_slice()).unwrap_or_default(),
+                    )?;
                 }
                 _ => {}
             }
@@ -230,7 +242,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Fails if the member has received a snapshot. The WAL's entries before that snapshot may never have been committed.
+    /// Fails if the member has received a snapshot. The WAL's entries before that snapshot may
+    /// never have been committed.
     fn check_snapshot(&self, Snapshot { index, term }: Snapshot) -> Result<(), FollowError> {
         let is_own = self.waiting.iter().any(|entry| (entry.index, entry.term) == (index, term));
         if index < self.next || is_own {
@@ -391,7 +404,10 @@ mod tests {
         log.entry(2, 3);
         log.commit(2);
         let entries = follower.entries(2, usize::MAX).unwrap();
-        assert_eq!(entries.iter().map(|entry| (entry.index, entry.term)).collect::<Vec<_>>(), [(2, 3)]);
+        assert_eq!(
+            entries.iter().map(|entry| (entry.index, entry.term)).collect::<Vec<_>>(),
+            [(2, 3)]
+        );
 
         // An entry that was returned too early.
         log.entry(3, 3);
@@ -410,7 +426,10 @@ mod tests {
 
         log.begin_file(10);
         fs::remove_file(wal::files(log.data.path()).unwrap().unwrap().remove(0)).unwrap();
-        assert!(matches!(log.follow(1).entries(9, 1), Err(FollowError::Gap { next: 1, found: 10 })));
+        assert!(matches!(
+            log.follow(1).entries(9, 1),
+            Err(FollowError::Gap { next: 1, found: 10 })
+        ));
 
         let nowhere = tempfile::tempdir().unwrap();
         assert!(matches!(Follower::new(nowhere.path(), 1).entries(1, 1), Err(FollowError::Wal(_))));
@@ -421,10 +440,15 @@ mod tests {
         for (snapshot_term, is_gap) in [(2, false), (3, true)] {
             let mut log = Log::new();
             (1..=3).for_each(|index| log.entry(index, 2));
-            let record = log.record(SNAPSHOT, Snapshot { index: 3, term: snapshot_term }.encode_to_vec());
+            let record =
+                log.record(SNAPSHOT, Snapshot { index: 3, term: snapshot_term }.encode_to_vec());
             log.write(&record);
             log.commit(3);
-            assert_eq!(log.follow(1).entries(3, usize::MAX).is_err(), is_gap, "term {snapshot_term}");
+            assert_eq!(
+                log.follow(1).entries(3, usize::MAX).is_err(),
+                is_gap,
+                "term {snapshot_term}"
+            );
         }
     }
 

@@ -12,18 +12,28 @@ use super::page::{self, SEARCHED_BYTES, bytes};
 
 pub(super) const BUFFER_BYTES: usize = 1 << 20;
 
-/// Formats that people mistake for snapshots: the offset of the magic bytes, the magic bytes, and the advice.
+/// Formats that people mistake for snapshots: the offset of the magic bytes, the magic bytes, and
+/// the advice.
 const FOREIGN_FORMATS: &[(usize, &[u8], &str)] = &[
-    (257, b"ustar", "is a tar archive: unpack it, and give the snapshot or the data directory in it"),
+    (
+        257,
+        b"ustar",
+        "is a tar archive: unpack it, and give the snapshot or the data directory in it",
+    ),
     (0, b"\x28\xb5\x2f\xfd", "is compressed with zstd: run unzstd first"),
     (0, b"\xfd7zXZ", "is compressed with xz: run unxz first"),
     (0, b"BZh", "is compressed with bzip2: run bunzip2 first"),
-    (0, b"SQLite format", "is a database of SQLite, which k3s uses without etcd: read it with sqlite3"),
+    (
+        0,
+        b"SQLite format",
+        "is a database of SQLite, which k3s uses without etcd: read it with sqlite3",
+    ),
     (0, b"age-encryption.org", "is encrypted with age: run age --decrypt first"),
     (
         0,
         b"\xff\xfe",
-        "is UTF-16 text, as > writes it in PowerShell: copy the snapshot again, without redirection",
+        "is UTF-16 text, as > writes it in PowerShell: copy the snapshot again, without \
+         redirection",
     ),
 ];
 
@@ -59,7 +69,8 @@ pub(super) fn read_start(reader: impl Read) -> io::Result<Vec<u8>> {
 }
 
 pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, NonSnapshot> {
-    let is_marked = |at: usize, mark: &[u8]| start.get(at..).is_some_and(|rest| rest.starts_with(mark));
+    let is_marked =
+        |at: usize, mark: &[u8]| start.get(at..).is_some_and(|rest| rest.starts_with(mark));
     match start {
         [] => Err(NonSnapshot::Empty),
         _ if page::has_magic(start) => Ok(SnapshotFormat::Plain),
@@ -67,17 +78,19 @@ pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, NonSnapshot> {
         [0x1f, 0x8b, ..] => Ok(SnapshotFormat::Gzip),
         [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(SnapshotFormat::Zlib),
         [b'P', b'K', ..] => Ok(SnapshotFormat::Zip),
-        _ if let Some((.., why)) = FOREIGN_FORMATS.iter().find(|(at, mark, _)| is_marked(*at, mark)) => {
+        _ if let Some((.., why)) =
+            FOREIGN_FORMATS.iter().find(|(at, mark, _)| is_marked(*at, mark)) =>
+        {
             Err(NonSnapshot::Foreign(why))
         }
         // The length of a record, and the type of the first one.
-        [1..=255, 0, 0, 0, 0, 0, 0, _, 0x08, 0x04, 0x10, ..] => {
-            Err(NonSnapshot::OfMember("is a file of a member's WAL, which has requests and no keys"))
-        }
+        [1..=255, 0, 0, 0, 0, 0, 0, _, 0x08, 0x04, 0x10, ..] => Err(NonSnapshot::OfMember(
+            "is a file of a member's WAL, which has requests and no keys",
+        )),
         _ if page::guess_size(start).is_some() => Ok(SnapshotFormat::Plain),
-        _ if is_raft_snapshot(start) => {
-            Err(NonSnapshot::OfMember("is a member's .snap file, which has the list of members and no keys"))
-        }
+        _ if is_raft_snapshot(start) => Err(NonSnapshot::OfMember(
+            "is a member's .snap file, which has the list of members and no keys",
+        )),
         _ if start.is_ascii() && !start.contains(&0) => Err(NonSnapshot::Foreign(
             "contains text, and no snapshot: look at it, since it may be the error of a download",
         )),
@@ -121,7 +134,8 @@ pub(super) fn has_database(path: &Path) -> bool {
     read_unpacked_start(path).is_some_and(|start| recognize(&start) == Ok(SnapshotFormat::Plain))
 }
 
-/// Returns the first bytes of a file's unpacked content, or `None` if the file is unreadable or no snapshot.
+/// Returns the first bytes of a file's unpacked content, or `None` if the file is unreadable or no
+/// snapshot.
 fn read_unpacked_start(path: &Path) -> Option<Vec<u8>> {
     let mut file = File::open(path).ok()?;
     let format = recognize(&read_start(&file).ok()?).ok()?;
@@ -157,9 +171,11 @@ fn decompress(
             let mut archive = match ZipArchive::new(&mut packed) {
                 Ok(archive) => archive,
                 Err(error) => {
-                    // A ZIP archive has the directory at the end, so an archive that is cut off is read from the first file's header.
+                    // A ZIP archive has the directory at the end, so an archive that is cut off is
+                    // read from the first file's header.
                     packed.rewind()?;
-                    skip_zip_header(&mut packed).and_then(|()| read(&mut DeflateDecoder::new(packed)))?;
+                    skip_zip_header(&mut packed)
+                        .and_then(|()| read(&mut DeflateDecoder::new(packed)))?;
                     return Err(io::Error::new(io::ErrorKind::UnexpectedEof, error));
                 }
             };
@@ -182,7 +198,8 @@ fn decompress(
     }
 }
 
-/// Goes to the data of the first file in an archive, which follows the file's name and extra fields.
+/// Goes to the data of the first file in an archive, which follows the file's name and extra
+/// fields.
 fn skip_zip_header(packed: &mut BufReader<File>) -> io::Result<()> {
     let mut header = [0; 30];
     packed.read_exact(&mut header)?;

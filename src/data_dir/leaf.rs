@@ -1,4 +1,5 @@
-//! Checks the entries of a leaf of etcd's bucket `key`. An entry's key is a revision, and the value is an `mvccpb.KeyValue`.
+//! Checks the entries of a leaf of etcd's bucket `key`. An entry's key is a revision, and the value
+//! is an `mvccpb.KeyValue`.
 
 use std::ops::Range;
 
@@ -37,12 +38,14 @@ impl Revision {
     }
 }
 
-/// Reads the main or the sub revision at an offset of a key. Returns `None` for an implausible number.
+/// Reads the main or the sub revision at an offset of a key. Returns `None` for an implausible
+/// number.
 fn read_revision_part(key: &[u8], offset: usize) -> Option<i64> {
     bytes(key, offset).map(i64::from_be_bytes).filter(|number| (0..1 << 62).contains(number))
 }
 
-/// Returns the changes that are missing between two leaves. The earlier leaf ends before `due`, and the later leaf begins with `found`.
+/// Returns the changes that are missing between two leaves. The earlier leaf ends before `due`, and
+/// the later leaf begins with `found`.
 pub(super) fn find_hole(due: Revision, found: Revision, compacted: i64) -> Option<Range<Revision>> {
     let due = due.max(Revision::begin(compacted.saturating_add(1)));
     let is_next_transaction = due.sub > 0 && found.sub == 0 && found.main - 1 == due.main;
@@ -75,10 +78,13 @@ impl<'a> Fields<'a> {
         let mut fields = Self::default();
         let mut previous = 0;
         while !rest.is_empty() {
-            let (field, kind) = decode_key(&mut rest).ok().filter(|(field, _)| *field > previous)?;
+            let (field, kind) =
+                decode_key(&mut rest).ok().filter(|(field, _)| *field > previous)?;
             let number = decode_varint(&mut rest).ok()?;
             match (field, kind) {
-                (1, WireType::LengthDelimited) => fields.key = rest.split_off(..number.try_into().ok()?)?,
+                (1, WireType::LengthDelimited) => {
+                    fields.key = rest.split_off(..number.try_into().ok()?)?
+                }
                 (2, WireType::Varint) => fields.created = number,
                 (3, WireType::Varint) => fields.written = number,
                 (4, WireType::Varint) => fields.version = number,
@@ -97,7 +103,8 @@ impl<'a> Fields<'a> {
 
     /// Whether etcd can have written these fields at a revision.
     pub(super) fn fit(&self, revision: i64, is_deletion: bool) -> bool {
-        let is_write = self.written == revision.unsigned_abs() && (1..=self.written).contains(&self.created);
+        let is_write =
+            self.written == revision.unsigned_abs() && (1..=self.written).contains(&self.created);
         !self.key.is_empty() && if is_deletion { self.version == 0 } else { is_write }
     }
 }
@@ -126,7 +133,8 @@ pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec
         };
 
         let follows_previous = start.is_none_or(|start| start == entry.place.start);
-        let revision = parse(&entry).filter(|revision| follows_previous && newest < Some(*revision));
+        let revision =
+            parse(&entry).filter(|revision| follows_previous && newest < Some(*revision));
         if revision.is_none() {
             distrust_last(&mut found);
         }
@@ -142,7 +150,8 @@ pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec
     found
 }
 
-/// Marks the last entry as damaged: damage that shows after an entry may have begun in that entry's value.
+/// Marks the last entry as damaged: damage that shows after an entry may have begun in that entry's
+/// value.
 fn distrust_last(revisions: &mut [Option<Revision>]) {
     if let Some(last) = revisions.last_mut() {
         *last = None;

@@ -14,7 +14,8 @@ pub(crate) mod snapshot;
 pub mod wal;
 pub(crate) mod witness;
 
-/// Returns the name of the directory, next to etcd's, in which an agent keeps the data of a cluster that was replaced.
+/// Returns the name of the directory, next to etcd's, in which an agent keeps the data of a cluster
+/// that was replaced.
 pub(crate) fn former_name(cluster: crate::member::ClusterId) -> String {
     format!("former-{cluster}")
 }

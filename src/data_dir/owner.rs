@@ -1,6 +1,9 @@
-//! Tells which pod has written a volume, by the record that the pod's agent keeps next to etcd's data directory.
+//! Tells which pod has written a volume, by the record that the pod's agent keeps next to etcd's
+//! data directory.
 //!
-//! A volume may be a copy, so a record counts only if the record names the reading pod. The backup container, for example, treats data as a former cluster's only if the same pod has written that data.
+//! A volume may be a copy, so a record counts only if the record names the reading pod. The backup
+//! container, for example, treats data as a former cluster's only if the same pod has written that
+//! data.
 
 use std::fs;
 use std::path::Path;
@@ -33,7 +36,8 @@ pub(crate) struct PodName {
 }
 
 impl PodName {
-    /// Whether the record in `directory` shows that this pod has written the directory. Returns `false` without a readable record.
+    /// Whether the record in `directory` shows that this pod has written the directory. Returns
+    /// `false` without a readable record.
     pub(crate) fn has_written(&self, directory: &Path) -> bool {
         let text = fs::read_to_string(directory.join(RECORD)).unwrap_or_default();
         let Ok(record) = decode::<AgentRecord>(&text) else { return false };

@@ -99,7 +99,8 @@ impl MetaPage {
         Self::decode(&page).filter(|root| offset == 0 || offset == root.page_size)
     }
 
-    /// Whether a salvage has written the database, which may then lack revisions. etcd's first transaction has the number 2.
+    /// Whether a salvage has written the database, which may then lack revisions. etcd's first
+    /// transaction has the number 2.
     pub(super) const fn is_salvaged(self) -> bool {
         self.transaction == 1
     }
@@ -107,7 +108,8 @@ impl MetaPage {
     pub(super) fn decode(page: &[u8]) -> Option<Self> {
         let meta = page.get(HEADER_BYTES..)?;
         let is_whole = u64_at(meta, META_BYTES)? == fnv(meta.get(..META_BYTES)?) && has_magic(page);
-        let page_size = length_at(meta, 8).filter(|size| (SECTOR_BYTES..=1 << 24).contains(size))?;
+        let page_size =
+            length_at(meta, 8).filter(|size| (SECTOR_BYTES..=1 << 24).contains(size))?;
         is_whole.then_some(Self {
             pages: u64_at(meta, 40)?,
             page_size,
@@ -121,7 +123,9 @@ impl MetaPage {
         const VERSION: u32 = 2;
         let size = u32::try_from(self.page_size).unwrap_or_default();
         let mut meta = [MAGIC, VERSION, size, 0].map(u32::to_le_bytes).concat();
-        meta.extend([self.page, 0, u64::MAX, self.pages, self.transaction].map(u64::to_le_bytes).concat());
+        meta.extend(
+            [self.page, 0, u64::MAX, self.pages, self.transaction].map(u64::to_le_bytes).concat(),
+        );
         meta.extend(fnv(&meta).to_le_bytes());
         [header(number, META_PAGE, 0, 0), meta].concat()
     }
@@ -135,7 +139,8 @@ fn fnv(bytes: &[u8]) -> u64 {
 }
 
 pub(super) fn header(number: u64, flags: u16, count: u16, overflow: u32) -> Vec<u8> {
-    [&number.to_le_bytes()[..], &flags.to_le_bytes(), &count.to_le_bytes(), &overflow.to_le_bytes()].concat()
+    [&number.to_le_bytes()[..], &flags.to_le_bytes(), &count.to_le_bytes(), &overflow.to_le_bytes()]
+        .concat()
 }
 
 /// Whether these are the first bytes of a meta page.
@@ -163,7 +168,8 @@ pub(super) fn length(page: &[u8], page_size: usize) -> u64 {
 
 /// Whether these are the first bytes of a page, and not the middle of a value.
 pub(super) fn is_start(page: &[u8]) -> bool {
-    let follows_table = |place| length_at(page, HEADER_BYTES + place) == Some(count(page) * HEADER_BYTES);
+    let follows_table =
+        |place| length_at(page, HEADER_BYTES + place) == Some(count(page) * HEADER_BYTES);
     number(page).is_some_and(|number| number < 1 << 32)
         && match flags(page) {
             BRANCH => count(page) > 0 && follows_table(0),
@@ -177,7 +183,9 @@ pub(super) fn is_start(page: &[u8]) -> bool {
 /// Returns the page size of a file, if `start` has a page whose number matches the page's position.
 pub(super) fn guess_size(start: &[u8]) -> Option<usize> {
     PAGE_SIZES.into_iter().find(|size| {
-        (0..).zip(start.chunks(*size)).any(|(at, page)| at > 0 && number(page) == Some(at) && is_start(page))
+        (0..)
+            .zip(start.chunks(*size))
+            .any(|(at, page)| at > 0 && number(page) == Some(at) && is_start(page))
     })
 }
 
@@ -216,7 +224,8 @@ pub(super) fn entries(page: &[u8]) -> Option<Vec<Entry<'_>>> {
     Some(entries)
 }
 
-/// Whether the entries of a leaf follow the table and each other without a gap, and the rest of the page is zeros.
+/// Whether the entries of a leaf follow the table and each other without a gap, and the rest of the
+/// page is zeros.
 pub(super) fn is_packed(page: &[u8], entries: &[Entry<'_>]) -> bool {
     let table_end = HEADER_BYTES + entries.len() * HEADER_BYTES;
     let end = entries
@@ -226,12 +235,14 @@ pub(super) fn is_packed(page: &[u8], entries: &[Entry<'_>]) -> bool {
 }
 
 impl Entry<'_> {
-    /// Whether a disk seems to have lost a part of the value: another page begins within the value, or zeros begin exactly at a sector.
+    /// Whether a disk seems to have lost a part of the value: another page begins within the value,
+    /// or zeros begin exactly at a sector.
     pub(super) fn seems_overwritten(&self, page: &[u8], page_size: usize) -> bool {
         /// If this many zeros precede a sector of zeros, all the zeros count as part of the value.
         const OWN_ZEROS_BEFORE_SECTOR: usize = 8;
 
-        /// Fewer zeros than this at the end of a value count as part of the value, unless the zeros are alone in a page.
+        /// Fewer zeros than this at the end of a value count as part of the value, unless the zeros
+        /// are alone in a page.
         const OWN_ZEROS_AT_END: usize = 16;
 
         /// How Kubernetes ends each object in protobuf.
@@ -239,15 +250,18 @@ impl Entry<'_> {
 
         let end = self.place.end;
         let start = end - self.value.len();
-        let has_zeros = |from: usize, to: usize| page.get(from..to.min(page.len())).is_some_and(is_zero);
-        (start.next_multiple_of(SECTOR_BYTES).max(SECTOR_BYTES)..end).step_by(SECTOR_BYTES).any(|at| {
-            if has_zeros(at, at + SECTOR_BYTES) {
-                let is_own = end - at < OWN_ZEROS_AT_END
-                    && (at % page_size != 0 || self.value.ends_with(ENVELOPE_END));
-                return !is_own && !has_zeros(at - OWN_ZEROS_BEFORE_SECTOR, at);
-            }
-            at % page_size == 0 && page.get(at..).is_some_and(is_start)
-        })
+        let has_zeros =
+            |from: usize, to: usize| page.get(from..to.min(page.len())).is_some_and(is_zero);
+        (start.next_multiple_of(SECTOR_BYTES).max(SECTOR_BYTES)..end).step_by(SECTOR_BYTES).any(
+            |at| {
+                if has_zeros(at, at + SECTOR_BYTES) {
+                    let is_own = end - at < OWN_ZEROS_AT_END
+                        && (at % page_size != 0 || self.value.ends_with(ENVELOPE_END));
+                    return !is_own && !has_zeros(at - OWN_ZEROS_BEFORE_SECTOR, at);
+                }
+                at % page_size == 0 && page.get(at..).is_some_and(is_start)
+            },
+        )
     }
 }
 

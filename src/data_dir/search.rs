@@ -8,10 +8,12 @@ use super::database::is_named_by_etcd;
 use super::format::has_database;
 use super::wal;
 
-/// Where a data directory may have the database. The last two paths are in the volumes of an Etcd and of k3s.
+/// Where a data directory may have the database. The last two paths are in the volumes of an Etcd
+/// and of k3s.
 const DATABASE_PATHS: [&str; 5] =
     ["member/snap/db", "snap/db", "db", "new.etcd/member/snap/db", "etcd/member/snap/db"];
-/// How deep a directory is searched. This depth reaches `var/lib/etcd/member/snap/db` on a mounted disk.
+/// How deep a directory is searched. This depth reaches `var/lib/etcd/member/snap/db` on a mounted
+/// disk.
 const SEARCH_DEPTH: usize = 6;
 /// Number of files that a search looks at, so that the search ends soon even in a home directory.
 const FILES_MAX: usize = 2000;
@@ -24,7 +26,8 @@ pub(crate) fn locate(path: &Path) -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
-/// Returns where the data directory at a path should have the database, even if the file is lost. The path may also name the directory `snap` or `wal`.
+/// Returns where the data directory at a path should have the database, even if the file is lost.
+/// The path may also name the directory `snap` or `wal`.
 pub(crate) fn locate_lost(path: &Path) -> Option<PathBuf> {
     let beside_wal = path.ends_with("wal").then(|| path.with_file_name("snap").join("db"));
     let mut places = DATABASE_PATHS
@@ -32,7 +35,9 @@ pub(crate) fn locate_lost(path: &Path) -> Option<PathBuf> {
         .into_iter()
         .chain(beside_wal)
         .chain(path.ends_with("db").then(|| path.to_owned()));
-    places.find(|file| snap_directory_of(file).is_some_and(|snap| snap.is_dir() || has_wal_beside(&snap)))
+    places.find(|file| {
+        snap_directory_of(file).is_some_and(|snap| snap.is_dir() || has_wal_beside(&snap))
+    })
 }
 
 /// Returns a member's directory `snap`, if a file is one of etcd's databases in that directory.
@@ -66,7 +71,9 @@ fn has_wal_files(directory: &Path) -> bool {
     matches!(wal::files_in(directory), Ok(Some(files)) if !files.is_empty())
 }
 
-/// Returns the snapshots and the members' databases in any other directory. Returns nothing if the directory contains a backup store, which shows by a subdirectory with a name in `of_store`. The directory of a member's WAL stands for that member's database.
+/// Returns the snapshots and the members' databases in any other directory. Returns nothing if the
+/// directory contains a backup store, which shows by a subdirectory with a name in `of_store`. The
+/// directory of a member's WAL stands for that member's database.
 pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
     if directory.ends_with("member/wal")
         && let Some(member) = directory.parent()
@@ -79,8 +86,9 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
 
     let is_store = |path: &Path| of_store.iter().any(|name| path.join(name).is_dir());
     let walk = WalkDir::new(directory).max_depth(SEARCH_DEPTH).sort_by_file_name().into_iter();
-    let visible = walk
-        .filter_entry(|entry| entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b"."));
+    let visible = walk.filter_entry(|entry| {
+        entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b".")
+    });
 
     let mut files = Vec::new();
     for entry in visible.flatten().take(FILES_MAX) {
@@ -92,17 +100,26 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
         }
     }
 
-    files.retain(|file| file.ends_with(DATABASE_PATHS[0]) || (has_database(file) && !is_witness(file)));
+    files.retain(|file| {
+        file.ends_with(DATABASE_PATHS[0]) || (has_database(file) && !is_witness(file))
+    });
     files
 }
 
-/// Whether a file is an additional database in `member/snap`, which only serves to check the member's `db`.
+/// Whether a file is an additional database in `member/snap`, which only serves to check the
+/// member's `db`.
 fn is_witness(file: &Path) -> bool {
-    snap_directory_of(file).is_some() && file.with_file_name("db").is_file() && !file.ends_with("db")
+    snap_directory_of(file).is_some()
+        && file.with_file_name("db").is_file()
+        && !file.ends_with("db")
 }
 
-/// Returns the data directory that a file of `member/snap` or `member/wal` is in, if that directory has a database.
+/// Returns the data directory that a file of `member/snap` or `member/wal` is in, if that directory
+/// has a database.
 pub(super) fn data_directory_of(file: &Path) -> Option<PathBuf> {
     let file = std::path::absolute(file).ok()?;
-    file.ancestors().nth(3).filter(|data| data.join(DATABASE_PATHS[0]).is_file()).map(Path::to_owned)
+    file.ancestors()
+        .nth(3)
+        .filter(|data| data.join(DATABASE_PATHS[0]).is_file())
+        .map(Path::to_owned)
 }

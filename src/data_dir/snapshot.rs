@@ -1,4 +1,5 @@
-//! Opens the database that the user names: a snapshot, compressed or not, or a copied `db`. The file is never changed.
+//! Opens the database that the user names: a snapshot, compressed or not, or a copied `db`. The
+//! file is never changed.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -18,7 +19,8 @@ use super::salvage::{Buckets, Loss, Salvage, Suspects, read_buckets};
 use super::search::{data_directory_of, snap_directory_of};
 use crate::text::in_shell;
 
-/// The length of a database is a multiple of this many bytes, which is also how etcd detects an appended checksum.
+/// The length of a database is a multiple of this many bytes, which is also how etcd detects an
+/// appended checksum.
 const SECTOR_BYTES: u64 = 512;
 const CHECKSUM_BYTES: u64 = SHA256_OUTPUT_LEN as u64;
 /// Up to this size in bytes, a checksum takes too little time to be skipped.
@@ -40,8 +42,8 @@ pub(crate) enum FileError {
 
 /// A source of the changes of keys: a database file, or a salvage.
 pub(crate) trait Changes {
-    /// Visits the changes after a revision, the newest first. Returns `None` if etcd has written meanwhile, so that the visits must be
-    /// discarded.
+    /// Visits the changes after a revision, the newest first. Returns `None` if etcd has written
+    /// meanwhile, so that the visits must be discarded.
     fn visit(
         &self,
         after: i64,
@@ -96,7 +98,8 @@ pub(crate) fn is_recognized(path: &Path) -> bool {
 }
 
 impl SnapshotFile {
-    /// Opens a file that etcd would open. A compressed file is unpacked in `scratch`, a private directory.
+    /// Opens a file that etcd would open. A compressed file is unpacked in `scratch`, a private
+    /// directory.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, FileError> {
         let (mut file, _) = Self::prepare(path, scratch, /* accepts_damage */ false)?;
         // The last pages may be free pages.
@@ -107,13 +110,15 @@ impl SnapshotFile {
             return Err(file.damaged(cut));
         }
 
-        file.position = database::position(&file.database).map_err(|error| error.of_original(path))?;
+        file.position =
+            database::position(&file.database).map_err(|error| error.of_original(path))?;
         if database::is_behind_older_root(&file.database) {
             return Err(file.damaged("lacks writes that its older meta page leads to"));
         }
 
         let suspects = if file.has_checksum { Suspects::Proven } else { Suspects::Dropped };
-        let buckets = read_buckets(&file.database, suspects).map_err(|cause| unreadable(path, &cause))?;
+        let buckets =
+            read_buckets(&file.database, suspects).map_err(|cause| unreadable(path, &cause))?;
         file.buckets = buckets.map_err(|page| file.damaged(&page.to_string()))?.into();
         if file.has_checksum && file.size <= ALWAYS_VERIFIED_BYTES {
             file.checksum()?;
@@ -122,10 +127,15 @@ impl SnapshotFile {
     }
 
     /// Opens what is left of a file. [`Changes::loss`] says what is missing.
-    pub(crate) fn salvage(path: &Path, scratch: &Path, suspects: Suspects) -> Result<Self, FileError> {
+    pub(crate) fn salvage(
+        path: &Path,
+        scratch: &Path,
+        suspects: Suspects,
+    ) -> Result<Self, FileError> {
         let (file, is_garbled) = Self::prepare(path, scratch, /* accepts_damage */ true)?;
-        let read =
-            |suspects| Salvage::read(&file.database, suspects).map_err(|cause| unreadable(path, &cause));
+        let read = |suspects| {
+            Salvage::read(&file.database, suspects).map_err(|cause| unreadable(path, &cause))
+        };
         let (salvage, is_proven) = std::thread::scope(|scope| {
             let checking = scope.spawn(|| file.has_checksum && file.checksum().is_ok());
             (read(suspects), checking.join().unwrap_or(false))
@@ -136,7 +146,8 @@ impl SnapshotFile {
             salvage = read(Suspects::Proven)?;
         }
 
-        // Damage that was found explains a wrong checksum. A suspect value doesn't, since the value may be intact.
+        // Damage that was found explains a wrong checksum. A suspect value doesn't, since the value
+        // may be intact.
         let is_explained = !salvage.loss.has_all_changes() && salvage.loss.suspects.is_empty();
         if is_garbled || (file.has_checksum && !is_proven && !is_explained) {
             Arc::make_mut(&mut salvage.loss).is_unlocated = true;
@@ -184,10 +195,16 @@ impl SnapshotFile {
         self.salvage.as_ref().is_some_and(|salvage| salvage.is_empty() && !salvage.loss.is_empty())
     }
 
-    /// Unpacks and measures a file. Also returns whether the compressed data was damaged, and not just cut off.
-    fn prepare(path: &Path, scratch: &Path, accepts_damage: bool) -> Result<(Self, bool), FileError> {
+    /// Unpacks and measures a file. Also returns whether the compressed data was damaged, and not
+    /// just cut off.
+    fn prepare(
+        path: &Path,
+        scratch: &Path,
+        accepts_damage: bool,
+    ) -> Result<(Self, bool), FileError> {
         let mut file = File::open(path).map_err(|cause| unreadable(path, &cause))?;
-        if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK) {
+        if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK)
+        {
             return Err(FileError::InUse(path.to_owned()));
         }
 
@@ -208,8 +225,8 @@ impl SnapshotFile {
             }
 
             database = scratch.join(format!("unpacked-{:016x}.db", fastrand::u64(..)));
-            let mut plain =
-                File::create_new(&database).map_err(|error| describe_unpacking(path, &error, scratch))?;
+            let mut plain = File::create_new(&database)
+                .map_err(|error| describe_unpacking(path, &error, scratch))?;
             if let Err(error) = unpack(file, format, &plain) {
                 let has_some = plain.stream_position().is_ok_and(|length| length > 0);
                 match describe_unpacking(path, &error, scratch) {
@@ -225,10 +242,12 @@ impl SnapshotFile {
 
         let length = file.metadata().map_err(|cause| unreadable(path, &cause))?.len();
         let roots = MetaPage::read(&file);
-        let is_garbled = broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
+        let is_garbled =
+            broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
         let cut = describe_length(length, &roots);
         // With one damaged meta page, etcd uses the other, which may be older.
-        let doubts = if roots.len() == 1 { vec![Doubt::MetaPage(path.to_owned())] } else { Vec::new() };
+        let doubts =
+            if roots.len() == 1 { vec![Doubt::MetaPage(path.to_owned())] } else { Vec::new() };
 
         let file = Self {
             original: path.to_owned(),
@@ -251,7 +270,8 @@ impl SnapshotFile {
         self.suspects.lock().unwrap_or_else(PoisonError::into_inner).contains(&revision)
     }
 
-    /// Compares the database with the file's checksum, if there is one and [`Self::open`] has skipped that check.
+    /// Compares the database with the file's checksum, if there is one and [`Self::open`] has
+    /// skipped that check.
     pub(crate) fn verify(&self) -> Result<(), FileError> {
         if self.has_checksum && self.salvage.is_none() && self.size > ALWAYS_VERIFIED_BYTES {
             self.checksum().map(drop)
@@ -260,7 +280,8 @@ impl SnapshotFile {
         }
     }
 
-    /// Returns the SHA-256 of the database. Fails if the file states another checksum, or isn't complete.
+    /// Returns the SHA-256 of the database. Fails if the file states another checksum, or isn't
+    /// complete.
     pub(crate) fn checksum(&self) -> Result<Digest, FileError> {
         if let Some(cut) = &self.cut {
             return Err(self.damaged(cut));
@@ -329,11 +350,18 @@ pub(crate) fn hash(reader: impl Read) -> io::Result<Digest> {
     Ok(context.finish())
 }
 
-/// Returns the format of `file`, which is `path` or an unpacked copy. With `accepts_damage`, an unknown beginning counts as a damaged database.
-fn identify_format(path: &Path, file: &File, accepts_damage: bool) -> Result<SnapshotFormat, FileError> {
+/// Returns the format of `file`, which is `path` or an unpacked copy. With `accepts_damage`, an
+/// unknown beginning counts as a damaged database.
+fn identify_format(
+    path: &Path,
+    file: &File,
+    accepts_damage: bool,
+) -> Result<SnapshotFormat, FileError> {
     let start = read_start(file).map_err(|cause| unreadable(path, &cause))?;
     match recognize(&start) {
-        Err(NonSnapshot::Zeros | NonSnapshot::Unknown) if accepts_damage => Ok(SnapshotFormat::Plain),
+        Err(NonSnapshot::Zeros | NonSnapshot::Unknown) if accepts_damage => {
+            Ok(SnapshotFormat::Plain)
+        }
         found => found.map_err(|other| describe_other(path, other)),
     }
 }
@@ -344,9 +372,13 @@ fn unreadable(path: &Path, cause: &io::Error) -> FileError {
 
 fn describe_length(length: u64, roots: &[MetaPage]) -> Option<String> {
     match roots.first().map(|root| root.pages.saturating_mul(root.page_size as u64)) {
-        Some(least) if length < least => Some(format!("is cut off: it has {length} of {least} bytes")),
+        Some(least) if length < least => {
+            Some(format!("is cut off: it has {length} of {least} bytes"))
+        }
         _ if [0, CHECKSUM_BYTES].contains(&(length % SECTOR_BYTES)) => None,
-        _ => Some(format!("has {length} bytes, which no snapshot has: it is cut off, or was copied as text")),
+        _ => Some(format!(
+            "has {length} bytes, which no snapshot has: it is cut off, or was copied as text"
+        )),
     }
 }
 
@@ -356,15 +388,20 @@ fn describe_other(path: &Path, other: NonSnapshot) -> FileError {
         NonSnapshot::Empty => "is empty: the snapshot was never written".to_owned(),
         NonSnapshot::Foreign(why) => why.to_owned(),
         NonSnapshot::OfMember(what) => match data_directory_of(path) {
-            Some(data) => format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy())),
+            Some(data) => {
+                format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy()))
+            }
             None => format!("{what}: give the member's data directory, or its file member/snap/db"),
         },
         NonSnapshot::Zeros => {
-            return FileError::Damaged { path: path.to_owned(), why: "begins with zeros".to_owned() };
+            return FileError::Damaged {
+                path: path.to_owned(),
+                why: "begins with zeros".to_owned(),
+            };
         }
         NonSnapshot::Unknown => {
-            "is no snapshot of etcd, or an encrypted one: give what etcdctl snapshot save writes, a data \
-                           directory, or a store. If its beginning is overwritten, try backup salvage"
+            "is no snapshot of etcd, or an encrypted one: give what etcdctl snapshot save writes, \
+             a data directory, or a store. If its beginning is overwritten, try backup salvage"
                 .to_owned()
         }
     };
@@ -374,7 +411,10 @@ fn describe_other(path: &Path, other: NonSnapshot) -> FileError {
 fn describe_unpacking(path: &Path, error: &io::Error, scratch: &Path) -> FileError {
     let why = match error.kind() {
         _ if error.raw_os_error().is_some() => {
-            format!("can't be unpacked in {}: {error}. Give another --scratch-dir", scratch.display())
+            format!(
+                "can't be unpacked in {}: {error}. Give another --scratch-dir",
+                scratch.display()
+            )
         }
         io::ErrorKind::Unsupported => {
             format!("can't be unpacked: {error}. Unpack it yourself, and give one snapshot")

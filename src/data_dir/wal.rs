@@ -1,6 +1,8 @@
-//! Reads etcd's write-ahead log (WAL) as etcd's own decoder does. The first records name the member.
+//! Reads etcd's write-ahead log (WAL) as etcd's own decoder does. The first records name the
+//! member.
 //!
-//! A WAL file begins with a checksum record and the metadata: member id and cluster id. Each file repeats the metadata, so the oldest file that still exists is enough.
+//! A WAL file begins with a checksum record and the metadata: member id and cluster id. Each file
+//! repeats the metadata, so the oldest file that still exists is enough.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
@@ -16,7 +18,8 @@ use crate::pb::walpb::{Entry, HardState, Metadata, Record, Snapshot};
 /// Directory of the WAL in etcd's data directory.
 const DIRECTORY: &str = "member/wal";
 
-/// Maximum length of the first two records, in bytes. Those records only hold a checksum and two ids.
+/// Maximum length of the first two records, in bytes. Those records only hold a checksum and two
+/// ids.
 const HEADER_RECORD_MAX: u64 = 1024;
 
 /// Maximum length of a record, in bytes. etcd accepts requests of 1.5 MiB, by default.
@@ -35,7 +38,8 @@ pub const SNAPSHOT: i64 = 5;
 /// The last index and the commit index of a WAL.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct End {
-    /// Index of the last entry. Entries after the committed one may be overwritten, so that this number can decrease.
+    /// Index of the last entry. Entries after the committed one may be overwritten, so that this
+    /// number can decrease.
     pub last: u64,
     /// Index of the last entry that is known to be committed. This number never decreases.
     pub committed: u64,
@@ -65,7 +69,8 @@ pub enum WalError {
     },
 }
 
-/// Returns the member and the cluster that the WAL in a data directory belongs to, or `None` if there is no WAL.
+/// Returns the member and the cluster that the WAL in a data directory belongs to, or `None` if
+/// there is no WAL.
 pub fn read(data: &Path) -> Result<Option<(MemberId, ClusterId)>, WalError> {
     read_in(&directory(data))
 }
@@ -75,14 +80,18 @@ pub(crate) fn directory(data: &Path) -> PathBuf {
     data.join(DIRECTORY)
 }
 
-/// Returns the member and the cluster of the WAL files in a directory, or `None` if there is no such directory.
+/// Returns the member and the cluster of the WAL files in a directory, or `None` if there is no
+/// such directory.
 pub(crate) fn read_in(directory: &Path) -> Result<Option<(MemberId, ClusterId)>, WalError> {
     let Some(files) = files_in(directory)? else { return Ok(None) };
-    let Some(file) = files.into_iter().next() else { return Err(WalError::NoFile(directory.to_owned())) };
+    let Some(file) = files.into_iter().next() else {
+        return Err(WalError::NoFile(directory.to_owned()));
+    };
     read_ids(open(&file)?).map(Some).map_err(|fault| WalError::Damaged { path: file, fault })
 }
 
-/// Returns the end of the WAL in a data directory, from the newest file, or `None` if there is no WAL.
+/// Returns the end of the WAL in a data directory, from the newest file, or `None` if there is no
+/// WAL.
 pub fn end(data: &Path) -> Result<Option<End>, WalError> {
     let Some(file) = files(data)?.unwrap_or_default().pop() else { return Ok(None) };
     let opened = open(&file)?;
@@ -98,10 +107,13 @@ pub fn end(data: &Path) -> Result<Option<End>, WalError> {
         match record.r#type {
             // An entry replaces the one with the same index, and all entries after that.
             ENTRY => end.last = Entry::decode(data).map_or(end.last, |entry| entry.index),
-            STATE => end.committed = HardState::decode(data).map_or(end.committed, |state| state.commit),
+            STATE => {
+                end.committed = HardState::decode(data).map_or(end.committed, |state| state.commit)
+            }
             // A received snapshot replaces entries that never were in this WAL.
             SNAPSHOT => {
-                end.last = Snapshot::decode(data).map_or(end.last, |snapshot| end.last.max(snapshot.index));
+                end.last = Snapshot::decode(data)
+                    .map_or(end.last, |snapshot| end.last.max(snapshot.index));
             }
             _ => {}
         }
@@ -121,7 +133,8 @@ pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
                 ENTRY if let Ok(Entry { term, index, .. }) = Entry::decode(data) => {
                     last = Some(LastEntry { term, index });
                 }
-                // A snapshot that the member took itself is older than this file's first entry, or than an entry that was read.
+                // A snapshot that the member took itself is older than this file's first entry, or
+                // than an entry that was read.
                 SNAPSHOT
                     if let Ok(Snapshot { term, index }) = Snapshot::decode(data)
                         && index >= first_index(file) =>
@@ -141,7 +154,8 @@ pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
 
 /// Returns the index of the first entry that a WAL file can hold, from the file's name.
 pub fn first_index(file: &Path) -> u64 {
-    let index = file.file_stem().and_then(|stem| stem.to_str()?.split_once('-')).map(|(_, index)| index);
+    let index =
+        file.file_stem().and_then(|stem| stem.to_str()?.split_once('-')).map(|(_, index)| index);
     index.and_then(|index| u64::from_str_radix(index, 16).ok()).unwrap_or_default()
 }
 
@@ -178,8 +192,10 @@ pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalErro
 
 /// Whether a file is named `<sequence>-<index>.wal`, with 16 hexadecimal digits each.
 fn is_wal_file(path: &Path) -> bool {
-    let hexadecimal = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let stem = path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.split_once('-'));
+    let hexadecimal =
+        |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let stem =
+        path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.split_once('-'));
     path.extension().is_some_and(|extension| extension == "wal")
         && stem.is_some_and(|(sequence, index)| hexadecimal(sequence) && hexadecimal(index))
 }
@@ -206,8 +222,9 @@ fn read_ids(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> 
     Ok((MemberId(node_id), ClusterId(cluster_id)))
 }
 
-/// Reads one record. The record's frame has the length in the lower 56 bits. The uppermost bit says whether the record is
-/// padded, and the three bits above the length by how many bytes. After the last record, a file has zeros.
+/// Reads one record. The record's frame has the length in the lower 56 bits. The uppermost bit says
+/// whether the record is padded, and the three bits above the length by how many bytes. After the
+/// last record, a file has zeros.
 pub fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'static str> {
     const CUT_OFF: &str = "it is cut off";
 
@@ -222,7 +239,8 @@ pub fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'static str
     }
 
     // The length may be damaged.
-    let mut bytes = Vec::with_capacity(usize::try_from((length + padding).min(1 << 20)).unwrap_or_default());
+    let mut bytes =
+        Vec::with_capacity(usize::try_from((length + padding).min(1 << 20)).unwrap_or_default());
     file.take(length + padding).read_to_end(&mut bytes).map_err(|_| CUT_OFF)?;
     let whole = usize::try_from(length + padding).is_ok_and(|expected| bytes.len() == expected);
     if !whole {
@@ -310,8 +328,11 @@ mod tests {
             Record { r#type: STATE, crc: 0, data: state.encode_to_vec() }
         };
 
-        let snapshot =
-            |index| Record { r#type: SNAPSHOT, crc: 0, data: Snapshot { index, term: 2 }.encode_to_vec() };
+        let snapshot = |index| Record {
+            r#type: SNAPSHOT,
+            crc: 0,
+            data: Snapshot { index, term: 2 }.encode_to_vec(),
+        };
         for (records, last, committed) in [
             (&[][..], 16, 0),
             (&[state(15)], 16, 15),
@@ -331,7 +352,11 @@ mod tests {
             let mut new: Vec<u8> = records.iter().flat_map(framed).collect();
             new.extend([0; 64]);
             fs::write(wal.join("0000000000000001-0000000000000011.wal"), new).unwrap();
-            assert_eq!(end(directory.path()).unwrap(), Some(End { last, committed }), "{records:?}");
+            assert_eq!(
+                end(directory.path()).unwrap(),
+                Some(End { last, committed }),
+                "{records:?}"
+            );
         }
     }
 

@@ -11,7 +11,8 @@ pub fn line(source: &Source, finding: &Finding) -> String {
         properties.push(("line", region.start.line.to_string()));
         properties.push(("endLine", region.end.line.to_string()));
 
-        // GitHub shows columns only within one line, and counts the end column as part of the range.
+        // GitHub shows columns only within one line, and counts the end column as part of the
+        // range.
         if region.start.line == region.end.line {
             properties.push(("col", region.start.column.to_string()));
             let last = region.end.column.saturating_sub(1).max(region.start.column);
@@ -20,15 +21,25 @@ pub fn line(source: &Source, finding: &Finding) -> String {
     }
 
     properties.push(("title", finding.rule.clone()));
-    let properties: Vec<String> =
-        properties.into_iter().map(|(name, value)| format!("{name}={}", escape_property(&value))).collect();
-    format!("::{} {}::{}", finding.level.name(), properties.join(","), escape_data(&format_message(finding)))
+    let properties: Vec<String> = properties
+        .into_iter()
+        .map(|(name, value)| format!("{name}={}", escape_property(&value)))
+        .collect();
+    format!(
+        "::{} {}::{}",
+        finding.level.name(),
+        properties.join(","),
+        escape_data(&format_message(finding))
+    )
 }
 
 /// Returns what is wrong, where, and the help.
 fn format_message(finding: &Finding) -> String {
-    let field =
-        finding.field.iter().filter(|field| !field.is_empty()).map(|field| format!("{}: ", escaped(field)));
+    let field = finding
+        .field
+        .iter()
+        .filter(|field| !field.is_empty())
+        .map(|field| format!("{}: ", escaped(field)));
     let help = finding.help.iter().map(|help| format!("\nhelp: {help}"));
     field.chain([finding.message.clone()]).chain(help).collect()
 }

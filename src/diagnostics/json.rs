@@ -26,7 +26,8 @@ pub struct Entry<'f> {
     alias: Option<Region>,
 }
 
-/// A part of a text. Lines and columns count from 1, columns in characters, and the end is after the last character.
+/// A part of a text. Lines and columns count from 1, columns in characters, and the end is after
+/// the last character.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Region {
@@ -56,7 +57,10 @@ impl<'f> Entry<'f> {
             object: finding.object.as_deref(),
             file: &source.name,
             region: finding.place.map(|place| Region::new(source, place.span)),
-            alias: finding.place.and_then(|place| place.alias).map(|alias| Region::new(source, alias)),
+            alias: finding
+                .place
+                .and_then(|place| place.alias)
+                .map(|alias| Region::new(source, alias)),
         }
     }
 }

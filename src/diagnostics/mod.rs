@@ -1,7 +1,7 @@
 //! Shows findings in a text to people and to programs.
 //!
-//! [`text`] shows findings as a compiler does, with the value underlined; the other modules write what CI systems read.
-//! All formats escape untrusted text.
+//! [`text`] shows findings as a compiler does, with the value underlined; the other modules write
+//! what CI systems read. All formats escape untrusted text.
 
 pub mod github;
 pub mod json;
@@ -72,19 +72,23 @@ impl Finding {
 
     /// Adds advice after the existing help.
     pub(crate) fn add_help(&mut self, more: &str) {
-        self.help = Some(self.help.take().map_or_else(|| more.to_owned(), |help| format!("{help}; {more}")));
+        self.help = Some(
+            self.help.take().map_or_else(|| more.to_owned(), |help| format!("{help}; {more}")),
+        );
     }
 
-    /// Returns the finding of a rule about a field, from a message that is only text. `message` is the server's, with or
-    /// without the rule's id at the end.
+    /// Returns the finding of a rule about a field, from a message that is only text. `message` is
+    /// the server's, with or without the rule's id at the end.
     pub fn of_field(level: Level, rule: &str, field: &str, message: &str, place: Location) -> Self {
-        let message = message.strip_prefix(field).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message);
+        let message =
+            message.strip_prefix(field).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message);
         let sentence = Sentence::read(message, rule);
         let place = if is_about_its_key(field, &sentence.what) { place.at_key() } else { place };
         Self::at_field(level, rule, field, sentence, place)
     }
 
-    /// Returns the finding of a rule about a field. Only a text shows whether a required value is missing or empty.
+    /// Returns the finding of a rule about a field. Only a text shows whether a required value is
+    /// missing or empty.
     pub(crate) fn at_field(
         level: Level,
         rule: &str,
@@ -93,8 +97,13 @@ impl Finding {
         place: Location,
     ) -> Self {
         let Sentence { what, help } = sentence;
-        let message = if what == sentence::REQUIRED_VALUE { describe_required(field, place) } else { what };
-        Self { field: Some(field.to_owned()), place: Some(place), ..Self::new(level, rule, message, help) }
+        let message =
+            if what == sentence::REQUIRED_VALUE { describe_required(field, place) } else { what };
+        Self {
+            field: Some(field.to_owned()),
+            place: Some(place),
+            ..Self::new(level, rule, message, help)
+        }
     }
 }
 
@@ -111,7 +120,8 @@ pub(crate) fn is_about_its_key(field: &str, what: &str) -> bool {
 fn describe_required(field: &str, place: Location) -> String {
     // A key of a map can have dots.
     let key = field.strip_suffix(']').and_then(|field| field.rsplit_once('[')).map(|(_, key)| key);
-    let name = key.filter(|key| key.contains('.')).or_else(|| field.rsplit('.').next()).unwrap_or(field);
+    let name =
+        key.filter(|key| key.contains('.')).or_else(|| field.rsplit('.').next()).unwrap_or(field);
     let how = if place.missing { "missing" } else { "empty" };
     format!("{}: \"{name}\" is {how}", sentence::REQUIRED_VALUE)
 }

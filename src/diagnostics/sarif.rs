@@ -23,12 +23,14 @@ pub struct Rule<'r> {
     pub level: Level,
 }
 
-/// Returns the log of one run. `rules` are all rules that could have findings; `successful` is whether every input was
-/// read.
+/// Returns the log of one run. `rules` are all rules that could have findings; `successful` is
+/// whether every input was read.
 pub fn log(reports: &[&Report], rules: &[Rule<'_>], successful: bool) -> Value {
     let results: Vec<SarifResult<'_>> = reports
         .iter()
-        .flat_map(|report| report.findings.iter().map(|finding| sarif_result(&report.source, finding, rules)))
+        .flat_map(|report| {
+            report.findings.iter().map(|finding| sarif_result(&report.source, finding, rules))
+        })
         .collect();
     json!({
         "$schema": SCHEMA,
@@ -87,7 +89,10 @@ fn sarif_result<'f>(source: &Source, finding: &'f Finding, rules: &[Rule<'_>]) -
     let field = finding.field.as_deref().filter(|field| !field.is_empty());
     let place = SarifLocation {
         physical_location: physical_location(source, finding.place.map(|place| place.span)),
-        logical_locations: field.map(|field| json!({"fullyQualifiedName": field})).into_iter().collect(),
+        logical_locations: field
+            .map(|field| json!({"fullyQualifiedName": field}))
+            .into_iter()
+            .collect(),
         ..SarifLocation::default()
     };
 
@@ -135,7 +140,8 @@ fn physical_location(source: &Source, span: Option<Span>) -> Value {
     json!({"artifactLocation": {"uri": path_to_uri(&source.name)}, "region": region})
 }
 
-/// Converts a path to a URI reference: a relative path as given, an absolute path with the scheme `file`.
+/// Converts a path to a URI reference: a relative path as given, an absolute path with the scheme
+/// `file`.
 fn path_to_uri(path: &str) -> String {
     let mut uri = String::from(if path.starts_with('/') { "file://" } else { "" });
     for byte in path.bytes() {

@@ -19,7 +19,8 @@ pub(super) const REQUIRED_VALUE: &str = "Required value";
 
 impl Sentence {
     /// Splits a message of the server, with or without the rule's id at the end. In messages of the
-    /// catalogue, the fix is the last sentence, or follows the last semicolon. Nothing else follows `Required value`.
+    /// catalogue, the fix is the last sentence, or follows the last semicolon. Nothing else follows
+    /// `Required value`.
     pub fn read(message: &str, rule: &str) -> Self {
         let end = format!(" [{rule}]");
         let message = message.strip_suffix(end.as_str()).unwrap_or(message);
@@ -44,7 +45,8 @@ impl Sentence {
     }
 }
 
-/// Splits before the last sentence. A full stop is also part of `e.g.`, and of lists of the characters in a name.
+/// Splits before the last sentence. A full stop is also part of `e.g.`, and of lists of the
+/// characters in a name.
 fn last_sentence(message: &str) -> Option<(&str, &str)> {
     let begins = |rest: &str| rest.starts_with(|first: char| first.is_ascii_uppercase());
     outside_quotes(message, ". ").filter(|(_, rest)| begins(rest)).last()
@@ -56,7 +58,10 @@ fn last_outside_quotes<'m>(message: &'m str, separator: &'m str) -> Option<(&'m 
 }
 
 /// Returns the text before and after each separator outside of a quoted value.
-fn outside_quotes<'m>(message: &'m str, separator: &'m str) -> impl Iterator<Item = (&'m str, &'m str)> {
+fn outside_quotes<'m>(
+    message: &'m str,
+    separator: &'m str,
+) -> impl Iterator<Item = (&'m str, &'m str)> {
     let mut quoted = false;
     let mut escaped = false;
     message.char_indices().filter_map(move |(at, character)| {
@@ -74,11 +79,14 @@ fn outside_quotes<'m>(message: &'m str, separator: &'m str) -> impl Iterator<Ite
     })
 }
 
-/// Writes the first letter in lower case, because help is no separate sentence. An acronym stays in upper case.
+/// Writes the first letter in lower case, because help is no separate sentence. An acronym stays in
+/// upper case.
 fn lower_first(text: &str) -> String {
     let mut characters = text.chars();
     match (characters.next(), characters.next()) {
-        (Some(first), Some(second)) if first.is_ascii_uppercase() && second.is_ascii_lowercase() => {
+        (Some(first), Some(second))
+            if first.is_ascii_uppercase() && second.is_ascii_lowercase() =>
+        {
             format!("{}{}", first.to_ascii_lowercase(), text.get(1..).unwrap_or_default())
         }
         _ => text.to_owned(),
@@ -91,7 +99,8 @@ mod tests {
 
     #[test]
     fn type_message_is_split_into_problem_and_fix() {
-        let read = Sentence::read("Invalid value: true: write a string; this is a boolean [type]", "type");
+        let read =
+            Sentence::read("Invalid value: true: write a string; this is a boolean [type]", "type");
         assert_eq!(read.what, "Invalid value: true: this is a boolean");
         assert_eq!(read.help.as_deref(), Some("write a string"));
     }
@@ -109,8 +118,16 @@ mod tests {
                 "Forbidden: can't shrink from 5 to 3: members would stay",
                 Some("write 5 or more"),
             ),
-            ("Required value: write \"backup: {}\" [r]", "Required value", Some("write \"backup: {}\"")),
-            ("Invalid value: \"x\": must be above 0 [r]", "Invalid value: \"x\": must be above 0", None),
+            (
+                "Required value: write \"backup: {}\" [r]",
+                "Required value",
+                Some("write \"backup: {}\""),
+            ),
+            (
+                "Invalid value: \"x\": must be above 0 [r]",
+                "Invalid value: \"x\": must be above 0",
+                None,
+            ),
             (r#"Invalid value: "a\"; b": no"#, r#"Invalid value: "a\"; b": no"#, None),
             (
                 r#"Invalid value: "x": has no port; etcd rejects a URL without one, write e.g. "x:2380" [r]"#,
@@ -123,11 +140,16 @@ mod tests {
                 None,
             ),
             (
-                "would be rejected: spec.a: Required value: write a name; a pod without it can't start [r]",
+                "would be rejected: spec.a: Required value: write a name; a pod without it can't \
+                 start [r]",
                 "would be rejected: spec.a: Required value",
                 Some("write a name; a pod without it can't start"),
             ),
-            ("Invalid value: is broken. DNS says so", "Invalid value: is broken", Some("DNS says so")),
+            (
+                "Invalid value: is broken. DNS says so",
+                "Invalid value: is broken",
+                Some("DNS says so"),
+            ),
         ] {
             let read = Sentence::read(message, "r");
             assert_eq!((read.what.as_str(), read.help.as_deref()), (what, help));

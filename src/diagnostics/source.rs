@@ -2,8 +2,8 @@
 
 use crate::manifest::Span;
 
-/// Distance, in bytes, between positions whose number of preceding characters is stored. Thus a column in a line of a
-/// megabyte is found without counting the megabyte.
+/// Distance, in bytes, between positions whose number of preceding characters is stored. Thus a
+/// column in a line of a megabyte is found without counting the megabyte.
 const CHECKPOINT_BYTES: usize = 4096;
 
 /// A text with a name.
@@ -115,7 +115,11 @@ mod tests {
         let source = Source::new("x", format!("short\n{line}\nä"));
         let start = "short\n".len();
         for (count, (at, _)) in line.char_indices().enumerate().step_by(997) {
-            assert_eq!(source.position(start + at), Position { line: 2, column: count + 1 }, "{at}");
+            assert_eq!(
+                source.position(start + at),
+                Position { line: 2, column: count + 1 },
+                "{at}"
+            );
         }
 
         let end = Position { line: 2, column: 4 * 3 * CHECKPOINT_BYTES + 1 };

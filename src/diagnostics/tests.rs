@@ -58,8 +58,8 @@ fn value_is_underlined_at_its_position() {
 
 #[test]
 fn a_finding_reads_like_a_compilers() {
-    let text =
-        "x: &tls\n  serverTLSSecretRef: {}\nspec:\n  peerUrlTls: *tls\n  urls: [\"http://\u{202e}ü\", b]\n";
+    let text = "x: &tls\n  serverTLSSecretRef: {}\nspec:\n  peerUrlTls: *tls\n  urls: \
+                [\"http://\u{202e}ü\", b]\n";
     assert_eq!(
         shown(text, "spec.urls[0]"),
         "\
@@ -96,7 +96,13 @@ fn a_whole_text_shows_every_finding() {
     let file = manifest::read(text);
     let part = file.documents[0].root(text);
     let findings = ["spec.replicas", "spec.labels[a]"].map(|field| {
-        Finding::of_field(Level::Error, "some-rule", field, "Invalid value: no", part.at_field(field))
+        Finding::of_field(
+            Level::Error,
+            "some-rule",
+            field,
+            "Invalid value: no",
+            part.at_field(field),
+        )
     });
     assert_eq!(
         annotated(&source, &findings, Style::PLAIN),

@@ -11,19 +11,21 @@ use std::ops::{Range, RangeInclusive};
 
 /// Maximum width of a line if the output is no terminal, in columns.
 const DEFAULT_WIDTH: usize = 140;
-/// Limits of the width, in columns. A narrower line shows nothing useful, and a wider one is too long to read.
+/// Limits of the width, in columns. A narrower line shows nothing useful, and a wider one is too
+/// long to read.
 const WIDTH_RANGE: RangeInclusive<usize> = 40..=280;
 
-/// Number of bytes of a line that the renderer gets on each side of the underlined text. These bytes fill the maximum width
-/// even if a character of four bytes takes two columns. With whole lines, rendering a thousand findings in a line of a
-/// megabyte takes a minute.
+/// Number of bytes of a line that the renderer gets on each side of the underlined text. These
+/// bytes fill the maximum width even if a character of four bytes takes two columns. With whole
+/// lines, rendering a thousand findings in a line of a megabyte takes a minute.
 const CONTEXT_BYTES: usize = 560;
 
-/// Maximum length of underlined text, in bytes. The beginning is enough to recognize a longer value.
+/// Maximum length of underlined text, in bytes. The beginning is enough to recognize a longer
+/// value.
 const UNDERLINED_MAX: usize = 1024;
 
-/// Maximum distance, in bytes, from a value to an alias of the value. An alias farther away is named but not
-/// shown.
+/// Maximum distance, in bytes, from a value to an alias of the value. An alias farther away is
+/// named but not shown.
 const ALIAS_DISTANCE_MAX: usize = 8 * 1024;
 
 /// Colours and width of the output.
@@ -39,18 +41,20 @@ impl Style {
     /// With colours, as ANSI escapes.
     pub const COLOURED: Self = Self { coloured: true, width: DEFAULT_WIDTH };
 
-    /// Adapts the style to a terminal with this number of columns. Longer lines are cut around the underlined text, so
-    /// that the terminal doesn't wrap a line and each mark stays below the marked text.
+    /// Adapts the style to a terminal with this number of columns. Longer lines are cut around the
+    /// underlined text, so that the terminal doesn't wrap a line and each mark stays below the
+    /// marked text.
     pub fn for_terminal(self, columns: usize) -> Self {
         Self { width: columns.clamp(*WIDTH_RANGE.start(), *WIDTH_RANGE.end()), ..self }
     }
 }
 
-/// Renders one finding: what is wrong, the line with the value underlined, and the help. The text ends without a line
-/// break.
+/// Renders one finding: what is wrong, the line with the value underlined, and the help. The text
+/// ends without a line break.
 pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
-    let title =
-        snippet_level(finding.level).primary_title(escaped(&finding.message)).id(escaped(&finding.rule));
+    let title = snippet_level(finding.level)
+        .primary_title(escaped(&finding.message))
+        .id(escaped(&finding.rule));
     let mut group = match finding.place {
         Some(place) => title.element(snippet(source, place)),
         None => title.element(Origin::path(escaped(&source.name))),
@@ -70,10 +74,12 @@ pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
     }
 }
 
-/// Corrects the column in the line below the title. The renderer only gets a part of the line, and counts from the start of that part.
+/// Corrects the column in the line below the title. The renderer only gets a part of the line, and
+/// counts from the start of that part.
 fn correct_column(mut shown: String, Position { line, column }: Position) -> String {
     let below = shown.find('\n').map_or(0, |title| title + 1);
-    let end = shown.get(below..).and_then(|rest| rest.find('\n')).map_or(shown.len(), |at| below + at);
+    let end =
+        shown.get(below..).and_then(|rest| rest.find('\n')).map_or(shown.len(), |at| below + at);
     let mark = format!(":{line}:");
     if let Some(at) = shown.get(below..end).and_then(|place| place.rfind(&mark)) {
         let digits = below + at + mark.len();
@@ -95,8 +101,10 @@ pub fn annotated(source: &Source, findings: &[Finding], style: Style) -> String 
     });
 
     let worst = findings.iter().map(|finding| finding.level).min().unwrap_or(Level::Warning);
-    let snippet =
-        Snippet::source(excerpt.text.as_str()).line_start(excerpt.line).fold(false).annotations(marks);
+    let snippet = Snippet::source(excerpt.text.as_str())
+        .line_start(excerpt.line)
+        .fold(false)
+        .annotations(marks);
     renderer(style).render(&[Group::with_level(snippet_level(worst)).element(snippet)])
 }
 
@@ -121,12 +129,17 @@ fn renderer(style: Style) -> Renderer {
     renderer.term_width(style.width).decor_style(DecorStyle::Ascii)
 }
 
-/// Returns the lines of a value, with the value underlined. Also underlines a nearby alias of the value.
+/// Returns the lines of a value, with the value underlined. Also underlines a nearby alias of the
+/// value.
 fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'static>> {
     let value = clipped(source, place.span);
     let mut marks = vec![(AnnotationKind::Primary, value, place.missing.then_some("missing here"))];
     if let Some(alias) = place.alias.filter(|alias| is_near(place.span, *alias)) {
-        marks.push((AnnotationKind::Context, clipped(source, alias), Some("comes here by this alias")));
+        marks.push((
+            AnnotationKind::Context,
+            clipped(source, alias),
+            Some("comes here by this alias"),
+        ));
     }
 
     let first = marks.iter().map(|(_, span, _)| span.start).min().unwrap_or_default();
@@ -153,7 +166,8 @@ fn describe_far_alias(source: &Source, place: Location) -> Option<String> {
     Some(format!("the alias at line {line}, column {column} brings it in"))
 }
 
-/// Limits a span to the text and to the maximum length. Moves a span after the last line to the end of that line.
+/// Limits a span to the text and to the maximum length. Moves a span after the last line to the end
+/// of that line.
 fn clipped(source: &Source, span: Span) -> Span {
     let text = source.text();
     let end = text.trim_end().len();
@@ -252,7 +266,9 @@ mod tests {
         let line = format!("{}VALUE{}", "x ".repeat(200), " y".repeat(200));
         let source = Source::new("a.yaml", line);
         let finding = finding(&source, Span::new(400, 405), None);
-        for (columns, widest) in [(10, 40), (60, 60), (100, 100), (140, 140), (200, 200), (5000, 280)] {
+        for (columns, widest) in
+            [(10, 40), (60, 60), (100, 100), (140, 140), (200, 200), (5000, 280)]
+        {
             let shown = render(&source, &finding, Style::PLAIN.for_terminal(columns));
             let line = shown.lines().find(|line| line.starts_with("1 | ")).unwrap();
             let length = line.chars().count();
@@ -267,7 +283,10 @@ mod tests {
         let span = Span::new(3, 3 + MEGABYTE);
         let shown = clipped(&source, span);
         assert_eq!(shown, Span::new(3, 3 + UNDERLINED_MAX));
-        assert_eq!(surrounding_lines(&source, shown), Span::new(0, 3 + UNDERLINED_MAX + CONTEXT_BYTES));
+        assert_eq!(
+            surrounding_lines(&source, shown),
+            Span::new(0, 3 + UNDERLINED_MAX + CONTEXT_BYTES)
+        );
 
         let shown = render(&source, &finding(&source, span, None), Style::PLAIN);
         assert!(shown.contains("a.json:1:4\n"), "{shown}");
@@ -284,7 +303,10 @@ mod tests {
         let alias = source.text().len() - 3;
         let finding = finding(&source, Span::new(6, 11), Some(Span::new(alias, alias + 2)));
         let shown = render(&source, &finding, Style::PLAIN);
-        let note = format!("  = note: the alias at line {}, column 4 brings it in\n", ALIAS_DISTANCE_MAX + 2);
+        let note = format!(
+            "  = note: the alias at line {}, column 4 brings it in\n",
+            ALIAS_DISTANCE_MAX + 2
+        );
 
         assert!(shown.contains("a.yaml:1:7\n"), "{shown}");
         assert!(shown.contains(&note), "{shown}");

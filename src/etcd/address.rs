@@ -1,7 +1,8 @@
 //! Parses and compares peer and client URLs in the same way as etcd and DNS resolvers.
 //!
-//! etcd reads a URL with Go's `net/url`, which takes the text as written. The crate `url` follows the URL standard of
-//! browsers, which repairs the text first. With that crate, the rules would validate a different URL than etcd gets:
+//! etcd reads a URL with Go's `net/url`, which takes the text as written. The crate `url` follows
+//! the URL standard of browsers, which repairs the text first. With that crate, the rules would
+//! validate a different URL than etcd gets:
 //!
 //! | text | `net/url` | `url` |
 //! |---|---|---|
@@ -11,7 +12,8 @@
 //! | `http://%68:1`, `http:h:1` | an error, or no host | the same as `http://h:1` |
 //! | `http://xn--a.example:1` | keeps the host | an error |
 //!
-//! `Host::parse` repairs hosts in the same way, so only the type comes from `url`. `std::net` parses IP addresses.
+//! `Host::parse` repairs hosts in the same way, so only the type comes from `url`. `std::net`
+//! parses IP addresses.
 
 use super::fault::{Fault, URL_MAX};
 use super::names::{LABEL_MAX, is_rfc1123_subdomain};
@@ -21,7 +23,8 @@ use std::hash::{Hash, Hasher};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use url::Host;
 
-/// A URL that has a scheme, a host and optionally a port, and nothing else. Two addresses are equal if they have the same scheme and the same [`Place`].
+/// A URL that has a scheme, a host and optionally a port, and nothing else. Two addresses are equal
+/// if they have the same scheme and the same [`Place`].
 #[derive(Clone, Debug)]
 pub struct Address {
     /// Whether the scheme is `https`; otherwise the scheme is `http`.
@@ -41,21 +44,27 @@ impl Address {
         }
     }
 
-    /// The fast path for a valid URL with a port, which nearly every URL is. A valid host and port leave no room for any other fault.
+    /// The fast path for a valid URL with a port, which nearly every URL is. A valid host and port
+    /// leave no room for any other fault.
     fn read_usual(text: &str) -> Option<Self> {
         let secure = text.strip_prefix("https://");
         let authority = secure.or_else(|| text.strip_prefix("http://"))?;
         let colon = authority.bytes().rposition(|byte| byte == b':')?;
         let host = authority.get(..colon)?;
         let port = authority.get(colon + 1..)?;
-        Some(Self { https: secure.is_some(), port: Some(read_port(port).ok()?), host: read_host(host).ok()? })
+        Some(Self {
+            https: secure.is_some(),
+            port: Some(read_port(port).ok()?),
+            host: read_host(host).ok()?,
+        })
     }
 
     fn read_any(text: &str) -> Result<Self, Fault> {
         check_characters(text)?;
         let (scheme, rest) = text.split_once("://").ok_or(Fault::NoScheme)?;
         let https = read_scheme(scheme)?;
-        let (authority, tail) = rest.split_at(rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len()));
+        let (authority, tail) =
+            rest.split_at(rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len()));
         check_tail(tail)?;
 
         if authority.contains('@') {
@@ -75,8 +84,12 @@ impl Address {
         Ok(address)
     }
 
-    /// Parses a URL with `read`, and allows underscores in its host, as etcd does. Docker Compose creates such names.
-    pub(crate) fn with_underscores(text: &str, read: fn(&str) -> Result<Self, Fault>) -> Result<Self, Fault> {
+    /// Parses a URL with `read`, and allows underscores in its host, as etcd does. Docker Compose
+    /// creates such names.
+    pub(crate) fn with_underscores(
+        text: &str,
+        read: fn(&str) -> Result<Self, Fault>,
+    ) -> Result<Self, Fault> {
         let fault = match read(text) {
             Err(fault @ Fault::NotName(_)) => fault,
             other => return other,
@@ -95,7 +108,9 @@ impl Address {
         match &self.host {
             Host::Domain(name) => ComparableHost::Name(name.strip_suffix('.').unwrap_or(name)),
             Host::Ipv4(ip) => ComparableHost::V4(*ip),
-            Host::Ipv6(ip) => ip.to_ipv4_mapped().map_or(ComparableHost::V6(*ip), ComparableHost::V4),
+            Host::Ipv6(ip) => {
+                ip.to_ipv4_mapped().map_or(ComparableHost::V6(*ip), ComparableHost::V4)
+            }
         }
     }
 
@@ -104,7 +119,9 @@ impl Address {
         match self.comparable_host() {
             ComparableHost::V4(ip) => unreachable_v4(ip),
             ComparableHost::V6(ip) => unreachable_v6(ip),
-            ComparableHost::Name(name) => is_local_name(name).then_some("a name of the machine itself"),
+            ComparableHost::Name(name) => {
+                is_local_name(name).then_some("a name of the machine itself")
+            }
         }
     }
 
@@ -134,8 +151,8 @@ impl fmt::Display for Address {
     }
 }
 
-/// Returns the canonical spelling of a URL: no surrounding white space, scheme and host in lower case, no lone `/`
-/// after the authority. Returns `None` if the text is invalid in any other way.
+/// Returns the canonical spelling of a URL: no surrounding white space, scheme and host in lower
+/// case, no lone `/` after the authority. Returns `None` if the text is invalid in any other way.
 pub fn canonical(text: &str) -> Option<String> {
     let trimmed = text.trim();
     let bare = trimmed.strip_suffix('/').unwrap_or(trimmed);
@@ -174,8 +191,8 @@ impl PartialOrd for Address {
     }
 }
 
-/// Where a URL leads: a host and a port. The scheme, upper case, a trailing dot and the spelling of an IPv6 address make
-/// no difference. A missing port differs from every port, as in the CRD.
+/// Where a URL leads: a host and a port. The scheme, upper case, a trailing dot and the spelling of
+/// an IPv6 address make no difference. A missing port differs from every port, as in the CRD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Place<'a> {
     host: ComparableHost<'a>,
@@ -318,7 +335,10 @@ fn split_port(authority: &str) -> Result<(&str, Option<&str>), Fault> {
         let (host, port) = authority.split_at(end + 1);
         return match port {
             "" => Ok((host, None)),
-            port => port.strip_prefix(':').map(|port| (host, Some(port))).ok_or_else(|| not_ipv6(authority)),
+            port => port
+                .strip_prefix(':')
+                .map(|port| (host, Some(port)))
+                .ok_or_else(|| not_ipv6(authority)),
         };
     }
     if authority.starts_with('[') {
@@ -350,8 +370,8 @@ fn read_port(text: &str) -> Result<u16, Fault> {
     }
 }
 
-/// Parses a host: an IPv6 address in brackets, an IPv4 address of four numbers, or a DNS name, which is converted to
-/// lower case.
+/// Parses a host: an IPv6 address in brackets, an IPv4 address of four numbers, or a DNS name,
+/// which is converted to lower case.
 fn read_host(text: &str) -> Result<Host<String>, Fault> {
     let shown = || crate::text::shortened(text, 64);
     if text.is_empty() {
@@ -373,7 +393,8 @@ fn read_host(text: &str) -> Result<Host<String>, Fault> {
 fn ends_in_a_number(name: &str) -> bool {
     let name = name.strip_suffix('.').unwrap_or(name);
     let last = name.as_bytes().rsplit(|byte| *byte == b'.').next().unwrap_or_default();
-    matches!(last, [b'0', b'x' | b'X', ..]) || (!last.is_empty() && last.iter().all(u8::is_ascii_digit))
+    matches!(last, [b'0', b'x' | b'X', ..])
+        || (!last.is_empty() && last.iter().all(u8::is_ascii_digit))
 }
 
 fn is_host_name(name: &str) -> bool {
@@ -400,7 +421,12 @@ mod tests {
     fn read_follows_go_where_the_url_crate_differs() {
         for (text, by_go, by_url_crate, is_accepted) in [
             ("http://h:2380", Some("h:2380"), Some("h:2380/"), true),
-            ("http://[2001:db8::1]:2380", Some("[2001:db8::1]:2380"), Some("[2001:db8::1]:2380/"), true),
+            (
+                "http://[2001:db8::1]:2380",
+                Some("[2001:db8::1]:2380"),
+                Some("[2001:db8::1]:2380/"),
+                true,
+            ),
             ("http://h", Some("h"), Some("h/"), true),
             ("http://h:80", Some("h:80"), Some("h/"), true),
             ("https://h:443", Some("h:443"), Some("h/"), true),
@@ -409,7 +435,12 @@ mod tests {
             ("http://h:1/a/..", Some("h:1/a/.."), Some("h:1/"), false),
             ("http://127.1:1", Some("127.1:1"), Some("127.0.0.1:1/"), false),
             ("http://010.0.0.1:1", Some("010.0.0.1:1"), Some("8.0.0.1:1/"), false),
-            ("http://bücher.example:1", Some("bücher.example:1"), Some("xn--bcher-kva.example:1/"), false),
+            (
+                "http://bücher.example:1",
+                Some("bücher.example:1"),
+                Some("xn--bcher-kva.example:1/"),
+                false,
+            ),
             ("http:h:1", Some(""), Some("h:1/"), false),
             ("http:///h:1", Some("/h:1"), Some("h:1/"), false),
             ("http://%68:1", None, Some("h:1/"), false),
@@ -443,7 +474,11 @@ mod tests {
             ("http://xn--a.example:1", "http://xn--a.example:1"),
             ("http://[::FFFF:0a00:1]:2380", "http://[::ffff:10.0.0.1]:2380"),
         ] {
-            assert_eq!(Address::read(text).map(|a| a.to_string()), Ok(canonical.to_owned()), "{text}");
+            assert_eq!(
+                Address::read(text).map(|a| a.to_string()),
+                Ok(canonical.to_owned()),
+                "{text}"
+            );
         }
     }
 
@@ -509,7 +544,9 @@ mod tests {
 
     #[test]
     fn spellings_of_one_place_are_equal() {
-        let same = |a: &str, b: &str| Address::read(a).unwrap().place() == Address::read(b).unwrap().place();
+        let same = |a: &str, b: &str| {
+            Address::read(a).unwrap().place() == Address::read(b).unwrap().place()
+        };
         assert!(same("http://h:1", "https://H.:1"));
         assert!(same("http://[::ffff:10.0.0.1]:1", "http://10.0.0.1:1"));
         assert!(same("http://[2001:db8::1]:1", "http://[2001:DB8:0:0::1]:1"));

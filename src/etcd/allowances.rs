@@ -1,4 +1,5 @@
-//! What the administrator allows an Etcd's pods. The controller leaves out everything else, and admission warns of that.
+//! What the administrator allows an Etcd's pods. The controller leaves out everything else, and
+//! admission warns of that.
 
 use serde_json::Value;
 
@@ -7,7 +8,8 @@ use super::namespaces::Namespaces;
 use crate::text::phrase::{Phrase, bare, phrase, quote};
 
 /// The types of volumes that give a pod nothing but objects of its own namespace.
-pub(crate) const VOLUME_TYPES: [&str; 5] = ["configMap", "downwardAPI", "emptyDir", "projected", "secret"];
+pub(crate) const VOLUME_TYPES: [&str; 5] =
+    ["configMap", "downwardAPI", "emptyDir", "projected", "secret"];
 
 /// Which directories the provider `Local` may use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -26,7 +28,9 @@ impl LocalStores {
     pub(crate) fn allows(self, container: &str, namespace: &str) -> bool {
         match self {
             Self::Exclusive => true,
-            Self::Namespace => container.split('.').next() == Some(namespace) && !container.contains('/'),
+            Self::Namespace => {
+                container.split('.').next() == Some(namespace) && !container.contains('/')
+            }
             Self::None => false,
         }
     }
@@ -54,11 +58,18 @@ impl Default for Allowances {
 }
 
 impl Allowances {
-    /// Says why the pods of an Etcd don't run as an account. The namespace is empty if a manifest names no namespace.
-    pub(crate) fn refuse_account(&self, namespace: &str, etcd: &str, account: &str) -> Option<Phrase> {
+    /// Says why the pods of an Etcd don't run as an account. The namespace is empty if a manifest
+    /// names no namespace.
+    pub(crate) fn refuse_account(
+        &self,
+        namespace: &str,
+        etcd: &str,
+        account: &str,
+    ) -> Option<Phrase> {
         let is_allowed = self.service_accounts.iter().any(|allowed| {
             let (place, name) = allowed.split_once('/').unwrap_or(("*", allowed));
-            (namespace.is_empty() || ["*", namespace].contains(&place)) && ["*", account].contains(&name)
+            (namespace.is_empty() || ["*", namespace].contains(&place))
+                && ["*", account].contains(&name)
         });
         if is_allowed {
             return None;
@@ -66,7 +77,8 @@ impl Allowances {
 
         let slash = if namespace.is_empty() { "" } else { "/" };
         Some(phrase!(
-            "spec.serviceAccountName: the pods run as {}, until the controller's --service-accounts allows {}{}{}",
+            "spec.serviceAccountName: the pods run as {}, until the controller's \
+             --service-accounts allows {}{}{}",
             bare(etcd),
             bare(namespace),
             slash,

@@ -1,17 +1,23 @@
-//! The table of the annotations of an Etcd. Admission checks names and values by this table, which also generates the reference.
+//! The table of the annotations of an Etcd. Admission checks names and values by this table, which
+//! also generates the reference.
 
 use jiff::Timestamp;
 
-use super::{ALLOW_QUORUM_LOSS, DEFRAGMENT, DELETION_PROTECTION, LEAD, RESTART, RESTORE, RESTORE_PREFIX};
+use super::{
+    ALLOW_QUORUM_LOSS, DEFRAGMENT, DELETION_PROTECTION, LEAD, RESTART, RESTORE, RESTORE_PREFIX,
+};
 use crate::text::typos::is_similar;
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";
-/// Annotation with the number of members of a cluster that etcd-druid has hibernated. The status loses that number.
+/// Annotation with the number of members of a cluster that etcd-druid has hibernated. The status
+/// loses that number.
 pub(crate) const HIBERNATED_REPLICAS: &str = "etcd-warden.dev/hibernated-replicas";
-/// Annotation that, with the value `"true"`, says that the members of the source cluster were removed by hand.
+/// Annotation that, with the value `"true"`, says that the members of the source cluster were
+/// removed by hand.
 pub(crate) const SOURCES_REMOVED: &str = "etcd-warden.dev/sources-removed";
-/// Annotation with the source members that may leave although nothing proves that the other members have the same data.
+/// Annotation with the source members that may leave although nothing proves that the other members
+/// have the same data.
 pub(crate) const ALLOW_SOURCE_REMOVAL: &str = "etcd-warden.dev/allow-source-removal";
 
 /// Parses the value of [`ALLOW_SOURCE_REMOVAL`].
@@ -66,7 +72,8 @@ pub struct Annotation {
     pub values: &'static str,
     /// What the annotation does, in Markdown.
     pub effect: &'static str,
-    /// Whether only etcd-warden's controller acts on the annotation. Otherwise the admission server does.
+    /// Whether only etcd-warden's controller acts on the annotation. Otherwise the admission server
+    /// does.
     pub needs_controller: bool,
     /// Whether a value is valid.
     pub(crate) accepts: fn(&str) -> bool,
@@ -88,17 +95,19 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: DELETION_PROTECTION,
         values: SWITCH_VALUES,
-        effect: "`\"true\"` [rejects the deletion](rules/deletion-protected.md) of the Etcd. `\"false\"` allows it, even with \
-                 `--deletion-protection`.",
+        effect: "`\"true\"` [rejects the deletion](rules/deletion-protected.md) of the Etcd. \
+                 `\"false\"` allows it, even with `--deletion-protection`.",
         needs_controller: false,
         accepts: is_switch,
     },
     Annotation {
         name: ALLOW_QUORUM_LOSS,
         values: SWITCH_VALUES,
-        effect: "`\"true\"` lets you [hibernate or delete a joined Etcd](rule-details.md#hibernate-or-delete-a-joined-etcd), and remove \
-                 its finalizer `etcd-warden.dev/leave`, although the combined cluster loses its quorum. The controller then \
-                 stops members [whose votes others need](operate.md#stop-an-etcd-that-shares-its-cluster), and stops waiting for \
+        effect: "`\"true\"` lets you [hibernate or delete a joined \
+                 Etcd](rule-details.md#hibernate-or-delete-a-joined-etcd), and remove its \
+                 finalizer `etcd-warden.dev/leave`, although the combined cluster loses its \
+                 quorum. The controller then stops members [whose votes others \
+                 need](operate.md#stop-an-etcd-that-shares-its-cluster), and stops waiting for \
                  members that can't leave.",
         needs_controller: false,
         accepts: is_switch,
@@ -106,32 +115,36 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: SOURCES_REMOVED,
         values: SWITCH_VALUES,
-        effect: "`\"true\"` ends a migration under etcd-druid 0.38, after you have removed all members of the source cluster by \
-                 hand. The Etcd then counts as alone in its cluster. etcd-warden's controller sees that by itself.",
+        effect: "`\"true\"` ends a migration under etcd-druid 0.38, after you have removed all \
+                 members of the source cluster by hand. The Etcd then counts as alone in its \
+                 cluster. etcd-warden's controller sees that by itself.",
         needs_controller: false,
         accepts: is_switch,
     },
     Annotation {
         name: ALLOW_SOURCE_REMOVAL,
         values: "names of source members, such as \"old-0,old-1\"",
-        effect: "Lets these members leave once the spec no longer lists them, even if [their data differs, or can't be \
-                 compared](members-differ.md).",
+        effect: "Lets these members leave once the spec no longer lists them, even if [their data \
+                 differs, or can't be compared](members-differ.md).",
         needs_controller: true,
-        accepts: |value| !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*"),
+        accepts: |value| {
+            !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*")
+        },
     },
     Annotation {
         name: COMPARE,
         values: "\"keys\" or \"allow-pause\"",
-        effect: "[Compares all voters](members-differ.md#request-a-comparison) of a joined Etcd, until its source has left. \
-                 `\"allow-pause\"` adds etcd's own hash, during which each member in turn stops serving.",
+        effect: "[Compares all voters](members-differ.md#request-a-comparison) of a joined Etcd, \
+                 until its source has left. `\"allow-pause\"` adds etcd's own hash, during which \
+                 each member in turn stops serving.",
         needs_controller: true,
         accepts: |value| value == "keys" || value == ALLOW_PAUSE,
     },
     Annotation {
         name: HIBERNATED_REPLICAS,
         values: "the number of members, such as \"3\"",
-        effect: "`/mutate` writes it when you hibernate a cluster of etcd-druid. The cluster [can't \
-                 wake](rules/replicas-no-shrink.md) with fewer members.",
+        effect: "`/mutate` writes it when you hibernate a cluster of etcd-druid. The cluster \
+                 [can't wake](rules/replicas-no-shrink.md) with fewer members.",
         needs_controller: false,
         accepts: |value| value.parse::<u32>().is_ok(),
     },
@@ -146,7 +159,8 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: RESTORE_PREFIX,
         values: "a path in the store's container, without \"..\"",
-        effect: "With `etcd-warden.dev/restore`: the prefix of the backup, if it is that of another Etcd.",
+        effect: "With `etcd-warden.dev/restore`: the prefix of the backup, if it is that of \
+                 another Etcd.",
         needs_controller: true,
         accepts: |value| value.split('/').all(|part| part != ".."),
     },
@@ -160,7 +174,8 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: DEFRAGMENT,
         values: TIME_VALUES,
-        effect: "[Defragments](operations.md#defragment) all members, unless this time is over an hour ago.",
+        effect: "[Defragments](operations.md#defragment) all members, unless this time is over an \
+                 hour ago.",
         needs_controller: true,
         accepts: is_time,
     },
@@ -174,23 +189,24 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: CLIENT_CA_OVERLAP,
         values: "a duration of up to 30d, such as \"10m\"",
-        effect: "How long clients have to [change over to another source of certificates](tls.md#change-the-source-of-client-certificates). \
-                 Default: 1h.",
+        effect: "How long clients have to [change over to another source of \
+                 certificates](tls.md#change-the-source-of-client-certificates). Default: 1h.",
         needs_controller: true,
         accepts: |value| overlap_seconds(value).is_some(),
     },
     Annotation {
         name: TAKEOVER,
         values: "the id of the cluster, in hexadecimal",
-        effect: "[Takes the cluster over](takeover.md) from etcd-druid. `etcd-warden takeover` writes \
-                 it, after checks that the controller can't do.",
+        effect: "[Takes the cluster over](takeover.md) from etcd-druid. `etcd-warden takeover` \
+                 writes it, after checks that the controller can't do.",
         needs_controller: true,
         accepts: |value| u64::from_str_radix(value, 16).is_ok(),
     },
     Annotation {
         name: HAND_BACK,
         values: SWITCH_VALUES,
-        effect: "`\"true\"` [leaves the cluster to etcd-druid](takeover.md#hand-it-back). `etcd-warden hand-back` writes it.",
+        effect: "`\"true\"` [leaves the cluster to etcd-druid](takeover.md#hand-it-back). \
+                 `etcd-warden hand-back` writes it.",
         needs_controller: true,
         accepts: is_switch,
     },

@@ -16,8 +16,8 @@ pub struct BackupPlace {
 }
 
 impl BackupPlace {
-    /// Returns the place of an Etcd's backups. `None` if the Etcd has no store, or shares its cluster with another
-    /// Etcd: both back up the same data then, and may use the same place.
+    /// Returns the place of an Etcd's backups. `None` if the Etcd has no store, or shares its
+    /// cluster with another Etcd: both back up the same data then, and may use the same place.
     pub fn of(etcd: &Etcd<'_>, namespace: &str) -> Option<Self> {
         let spec = etcd.spec.get()?;
         let store = spec.backup.get()?.store.get()?;
@@ -33,15 +33,20 @@ impl BackupPlace {
         };
         Some(Self {
             store: kind,
-            endpoint: store.endpoint_override.text().unwrap_or_default().trim_end_matches('/').to_owned(),
+            endpoint: store
+                .endpoint_override
+                .text()
+                .unwrap_or_default()
+                .trim_end_matches('/')
+                .to_owned(),
             secret: secret.map(|name| (namespace.to_owned(), name.to_owned())),
             container: store.container.text()?.to_owned(),
             prefix: store.prefix.text()?.trim_matches('/').to_owned(),
         })
     }
 
-    /// Whether both places are in one bucket, and one prefix begins with the other. etcd-backup-restore then lists
-    /// the snapshots of both.
+    /// Whether both places are in one bucket, and one prefix begins with the other.
+    /// etcd-backup-restore then lists the snapshots of both.
     pub fn overlaps(&self, other: &Self) -> bool {
         self.bucket() == other.bucket()
             && self.store != StoreType::Local
@@ -59,14 +64,17 @@ impl BackupPlace {
     }
 }
 
-/// Whether an Etcd joins another cluster, or has joined such a cluster and the other members are still there.
+/// Whether an Etcd joins another cluster, or has joined such a cluster and the other members are
+/// still there.
 fn shares_its_cluster(etcd: &Etcd<'_>) -> bool {
     let config = etcd.spec.get().and_then(|spec| spec.etcd.get());
     let joins = config.is_some_and(|config| !config.bootstrap_with_existing_cluster.is_absent());
     let status = etcd.status.get();
-    let has_joined = status.is_some_and(|status| !status.bootstrap_with_existing_cluster.is_absent());
-    let has_others =
-        status.and_then(|status| status.other_voters.get()).is_some_and(|voters| !voters.is_empty());
+    let has_joined =
+        status.is_some_and(|status| !status.bootstrap_with_existing_cluster.is_absent());
+    let has_others = status
+        .and_then(|status| status.other_voters.get())
+        .is_some_and(|voters| !voters.is_empty());
 
     has_others || ((joins || has_joined) && !status.is_some_and(Status::sources_left))
 }
@@ -94,7 +102,12 @@ mod tests {
 
     #[test]
     fn equal_places_are_certainly_the_same() {
-        let store = json!({"provider": "aws", "container": "b", "prefix": "a/b", "secretRef": {"name": "s"}});
+        let store = json!({
+            "provider": "aws",
+            "container": "b",
+            "prefix": "a/b",
+            "secretRef": {"name": "s"}
+        });
         let store_with = |changes: Value| {
             let mut store = store.clone();
             json_patch::merge(&mut store, &changes);
@@ -102,7 +115,9 @@ mod tests {
         };
 
         let first = of_store("shop", &store);
-        for same in [json!({"provider": "S3"}), json!({"prefix": "/a/b/"}), json!({"endpointOverride": ""})] {
+        for same in
+            [json!({"provider": "S3"}), json!({"prefix": "/a/b/"}), json!({"endpointOverride": ""})]
+        {
             assert_eq!(of_store("shop", &store_with(same.clone())), first, "{same}");
         }
 
@@ -128,7 +143,10 @@ mod tests {
         let joins = json!({"spec": {"etcd": {"bootstrapWithExistingCluster": {}}}});
         assert_eq!(place("shop", &store, &joins), None);
         assert_eq!(place("shop", &store, &json!({"status": {"otherVoters": ["a"]}})), None);
-        assert_eq!(place("shop", &store, &json!({"status": {"bootstrapWithExistingCluster": {}}})), None);
+        assert_eq!(
+            place("shop", &store, &json!({"status": {"bootstrapWithExistingCluster": {}}})),
+            None
+        );
 
         let alone = json!({"status": {
             "bootstrapWithExistingCluster": {},

@@ -11,7 +11,8 @@ use super::backup_place::BackupPlace;
 pub(crate) struct BackupPlaces<P = BackupPlace> {
     /// The names of the Etcds that have their backups at each place.
     names: HashMap<P, BTreeSet<String>>,
-    /// For each place whose prefix begins with a shorter prefix, the name of an Etcd with the shorter prefix.
+    /// For each place whose prefix begins with a shorter prefix, the name of an Etcd with the
+    /// shorter prefix.
     near: HashMap<P, String>,
 }
 
@@ -31,7 +32,8 @@ impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
 
         for places in buckets.values_mut() {
             places.sort_unstable_by_key(|place| P::borrow(place).prefix());
-            // In this order, a prefix is directly followed by all longer prefixes that begin the same way.
+            // In this order, a prefix is directly followed by all longer prefixes that begin the
+            // same way.
             let mut shortest: Option<&BackupPlace> = None;
             for place in places.iter() {
                 match shortest.filter(|shortest| shortest.overlaps(P::borrow(place))) {

@@ -43,7 +43,8 @@ pub(super) fn explain_unknown(list: &str) -> Option<Mistake> {
     // OpenSSL has other names for the same suites.
     let spelt = unknown.to_uppercase().replace('-', "_");
     let nearest = SUITES.iter().min_by_key(|known| {
-        let known = if spelt.contains("WITH") { (**known).to_owned() } else { known.replace("WITH_", "") };
+        let known =
+            if spelt.contains("WITH") { (**known).to_owned() } else { known.replace("WITH_", "") };
         count_typos(&spelt, &known)
     })?;
     let problem = phrase!("etcd knows no cipher suite {}", quote(&unknown));

@@ -1,5 +1,5 @@
-//! The further variables and mounts of a spec that no container gets. With such entries, the author of an Etcd could mislead the agent, or
-//! run other programs than an allowed image's.
+//! The further variables and mounts of a spec that no container gets. With such entries, the author
+//! of an Etcd could mislead the agent, or run other programs than an allowed image's.
 
 use std::path::{Component, Path};
 
@@ -44,7 +44,9 @@ const RESERVED_PATHS: [&str; 22] = [
 
 /// Says why a container doesn't get a variable.
 pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
-    reserved_name(variable).map(|why| why.to_string()).or_else(|| explain_malformed::<EnvVar>(variable))
+    reserved_name(variable)
+        .map(|why| why.to_string())
+        .or_else(|| explain_malformed::<EnvVar>(variable))
 }
 
 /// Says why the name of a variable is reserved.
@@ -56,8 +58,11 @@ pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
 
     let is_reserved = RESERVED_VARIABLES.contains(&name)
         || RESERVED_VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
-    let remedy =
-        if name.starts_with("ETCD_") { ", and etcd's settings belong in spec.etcd.settings" } else { "" };
+    let remedy = if name.starts_with("ETCD_") {
+        ", and etcd's settings belong in spec.etcd.settings"
+    } else {
+        ""
+    };
     is_reserved.then(|| phrase!("the variable {} is reserved{}", quote(name), remedy))
 }
 
@@ -66,11 +71,15 @@ pub(crate) fn malformed_volume(volume: &Value) -> Option<String> {
     explain_malformed::<Volume>(volume)
 }
 
-/// Says why the API server wouldn't accept an entry as a `T`. Such an entry would block every change of the StatefulSet.
+/// Says why the API server wouldn't accept an entry as a `T`. Such an entry would block every
+/// change of the StatefulSet.
 fn explain_malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
     let why = match T::deserialize(entry) {
         Ok(known) => {
-            format!("it has the unknown field {}", quoted(find_unknown_field(entry, &json!(known))?))
+            format!(
+                "it has the unknown field {}",
+                quoted(find_unknown_field(entry, &json!(known))?)
+            )
         }
         Err(error) => escaped(&shortened(&error.to_string(), VALUE_MAX)),
     };
@@ -85,16 +94,19 @@ fn find_unknown_field<'v>(given: &'v Value, known: &Value) -> Option<&'v String>
                 known.get(key).map_or(Some(key), |known| find_unknown_field(value, known))
             })
         }
-        Value::Array(items) => {
-            items.iter().zip(items_of(known)).find_map(|(item, known)| find_unknown_field(item, known))
-        }
+        Value::Array(items) => items
+            .iter()
+            .zip(items_of(known))
+            .find_map(|(item, known)| find_unknown_field(item, known)),
         _ => None,
     }
 }
 
 /// Says why a container doesn't get a mount.
 pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
-    reserved_path(mount).map(|why| why.to_string()).or_else(|| explain_malformed::<VolumeMount>(mount))
+    reserved_path(mount)
+        .map(|why| why.to_string())
+        .or_else(|| explain_malformed::<VolumeMount>(mount))
 }
 
 /// Says why the path of a mount is reserved.
@@ -108,8 +120,9 @@ pub(crate) fn reserved_path(mount: &Value) -> Option<Phrase> {
     let reserved = RESERVED_PATHS
         .iter()
         .find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path));
-    reserved
-        .map(|reserved| phrase!("the mountPath {} overlaps {}, which is reserved", quote(text), *reserved))
+    reserved.map(|reserved| {
+        phrase!("the mountPath {} overlaps {}, which is reserved", quote(text), *reserved)
+    })
 }
 
 /// Lists the fields of an Etcd with a reserved entry, each with the reason.
@@ -135,8 +148,17 @@ mod tests {
     #[test]
     fn slips_are_named_and_left_out() {
         let spec = json!({
-            "volumes": [{"name": "a", "configmap": {}}, {"name": "b", "configMap": {"nmae": "b"}}, {"name": "c", "emptyDir": {"sizeLimit": 1000}}],
-            "etcd": {"env": [{"name": "D", "value": 50}, {"name": "E", "vaule": "50"}, {"name": "F", "value": null}]},
+            "volumes": [
+                {"name": "a", "configmap": {}},
+                {"name": "b", "configMap": {"nmae": "b"}},
+                {"name": "c", "emptyDir": {"sizeLimit": 1000}}
+            ],
+            "etcd": {
+                "env": [
+                    {"name": "D", "value": 50}, {"name": "E", "vaule": "50"},
+                    {"name": "F", "value": null}
+                ]
+            },
         });
         let named: Vec<String> = reserved(&json!({"spec": spec})).map(|(_, why)| why).collect();
         let expected = ["\"configmap\"", "\"nmae\"", "expected a string", "\"vaule\""];
@@ -161,8 +183,12 @@ mod tests {
         ];
 
         assert!(hiding.iter().all(is_reserved));
-        let usual =
-            ["/etc/ssl/certs", "/var/run/secrets/eks.amazonaws.com/serviceaccount", "/library", "/tmp"];
+        let usual = [
+            "/etc/ssl/certs",
+            "/var/run/secrets/eks.amazonaws.com/serviceaccount",
+            "/library",
+            "/tmp",
+        ];
         assert_eq!(usual.into_iter().find(is_reserved), None);
     }
 }

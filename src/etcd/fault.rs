@@ -8,7 +8,8 @@ use crate::text::phrase::{Mistake, phrase, quote, value};
 /// Maximum length of a URL in characters, as in the CRD.
 pub(super) const URL_MAX: usize = 2048;
 
-/// Why a text isn't a valid peer URL or client URL. Displays as the second half of a message: the problem and the fix.
+/// Why a text isn't a valid peer URL or client URL. Displays as the second half of a message: the
+/// problem and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// More than 2,048 characters.
@@ -68,16 +69,18 @@ impl Fault {
             Self::NoScheme => Mistake::new(
                 "doesn't begin with \"http://\" or \"https://\"",
                 phrase!(
-                    "write SCHEME://HOST:{}, with https if the port has TLS, and otherwise with http",
+                    "write SCHEME://HOST:{}, with https if the port has TLS, and otherwise with \
+                     http",
                     usual_port
                 ),
             ),
             Self::Scheme(scheme) => {
                 Mistake::new(phrase!("has the scheme {}", quote(scheme)), "write http or https")
             }
-            Self::UserInfo => {
-                Mistake::new("contains a user before the host", "remove it, because etcd ignores it")
-            }
+            Self::UserInfo => Mistake::new(
+                "contains a user before the host",
+                "remove it, because etcd ignores it",
+            ),
             Self::Path(path) if path == "/" => Mistake::new(
                 phrase!("has the path {}", quote(path)),
                 phrase!(
@@ -91,9 +94,10 @@ impl Fault {
             ),
             Self::Query => Mistake::new("has a query", END_AFTER_PORT),
             Self::Fragment => Mistake::new("has a fragment", END_AFTER_PORT),
-            Self::NoHost => {
-                Mistake::new("has no host", "write the name or the IP address at which other pods reach it")
-            }
+            Self::NoHost => Mistake::new(
+                "has no host",
+                "write the name or the IP address at which other pods reach it",
+            ),
             Self::NoPort(url) => Mistake::new(
                 "has no port, and etcd refuses to start on a URL without one",
                 phrase!("write the port, as in {}", value(quote(&format!("{url}:{usual_port}")))),
@@ -112,7 +116,8 @@ impl Fault {
             ),
             Self::NotIpv4(host) => Mistake::new(
                 phrase!(
-                    "has the host {}, which resolvers read as an IPv4 address but which isn't one in full",
+                    "has the host {}, which resolvers read as an IPv4 address but which isn't one \
+                     in full",
                     quote(host)
                 ),
                 "write four numbers of 0 to 255 without leading zeros, such as \"10.0.0.1\"",

@@ -1,7 +1,8 @@
-//! The `Etcd` resource (`druid.gardener.cloud/v1alpha1`), which is parsed from JSON, and the names that are derived from an Etcd.
+//! The `Etcd` resource (`druid.gardener.cloud/v1alpha1`), which is parsed from JSON, and the names
+//! that are derived from an Etcd.
 //!
-//! The API is etcd-druid's. Objects are parsed leniently: a value of the wrong JSON type becomes [`Field::Wrong`], and
-//! all other fields are still read.
+//! The API is etcd-druid's. Objects are parsed leniently: a value of the wrong JSON type becomes
+//! [`Field::Wrong`], and all other fields are still read.
 
 mod address;
 pub(crate) mod allowances;
@@ -48,13 +49,16 @@ pub(crate) use operator::Operator;
 pub use release::{Minor, NoRelease, Release};
 pub use resource::advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
 pub use resource::backup::{
-    BACKUP_PORT, Backup, Compression, LeaderElection, OwnedBackup, OwnedStore, SnapshotCompaction, Store,
+    BACKUP_PORT, Backup, Compression, LeaderElection, OwnedBackup, OwnedStore, SnapshotCompaction,
+    Store,
 };
 pub use resource::config::{
     AdvertisedUrls, Bootstrap, CLIENT_PORT, ClientService, EtcdConfig, SecretRef, Tls,
 };
 pub(crate) use resource::config::{DEFAULT_QUOTA, METRICS_PORT};
-pub use resource::config::{OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT};
+pub use resource::config::{
+    OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT,
+};
 #[cfg(test)]
 pub(crate) use resource::declared::declared;
 pub use resource::declared::json_name;
@@ -70,13 +74,15 @@ pub(crate) use resource::security::{CERT_MANAGER, DEFAULT_ISSUER_KIND};
 pub use resource::source_member::{OwnedSourceMember, SourceMember};
 pub use resource::status::{Condition, MemberStatus, Snapshot, Status};
 pub use resource::status::{
-    CrossVersionRef, LastError, LastOperation, OwnedCondition, OwnedMemberStatus, OwnedSnapshot, OwnedStatus,
+    CrossVersionRef, LastError, LastOperation, OwnedCondition, OwnedMemberStatus, OwnedSnapshot,
+    OwnedStatus,
 };
 pub use store_type::StoreType;
 
 pub use resource::tuning::{
     Autoscaled, Autoscaling, Compute, ComputeBounds, HealthCheck, OwnedAutoscaling, OwnedCompute,
-    OwnedComputeBounds, OwnedHealthCheck, OwnedStorageBounds, Recommendation, StorageBounds, Upgrade,
+    OwnedComputeBounds, OwnedHealthCheck, OwnedStorageBounds, Recommendation, StorageBounds,
+    Upgrade,
 };
 pub use resource::window::{MaintenanceWindow, OwnedMaintenanceWindow};
 
@@ -89,7 +95,8 @@ pub const KIND: &str = "Etcd";
 /// Plural of the resource, which is used in request paths and webhook configurations.
 pub const RESOURCE: &str = "etcds";
 
-/// Maximum number of members of an Etcd. Each write goes to all members, and etcd advises 7 at most.
+/// Maximum number of members of an Etcd. Each write goes to all members, and etcd advises 7 at
+/// most.
 pub(crate) const REPLICAS_MAX: i64 = 99;
 
 /// Type of the condition that reports the progress of a join.
@@ -99,18 +106,19 @@ pub(crate) const BEFORE_JOINED: &str =
     "before the join is complete (when the condition BootstrappedWithExistingCluster becomes True)";
 /// Type of the condition that is `True` once every source member has left a combined cluster.
 pub const SOURCES_LEFT: &str = "SourcesLeft";
-/// Condition that members are neither joining nor leaving. Only a controller that can remove members writes this condition.
+/// Condition that members are neither joining nor leaving. Only a controller that can remove
+/// members writes this condition.
 pub const SCALE_OPERATION_COMPLETE: &str = "ScaleOperationComplete";
 
 /// Annotation that allows a combined cluster to lose its quorum. Only the value `"true"` counts.
 pub const ALLOW_QUORUM_LOSS: &str = "etcd-warden.dev/allow-quorum-loss";
 /// Name of the custom resource definition.
 pub const DEFINITION: &str = "etcds.druid.gardener.cloud";
-/// Annotation of the custom resource definition that, with the value `"true"`, allows its deletion together with all
-/// clusters.
+/// Annotation of the custom resource definition that, with the value `"true"`, allows its deletion
+/// together with all clusters.
 pub const ALLOW_DELETION: &str = "etcd-warden.dev/allow-deletion";
-/// Annotation that protects an object from deletion (`"true"`), or exempts the object from the server's default protection
-/// (`"false"`).
+/// Annotation that protects an object from deletion (`"true"`), or exempts the object from the
+/// server's default protection (`"false"`).
 pub const DELETION_PROTECTION: &str = "etcd-warden.dev/deletion-protection";
 
 /// The annotation that Gardener writes just before deleting an object.
@@ -121,11 +129,13 @@ pub const RESTART: &str = "etcd-warden.dev/restart";
 pub const DEFRAGMENT: &str = "etcd-warden.dev/defragment";
 /// Annotation with a member that is to lead, and the time of that request.
 pub const LEAD: &str = "etcd-warden.dev/lead";
-/// Annotation with the moment of a backup that a new cluster begins with: `latest`, a time, or `before` a request.
+/// Annotation with the moment of a backup that a new cluster begins with: `latest`, a time, or
+/// `before` a request.
 pub const RESTORE: &str = "etcd-warden.dev/restore";
 /// Annotation with the prefix of the backup to restore, if the backup belongs to another Etcd.
 pub const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";
-/// Finalizer that delays the deletion of a joined Etcd until its members have left the combined cluster.
+/// Finalizer that delays the deletion of a joined Etcd until its members have left the combined
+/// cluster.
 pub const LEAVE_FINALIZER: &str = "etcd-warden.dev/leave";
 /// Finalizer of each Etcd that etcd-druid runs.
 pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";

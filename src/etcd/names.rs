@@ -7,7 +7,8 @@ pub const LABEL_MAX: usize = 63;
 /// Maximum length of an RFC 1123 subdomain.
 const SUBDOMAIN_MAX: usize = 253;
 
-/// Whether a name is an RFC 1123 label: 1 to 63 characters of `a-z 0-9 -`, alphanumeric at both ends.
+/// Whether a name is an RFC 1123 label: 1 to 63 characters of `a-z 0-9 -`, alphanumeric at both
+/// ends.
 pub fn is_rfc1123_label(name: &str) -> bool {
     name.len() <= LABEL_MAX && is_label_text(name.as_bytes())
 }
@@ -27,8 +28,8 @@ pub fn is_dns1035_label(name: &str) -> bool {
     is_rfc1123_label(name) && name.starts_with(|first: char| first.is_ascii_lowercase())
 }
 
-/// Whether a name is an RFC 1123 subdomain: labels joined with dots, 253 characters at most. A label may be longer than
-/// 63 characters, as in Kubernetes' own check.
+/// Whether a name is an RFC 1123 subdomain: labels joined with dots, 253 characters at most. A
+/// label may be longer than 63 characters, as in Kubernetes' own check.
 pub fn is_rfc1123_subdomain(name: &str) -> bool {
     // One pass, since each URL of a review is checked.
     let mut previous = b'.';
@@ -47,8 +48,8 @@ pub fn is_rfc1123_subdomain(name: &str) -> bool {
     name.len() <= SUBDOMAIN_MAX && !matches!(previous, b'.' | b'-')
 }
 
-/// Whether a text is a valid key of a label or an annotation: a name of at most 63 characters of `A-Z a-z 0-9 - _ .`,
-/// alphanumeric at both ends, after an optional subdomain and `/`.
+/// Whether a text is a valid key of a label or an annotation: a name of at most 63 characters of
+/// `A-Z a-z 0-9 - _ .`, alphanumeric at both ends, after an optional subdomain and `/`.
 pub fn is_qualified_name(key: &str) -> bool {
     match key.split_once('/') {
         Some((prefix, name)) => is_rfc1123_subdomain(prefix) && is_qualified_part(name),
@@ -79,8 +80,8 @@ pub struct MemberNames<'a> {
 }
 
 impl MemberNames<'_> {
-    /// Returns the ordinal in a member's name. Returns `None` if the name isn't one of this Etcd's. An ordinal is
-    /// decimal, without leading zeros.
+    /// Returns the ordinal in a member's name. Returns `None` if the name isn't one of this Etcd's.
+    /// An ordinal is decimal, without leading zeros.
     pub fn ordinal(&self, member: &str) -> Option<u64> {
         let rest = match self.prefix {
             Some(prefix) => member.strip_prefix(prefix)?.strip_prefix('-')?,
@@ -100,7 +101,8 @@ impl fmt::Display for MemberNames<'_> {
     }
 }
 
-/// Parses a decimal number without leading zeros. A number that doesn't fit 64 bits counts as `u64::MAX`.
+/// Parses a decimal number without leading zeros. A number that doesn't fit 64 bits counts as
+/// `u64::MAX`.
 pub(crate) fn ordinal(text: &str) -> Option<u64> {
     let is_decimal = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     let is_canonical = is_decimal && (text == "0" || !text.starts_with('0'));
@@ -137,13 +139,18 @@ mod tests {
     fn subdomain_is_labels_with_dots_between() {
         let mut names = vec![String::new()];
         for _ in 0..5 {
-            let longer =
-                names.iter().flat_map(|name| ["a", "0", "-", ".", "A"].map(|end| name.clone() + end));
+            let longer = names
+                .iter()
+                .flat_map(|name| ["a", "0", "-", ".", "A"].map(|end| name.clone() + end));
             names = longer.chain([String::new()]).collect();
         }
 
         for name in names {
-            assert_eq!(is_rfc1123_subdomain(&name), name.split('.').all(is_rfc1123_label), "{name}");
+            assert_eq!(
+                is_rfc1123_subdomain(&name),
+                name.split('.').all(is_rfc1123_label),
+                "{name}"
+            );
         }
     }
 

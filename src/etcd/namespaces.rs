@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 pub(crate) struct Namespaces(BTreeSet<String>);
 
 impl Namespaces {
-    /// The annotation of the controller's Lease that lists the namespaces, so that commands know whose status is outdated.
+    /// The annotation of the controller's Lease that lists the namespaces, so that commands know
+    /// whose status is outdated.
     pub(crate) const ANNOTATION: &str = "etcd-warden.dev/namespaces";
 
     /// Creates the set. An empty list of names stands for all namespaces.

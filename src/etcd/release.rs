@@ -1,10 +1,12 @@
-//! The releases of etcd: their syntax, which release may follow which, and what each release can do.
+//! The releases of etcd: their syntax, which release may follow which, and what each release can
+//! do.
 
 use super::names::ordinal;
 use std::fmt;
 use std::str::FromStr;
 
-/// A minor version of etcd such as 3.6. The minor determines the data format, and most of what etcd can do.
+/// A minor version of etcd such as 3.6. The minor determines the data format, and most of what etcd
+/// can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Minor {
     major: u64,
@@ -20,15 +22,17 @@ impl Minor {
         Self { major, minor }
     }
 
-    /// Returns the version in an image's tag, such as `registry/etcd:v3.5.21` or `etcd:3.6.1-0`. Returns `None` if the
-    /// image has no tag, or if the tag isn't an etcd version, such as etcd-wrapper's `v0.6.2`.
+    /// Returns the version in an image's tag, such as `registry/etcd:v3.5.21` or `etcd:3.6.1-0`.
+    /// Returns `None` if the image has no tag, or if the tag isn't an etcd version, such as
+    /// etcd-wrapper's `v0.6.2`.
     pub fn of_image(image: &str) -> Option<Self> {
         let name = image.split_once('@').map_or(image, |(name, _)| name);
         let (_, tag) = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))?;
         Self::of_version(tag)
     }
 
-    /// Parses a version that etcd reports or that a tag contains. Only the minors of etcd 3 have a known order.
+    /// Parses a version that etcd reports or that a tag contains. Only the minors of etcd 3 have a
+    /// known order.
     pub fn of_version(tag: &str) -> Option<Self> {
         let tag = tag.strip_prefix('v').unwrap_or(tag);
         let end = tag.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(tag.len());
@@ -42,9 +46,10 @@ impl Minor {
         (major == 3 && has_valid_patch && has_valid_suffix).then_some(Self::new(major, minor))
     }
 
-    /// Whether members of this minor may be replaced by members of minor `next`, one at a time. `next` must be the same
-    /// minor or the following minor. A member with a lower minor than its cluster exits at once. A member that is two
-    /// minors higher writes what the other members can't read, and none of those members ever starts again.
+    /// Whether members of this minor may be replaced by members of minor `next`, one at a time.
+    /// `next` must be the same minor or the following minor. A member with a lower minor than its
+    /// cluster exits at once. A member that is two minors higher writes what the other members
+    /// can't read, and none of those members ever starts again.
     pub fn may_become(self, next: Self) -> bool {
         next == self || (next.major == self.major && Some(next.minor) == self.minor.checked_add(1))
     }
@@ -64,13 +69,14 @@ impl Minor {
         Self { minor: self.minor.saturating_sub(1), ..self }
     }
 
-    /// Whether a linearizable member list is up to date. Before 3.5, the list is only up to date after another linearizable read
-    /// on the same connection.
+    /// Whether a linearizable member list is up to date. Before 3.5, the list is only up to date
+    /// after another linearizable read on the same connection.
     pub fn lists_members_linearizably(self) -> bool {
         self >= Self::new(3, 5)
     }
 
-    /// Whether etcd has the setting `skip-client-san-verification` for peers in its configuration file.
+    /// Whether etcd has the setting `skip-client-san-verification` for peers in its configuration
+    /// file.
     pub fn can_skip_client_san_verification(self) -> bool {
         self >= Self::new(3, 6)
     }
@@ -102,7 +108,8 @@ pub struct Release {
 pub struct NoRelease(String);
 
 impl Release {
-    /// What members report as the version of their cluster until the members have agreed on a version.
+    /// What members report as the version of their cluster until the members have agreed on a
+    /// version.
     pub const UNDECIDED: Self = Self::new(3, 0, 0);
 
     /// Creates a release.
@@ -115,7 +122,8 @@ impl Release {
         output.lines().find_map(|line| line.strip_prefix("etcd Version:")?.trim().parse().ok())
     }
 
-    /// Returns the release in an image's tag, or `None` if the tag has no version of etcd with three numbers.
+    /// Returns the release in an image's tag, or `None` if the tag has no version of etcd with
+    /// three numbers.
     pub(crate) fn of_image(image: &str) -> Option<Self> {
         Minor::of_image(image)?;
         let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
@@ -127,22 +135,26 @@ impl Release {
         cluster.minor.may_become(self.minor)
     }
 
-    /// Whether 3.6 loses promotions that this release has applied: since 3.5.20, etcd stores promotions where 3.6 reads them
-    /// (etcd issue 19557).
+    /// Whether 3.6 loses promotions that this release has applied: since 3.5.20, etcd stores
+    /// promotions where 3.6 reads them (etcd issue 19557).
     pub fn loses_promotions(self) -> bool {
         self.minor == Minor::new(3, 5) && self.patch < 20
     }
 
-    /// Returns the next release that confines each user to its keys, if this release doesn't. In an affected release, transactions and watches reach other keys (CVE-2026-33343, GHSA-xg4h-6gfc-h4m8).
+    /// Returns the next release that confines each user to its keys, if this release doesn't. In an
+    /// affected release, transactions and watches reach other keys (CVE-2026-33343,
+    /// GHSA-xg4h-6gfc-h4m8).
     pub(crate) fn next_that_isolates_users(self) -> Option<Self> {
         let fixed = [Self::new(3, 5, 33), Self::new(3, 6, 14), Self::new(3, 7, 1)];
         fixed.into_iter().find(|first| self.minor <= first.minor).filter(|first| self < *first)
     }
 
-    /// Whether adding a member needs only a quorum of connected voters. Older releases need all voters.
+    /// Whether adding a member needs only a quorum of connected voters. Older releases need all
+    /// voters.
     pub fn adds_with_quorum(self) -> bool {
         let since = [Self::new(3, 5, 30), Self::new(3, 6, 11)];
-        self >= Self::new(3, 7, 0) || since.iter().any(|first| self.minor == first.minor && self >= *first)
+        self >= Self::new(3, 7, 0)
+            || since.iter().any(|first| self.minor == first.minor && self >= *first)
     }
 }
 
@@ -150,7 +162,8 @@ impl FromStr for Release {
     type Err = NoRelease;
 
     fn from_str(text: &str) -> Result<Self, NoRelease> {
-        // The suffix names a build, and says nothing about compatibility: `3.6.0-rc.1`, `3.5.9+distro`.
+        // The suffix names a build, and says nothing about compatibility: `3.6.0-rc.1`,
+        // `3.5.9+distro`.
         let numbers = text.split(['-', '+']).next().unwrap_or_default();
         let parsed: Result<Vec<u64>, _> = numbers.split('.').map(str::parse).collect();
         match parsed.as_deref() {
@@ -176,7 +189,8 @@ mod tests {
 
     #[test]
     fn release_is_parsed_from_binary_output() {
-        let output = "etcd Version: 3.6.16\nGit SHA: Not provided (use ./build)\nGo Version: go1.25\n";
+        let output =
+            "etcd Version: 3.6.16\nGit SHA: Not provided (use ./build)\nGo Version: go1.25\n";
         assert_eq!(Release::of_binary(output), Some(release("3.6.16")));
         assert_eq!(Release::of_binary("etcdctl version: 3.6.16"), None);
         assert_eq!(release("3.6.0-rc.1"), Release::new(3, 6, 0));
@@ -210,7 +224,11 @@ mod tests {
             ("3.7.0", false, true),
         ] {
             let release = release(text);
-            assert_eq!((release.loses_promotions(), release.adds_with_quorum()), (loses, quorum), "{text}");
+            assert_eq!(
+                (release.loses_promotions(), release.adds_with_quorum()),
+                (loses, quorum),
+                "{text}"
+            );
         }
     }
 

@@ -1,4 +1,5 @@
-//! `spec.etcd.settings`: the table of etcd's further settings, and how each minor version spells a setting in the configuration file.
+//! `spec.etcd.settings`: the table of etcd's further settings, and how each minor version spells a
+//! setting in the configuration file.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +70,8 @@ use Spelling::{Experimental, Gate, New, Same};
 /// `tests/agent/settings.rs` tests each row against the real etcd.
 const SUPPORTED_SETTINGS: &[(&str, AllowedValues, Spelling)] = &[
     (HEARTBEAT, Number(10, 2000), Same),
-    // etcd decides a membership change within 5 s and two election timeouts. Agents count on an answer within 30 s.
+    // etcd decides a membership change within 5 s and two election timeouts. Agents count on an
+    // answer within 30 s.
     (ELECTION, Number(100, 10_000), Same),
     ("initial-election-tick-advance", Switch, Same),
     // A request is one message between peers, and peers drop a message of 512 MiB.
@@ -97,7 +99,8 @@ const SUPPORTED_SETTINGS: &[(&str, AllowedValues, Spelling)] = &[
     ("watch-progress-notify-interval", Time("1s", "24h"), Experimental),
 ];
 
-/// The prefixes of the settings that the agent owns, each with the spec field to write instead, if there is one.
+/// The prefixes of the settings that the agent owns, each with the spec field to write instead, if
+/// there is one.
 const AGENT_SETTINGS: &[(&str, Option<&str>)] = &[
     ("quota-backend-bytes", Some("spec.etcd.quota")),
     ("snapshot-count", Some("spec.etcd.snapshotCount")),
@@ -126,7 +129,8 @@ const AGENT_SETTINGS: &[(&str, Option<&str>)] = &[
 ];
 
 impl AllowedValues {
-    /// Converts a value for the configuration file. Numbers, switches and lists may also be written as text.
+    /// Converts a value for the configuration file. Numbers, switches and lists may also be written
+    /// as text.
     fn read(self, value: &Value) -> Option<Value> {
         let text = text(value)?;
         match self {
@@ -140,9 +144,10 @@ impl AllowedValues {
             }
             Word(words) => words.contains(&text.as_str()).then(|| text.into()),
             Switch => text.parse::<bool>().ok().map(Value::from),
-            Ciphers => {
-                text.split(',').all(|name| ciphers::SUITES.contains(&name)).then(|| text.split(',').collect())
-            }
+            Ciphers => text
+                .split(',')
+                .all(|name| ciphers::SUITES.contains(&name))
+                .then(|| text.split(',').collect()),
         }
     }
 
@@ -172,7 +177,9 @@ pub(crate) fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
-        Value::Array(items) => Some(items.iter().map(Value::as_str).collect::<Option<Vec<_>>>()?.join(",")),
+        Value::Array(items) => {
+            Some(items.iter().map(Value::as_str).collect::<Option<Vec<_>>>()?.join(","))
+        }
         Value::Null | Value::Object(_) => None,
     }
 }
@@ -182,11 +189,20 @@ pub(super) fn json_schema() -> Value {
     let properties = SUPPORTED_SETTINGS.iter().map(|(name, values, _)| {
         let description = format!("etcd's --{name}: {}.", values.describe());
         let schema = match values {
-            Number(least, most) => json!({"description": description, "type": ["integer", "string"], "minimum": least, "maximum": most}),
+            Number(least, most) => json!({
+                "description": description,
+                "type": ["integer", "string"],
+                "minimum": least,
+                "maximum": most
+            }),
             Time(..) => json!({"description": description, "type": "string"}),
             Word(words) => json!({"description": description, "type": "string", "enum": words}),
             Switch => json!({"description": description, "type": ["boolean", "string"]}),
-            Ciphers => json!({"description": description, "type": ["array", "string"], "items": {"enum": ciphers::SUITES}}),
+            Ciphers => json!({
+                "description": description,
+                "type": ["array", "string"],
+                "items": {"enum": ciphers::SUITES}
+            }),
         };
         (*name, schema)
     });
@@ -200,20 +216,28 @@ pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
         .map(|(name, values, _)| (*name, values.describe().to_string(), values.extremes()))
 }
 
-/// Validates a setting. Returns the value for the configuration file, and how the minors spell the name.
-fn read_setting(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spelling), Mistake> {
-    let Some((_, values, spelling)) = SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name) else {
+/// Validates a setting. Returns the value for the configuration file, and how the minors spell the
+/// name.
+fn read_setting(
+    name: &str,
+    value: &Value,
+    minor: Option<Minor>,
+) -> Result<(Value, Spelling), Mistake> {
+    let Some((_, values, spelling)) = SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name)
+    else {
         return Err(explain_unknown_setting(name));
     };
     if matches!(spelling, New)
         && let Some(minor) = minor
         && minor < V3_6
     {
-        let fix = phrase!("{}, or write an image of {} or newer", removal("remove it"), plain(V3_6));
+        let fix =
+            phrase!("{}, or write an image of {} or newer", removal("remove it"), plain(V3_6));
         return Err(Mistake::new(phrase!("etcd {} doesn't have it", plain(minor)), fix));
     }
 
-    let converted = values.read(value).ok_or_else(|| explain_invalid_value(name, value, *values))?;
+    let converted =
+        values.read(value).ok_or_else(|| explain_invalid_value(name, value, *values))?;
     Ok((converted, *spelling))
 }
 
@@ -236,8 +260,9 @@ fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> M
 fn explain_unknown_setting(name: &str) -> Mistake {
     let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
-    let similar =
-        SUPPORTED_SETTINGS.iter().find(|(known, ..)| count_typos(&letters(bare), &letters(known)) <= 2);
+    let similar = SUPPORTED_SETTINGS
+        .iter()
+        .find(|(known, ..)| count_typos(&letters(bare), &letters(known)) <= 2);
     let owned = AGENT_SETTINGS.iter().find(|(prefix, _)| bare.starts_with(prefix));
 
     match (owned, similar) {
@@ -253,7 +278,10 @@ fn explain_unknown_setting(name: &str) -> Mistake {
         }
         (None, None) => Mistake::new(
             "isn't a supported setting",
-            phrase!("{}, or write one that etcd-warden explain etcd-settings lists", removal("remove it")),
+            phrase!(
+                "{}, or write one that etcd-warden explain etcd-settings lists",
+                removal("remove it")
+            ),
         ),
     }
 }
@@ -273,7 +301,8 @@ fn read_number(settings: &Settings, name: &str) -> Option<u64> {
     value.as_u64()
 }
 
-/// Lists the settings that can't be used, each with the reason. Without a minor, the settings of every minor are accepted.
+/// Lists the settings that can't be used, each with the reason. Without a minor, the settings of
+/// every minor are accepted.
 pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mistake)> {
     let set = || settings.iter().filter(|(_, value)| !value.is_null());
     let mut found: Vec<(&str, Mistake)> = set()
@@ -293,7 +322,10 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
             heartbeat
         );
         let why = Mistake::new(problem, "write a longer timeout or a shorter interval");
-        found.push((if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT }, why));
+        found.push((
+            if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT },
+            why,
+        ));
     }
 
     if set().any(|(name, _)| name == CIPHERS)
@@ -305,7 +337,8 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
     found
 }
 
-/// Returns the entries of the configuration file for a minor of etcd. The error names a setting that the minor doesn't accept.
+/// Returns the entries of the configuration file for a minor of etcd. The error names a setting
+/// that the minor doesn't accept.
 pub fn entries(settings: &Settings, minor: Minor) -> Result<Map<String, Value>, String> {
     let mut file = Map::new();
     let mut gates = Vec::new();

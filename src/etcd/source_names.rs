@@ -1,16 +1,19 @@
-//! Source members whose real names the rules reject. The spec gives such a member an alias, and agents and controller recognise the member by its peer URLs.
+//! Source members whose real names the rules reject. The spec gives such a member an alias, and
+//! agents and controller recognise the member by its peer URLs.
 
 use crc_fast::{CrcAlgorithm, checksum};
 
 use super::names::{LABEL_MAX, hyphenated, is_rfc1123_label};
 use super::{MemberUrl, OwnedSourceMember};
 
-/// Whether the spec can't have this real name. A member without a name has never started, and can't be listed at all.
+/// Whether the spec can't have this real name. A member without a name has never started, and can't
+/// be listed at all.
 pub(crate) fn needs_alias(name: &str) -> bool {
     name == "default" || (!name.is_empty() && !is_rfc1123_label(name))
 }
 
-/// Returns a label that resembles a member's name. If that label is taken or needs an alias itself, the member's id is appended.
+/// Returns a label that resembles a member's name. If that label is taken or needs an alias itself,
+/// the member's id is appended.
 pub(crate) fn alias(name: &str, id: u64, is_taken: impl Fn(&str) -> bool) -> String {
     let mut similar = hyphenated(&name.to_ascii_lowercase());
     if similar.is_empty() {

@@ -17,7 +17,8 @@ pub enum StoreType {
     Oss,
 }
 
-/// The providers that etcd-druid supports, each with its spellings, in the order of the list in messages.
+/// The providers that etcd-druid supports, each with its spellings, in the order of the list in
+/// messages.
 const PROVIDERS: [(StoreType, &[&str]); 8] = [
     (StoreType::S3, &["aws", "S3", "s3", "stackit"]),
     (StoreType::Azure, &["azure", "ABS", "abs"]),

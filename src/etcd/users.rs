@@ -10,7 +10,8 @@ pub(crate) use super::resource::security::OwnedUser;
 use crate::text::phrase::{Mistake, phrase, value};
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
-/// The default lifetime of a token. The lifetime is short, since only a change of a user revokes a token.
+/// The default lifetime of a token. The lifetime is short, since only a change of a user revokes a
+/// token.
 pub(crate) const TOKEN_SECONDS: u64 = 600;
 /// The controller reads each user's Secret in every reconciliation.
 pub(crate) const USERS_MAX: usize = 32;
@@ -20,7 +21,9 @@ const PREFIX_BYTES_MAX: usize = 256;
 
 /// Parses the lifetime of tokens. Returns `None` for an unusable lifetime.
 pub(crate) fn token_seconds(text: &str) -> Option<u64> {
-    Duration::read_with_days(text)?.seconds().filter(|seconds| (60..=365 * 86_400).contains(seconds))
+    Duration::read_with_days(text)?
+        .seconds()
+        .filter(|seconds| (60..=365 * 86_400).contains(seconds))
 }
 
 /// Reads a list of users. An entry of the wrong type has no name.
@@ -28,7 +31,8 @@ pub(crate) fn read(list: &Value) -> Vec<OwnedUser> {
     items_of(list).iter().map(|user| OwnedUser::deserialize(user).unwrap_or_default()).collect()
 }
 
-/// Whether a list has no fault. Only such a list is compared, at a cost that grows with the square of its size.
+/// Whether a list has no fault. Only such a list is compared, at a cost that grows with the square
+/// of its size.
 pub(crate) fn are_valid(users: &[OwnedUser]) -> bool {
     faults(users).is_empty()
 }
@@ -65,8 +69,11 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
 
         if !(1..=PREFIXES_MAX).contains(&user.prefixes().count()) {
             let example = value("[/orders/]").at(format!("{USERS}[{index}].readWrite"));
-            let fix =
-                phrase!("list 1 to {} prefixes in read and readWrite, such as {}", PREFIXES_MAX, example);
+            let fix = phrase!(
+                "list 1 to {} prefixes in read and readWrite, such as {}",
+                PREFIXES_MAX,
+                example
+            );
             faults.push(Fault::new(index, "", name, Mistake::new("", fix)));
         }
 
@@ -82,14 +89,20 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
     faults
 }
 
-fn name_fault<'u>(name: &str, mut earlier_users: impl Iterator<Item = &'u OwnedUser>) -> Option<Mistake> {
+fn name_fault<'u>(
+    name: &str,
+    mut earlier_users: impl Iterator<Item = &'u OwnedUser>,
+) -> Option<Mistake> {
     if !is_rfc1123_label(name) {
         Some(Mistake::new(
             "is a part of a Secret's name",
             "write 1 to 63 of a-z, 0-9 and -, without - at either end",
         ))
     } else if name == "root" || name.starts_with("etcd-warden") {
-        Some(Mistake::new("root and names that begin with etcd-warden are reserved", "write another"))
+        Some(Mistake::new(
+            "root and names that begin with etcd-warden are reserved",
+            "write another",
+        ))
     } else if earlier_users.any(|earlier| earlier.name == name) {
         Some(Mistake::new("an earlier entry has this name", "merge the two"))
     } else {
@@ -99,7 +112,10 @@ fn name_fault<'u>(name: &str, mut earlier_users: impl Iterator<Item = &'u OwnedU
 
 fn prefix_fault(prefix: &str) -> Option<Mistake> {
     if prefix.is_empty() {
-        let fix = phrase!("write a prefix such as {}, or use the Secret <name>-binding", value("/orders/"));
+        let fix = phrase!(
+            "write a prefix such as {}, or use the Secret <name>-binding",
+            value("/orders/")
+        );
         Some(Mistake::new("would grant all keys", fix))
     } else if prefix.ends_with('*') {
         Some(Mistake::new(
@@ -124,7 +140,8 @@ impl OwnedUser {
 
     /// Returns a permission that this user has and `next` lacks, as a verb and a prefix.
     pub(crate) fn lost_access(&self, next: &Self) -> Option<(&'static str, &str)> {
-        let unread = self.prefixes().find(|prefix| !next.prefixes().any(|kept| prefix.starts_with(kept)));
+        let unread =
+            self.prefixes().find(|prefix| !next.prefixes().any(|kept| prefix.starts_with(kept)));
         if let Some(prefix) = unread {
             return Some(("read", prefix));
         }
@@ -136,8 +153,9 @@ impl OwnedUser {
         Some(("write", unwritten))
     }
 
-    /// Returns a prefix of the keys that this user writes and `other` reaches. Applications share keys by reading, so
-    /// read access counts only if the overlap looks unintended, as with `/app` and `/app2/`.
+    /// Returns a prefix of the keys that this user writes and `other` reaches. Applications share
+    /// keys by reading, so read access counts only if the overlap looks unintended, as with `/app`
+    /// and `/app2/`.
     pub(crate) fn overlap<'a>(&'a self, other: &'a Self) -> Option<&'a str> {
         self.read_write.iter().find_map(|own| {
             let writes = other.read_write.iter().any(|wider| own.starts_with(wider));

@@ -1,4 +1,5 @@
-//! Sends a request: only if the cluster's version allows the method, with a timeout, and with the endpoint's credentials.
+//! Sends a request: only if the cluster's version allows the method, with a timeout, and with the
+//! endpoint's credentials.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,8 @@ impl Endpoint {
         self.call(method, time, || request_with_timeout(message.clone(), time), send_unary).await
     }
 
-    /// Sends a request with the current token, if there is one. If etcd wants another token, logs in and repeats the request.
+    /// Sends a request with the current token, if there is one. If etcd wants another token, logs
+    /// in and repeats the request.
     pub(super) async fn call<M, T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         method: Method,
@@ -36,7 +38,8 @@ impl Endpoint {
         request: impl Fn() -> Request<M>,
         send: impl Fn(Client, PathAndQuery, Request<M>) -> F,
     ) -> Result<T, Fault> {
-        let attempt = |token| Box::pin(self.send_once(method, time, with_token(request(), token), &send));
+        let attempt =
+            |token| Box::pin(self.send_once(method, time, with_token(request(), token), &send));
 
         let kept = self.login.as_ref().and_then(|login| login.token.load_full());
         let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
@@ -48,27 +51,33 @@ impl Endpoint {
             (answer, _) => return answer,
         };
 
-        let password =
-            (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
+        let password = (login.user.password)()
+            .await
+            .map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
         let token = self.log_in(&login.user.name, &password).await?;
         login.token.store(Some(Arc::new(token.clone())));
         attempt(Some(token)).await
     }
 
-    /// Checks the client's password, if there is one. Ordinary requests skip the password if the client certificate names a user.
+    /// Checks the client's password, if there is one. Ordinary requests skip the password if the
+    /// client certificate names a user.
     pub(crate) async fn check_password(&self) -> Result<(), Fault> {
         let Some(login) = &self.login else { return Ok(()) };
-        let password =
-            (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
+        let password = (login.user.password)()
+            .await
+            .map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
         self.log_in(&login.user.name, &password).await.map(drop)
     }
 
     /// Returns a token for a user.
     pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, Fault> {
-        let request =
-            Request::new(AuthenticateRequest { name: name.to_owned(), password: password.to_owned() });
+        let request = Request::new(AuthenticateRequest {
+            name: name.to_owned(),
+            password: password.to_owned(),
+        });
         let answer: AuthenticateResponse =
-            Box::pin(self.send_once(Method::Authenticate, CHANGE_TIMEOUT, request, send_unary)).await?;
+            Box::pin(self.send_once(Method::Authenticate, CHANGE_TIMEOUT, request, send_unary))
+                .await?;
         Ok(answer.token)
     }
 
@@ -81,7 +90,9 @@ impl Endpoint {
         }
     }
 
-    /// Sends a request, and waits at most `time` for the answer. The timeout in the request isn't enough: that timeout doesn't count during the handshake, and etcd accepts connections long before answering.
+    /// Sends a request, and waits at most `time` for the answer. The timeout in the request isn't
+    /// enough: that timeout doesn't count during the handshake, and etcd accepts connections long
+    /// before answering.
     async fn send_once<M, T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         method: Method,
@@ -102,7 +113,8 @@ impl Endpoint {
             Err(_) => Fault::late(self.url(), time),
         };
 
-        // A token expires. With a token from before a rewind, etcd doesn't answer before reaching the token's index.
+        // A token expires. With a token from before a rewind, etcd doesn't answer before reaching
+        // the token's index.
         if let Some(login) = &self.login {
             login.token.store(None);
         }
@@ -110,7 +122,8 @@ impl Endpoint {
     }
 }
 
-/// Whether a login may cure a fault. Without a token, an unknown user is that of the client certificate. With a token, the request itself names the unknown user.
+/// Whether a login may cure a fault. Without a token, an unknown user is that of the client
+/// certificate. With a token, the request itself names the unknown user.
 fn needs_login(fault: &Fault, has_token: bool) -> bool {
     fault.kind == Kind::Authentication && !(has_token && fault.says(Cause::UnknownUser))
 }
@@ -153,12 +166,20 @@ mod tests {
             let router = Router::new().route("/version", get(move || async move { versions }));
             tokio::spawn(async move { axum::serve(listener, router).await });
 
-            let endpoint = Endpoint::new(&url, None, None).unwrap().with_patience(Duration::from_mins(1));
+            let endpoint =
+                Endpoint::new(&url, None, None).unwrap().with_patience(Duration::from_mins(1));
             // The server knows no gRPC, so a request that is sent fails in another way.
-            let fail = async |method| endpoint.unary::<(), ()>(method, CHANGE_TIMEOUT, ()).await.unwrap_err();
-            for method in [Method::AuthStatus, Method::Downgrade, Method::UserAdd, Method::UserChangePassword]
+            let fail = async |method| {
+                endpoint.unary::<(), ()>(method, CHANGE_TIMEOUT, ()).await.unwrap_err()
+            };
+            for method in
+                [Method::AuthStatus, Method::Downgrade, Method::UserAdd, Method::UserChangePassword]
             {
-                assert_eq!(fail(method).await.is_withheld(), is_withheld, "{method:?} with {versions}");
+                assert_eq!(
+                    fail(method).await.is_withheld(),
+                    is_withheld,
+                    "{method:?} with {versions}"
+                );
             }
             assert!(!fail(Method::Status).await.is_withheld());
         }

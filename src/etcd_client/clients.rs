@@ -1,4 +1,5 @@
-//! The factory of all clients of etcd, which gives each client the TLS settings and the credentials.
+//! The factory of all clients of etcd, which gives each client the TLS settings and the
+//! credentials.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -23,7 +24,8 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    /// Creates a factory whose clients sign their tokens with the key in a file, or else log in as a user.
+    /// Creates a factory whose clients sign their tokens with the key in a file, or else log in as
+    /// a user.
     pub(crate) fn new(token_key: Option<PathBuf>, user: Option<User>) -> Self {
         Self { token_key, known_key: None, user: user.map(Arc::new), logins: Arc::default() }
     }
@@ -33,8 +35,14 @@ impl Clients {
         Self { known_key: key.map(TokenKey::new), ..self }
     }
 
-    /// Creates a client that connects with the first request. `shares_key` says whether the member has the same token key.
-    pub(crate) fn connect(&self, url: &str, trust: Trust<'_>, shares_key: bool) -> Result<Endpoint, Fault> {
+    /// Creates a client that connects with the first request. `shares_key` says whether the member
+    /// has the same token key.
+    pub(crate) fn connect(
+        &self,
+        url: &str,
+        trust: Trust<'_>,
+        shares_key: bool,
+    ) -> Result<Endpoint, Fault> {
         let key = match &self.token_key {
             Some(path) if shares_key => Some(read_token_key(url, path)?),
             _ => self.known_key.clone(),
@@ -46,9 +54,9 @@ impl Clients {
     /// Returns the login that all clients of a URL share.
     fn shared_login(&self, url: &str, user: &Arc<User>) -> Arc<Login> {
         let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
-        let login = logins
-            .entry(url.to_owned())
-            .or_insert_with(|| Arc::new(Login { user: Arc::clone(user), token: ArcSwapOption::empty() }));
+        let login = logins.entry(url.to_owned()).or_insert_with(|| {
+            Arc::new(Login { user: Arc::clone(user), token: ArcSwapOption::empty() })
+        });
         Arc::clone(login)
     }
 }

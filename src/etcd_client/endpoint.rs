@@ -1,5 +1,5 @@
-//! A client of one etcd endpoint. Every call has a timeout. Requests aren't balanced over endpoints, since each member
-//! answers for itself.
+//! A client of one etcd endpoint. Every call has a timeout. Requests aren't balanced over
+//! endpoints, since each member answers for itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,11 +20,12 @@ use crate::etcd_client::method::Method;
 use crate::etcd_client::tls::{Files, Trusted};
 use crate::etcd_client::{Fault, Kind, Trust};
 use crate::pb::etcdserverpb::{
-    AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType, CompactionRequest, DefragmentRequest,
-    DeleteRangeRequest, DowngradeAction, DowngradeRequest, HashKvRequest, HashKvResponse, Member,
-    MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
-    MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, RangeRequest, ResponseHeader,
-    SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
+    AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType, CompactionRequest,
+    DefragmentRequest, DeleteRangeRequest, DowngradeAction, DowngradeRequest, HashKvRequest,
+    HashKvResponse, Member, MemberAddRequest, MemberAddResponse, MemberListRequest,
+    MemberListResponse, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
+    MoveLeaderRequest, RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse,
+    StatusRequest, StatusResponse,
 };
 use crate::util::crypto::with_any_version;
 
@@ -38,7 +39,8 @@ pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const HASH_TIMEOUT: Duration = Duration::from_mins(5);
 /// Timeout for the next piece of a snapshot.
 const PIECE_TIMEOUT: Duration = Duration::from_mins(1);
-/// Timeout for membership changes. Longer than etcd's own timeout (7 s), so that etcd's answer arrives.
+/// Timeout for membership changes. Longer than etcd's own timeout (7 s), so that etcd's answer
+/// arrives.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection that is ready for one request.
@@ -64,8 +66,8 @@ pub struct List {
     pub members: Vec<Member>,
 }
 
-/// A hash of all keys. Two clusters with the same hash, at the same revision and with the same compaction, have the same
-/// history since then.
+/// A hash of all keys. Two clusters with the same hash, at the same revision and with the same
+/// compaction, have the same history since then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyHash {
     /// The revision up to which the hash covers the keys.
@@ -91,7 +93,10 @@ impl Hashed {
     pub(crate) fn new(answer: KeyHash, latest: i64) -> Self {
         let revision = if answer.revision == Self::LATEST { latest } else { answer.revision };
         // Before the first compaction, a member says -1 or 0.
-        Self { keys: KeyHash { revision, hash: answer.hash, compacted: answer.compacted.max(0) }, latest }
+        Self {
+            keys: KeyHash { revision, hash: answer.hash, compacted: answer.compacted.max(0) },
+            latest,
+        }
     }
 }
 
@@ -103,10 +108,15 @@ pub struct Snapshot {
 }
 
 impl Endpoint {
-    /// Creates a client that connects with the first request. With `name`, the server's certificate must be valid for
-    /// that name instead of the URL's host.
+    /// Creates a client that connects with the first request. With `name`, the server's certificate
+    /// must be valid for that name instead of the URL's host.
     pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, Fault> {
-        Self::connect(url, tls.map_or(Trust::Nobody, |files| Trust::Authorities(files, name)), None, None)
+        Self::connect(
+            url,
+            tls.map_or(Trust::Nobody, |files| Trust::Authorities(files, name)),
+            None,
+            None,
+        )
     }
 
     pub(super) fn connect(
@@ -125,7 +135,8 @@ impl Endpoint {
             Trust::Nobody => None,
             Trust::Authorities(files, name) => {
                 let named = name.into_iter().fold(plain, ClientTlsConfig::domain_name);
-                let verifier = files.verifier().map_err(|error| Fault::from_tls_error(url, &error))?;
+                let verifier =
+                    files.verifier().map_err(|error| Fault::from_tls_error(url, &error))?;
                 Some((with_identity(named, files), Arc::new(verifier)))
             }
             Trust::Unverified(files) => Some((with_identity(plain, files), Arc::new(Trusted::Any))),
@@ -170,25 +181,32 @@ impl Endpoint {
         self.unary(Method::Status, ANSWER_TIMEOUT, StatusRequest {}).await
     }
 
-    /// Returns the member list, confirmed by a quorum. `release` is the release of the member behind the endpoint:
-    /// before 3.5, the list is only up to date after a linearizable read on the same connection.
+    /// Returns the member list, confirmed by a quorum. `release` is the release of the member
+    /// behind the endpoint: before 3.5, the list is only up to date after a linearizable read on
+    /// the same connection.
     pub async fn list(&self, release: Option<Release>) -> Result<List, Fault> {
         if release.is_none_or(|release| !release.minor.lists_members_linearizably()) {
             self.read().await?;
         }
-        let answer: MemberListResponse =
-            self.unary(Method::MemberList, READ_TIMEOUT, MemberListRequest { linearizable: true }).await?;
+        let answer: MemberListResponse = self
+            .unary(Method::MemberList, READ_TIMEOUT, MemberListRequest { linearizable: true })
+            .await?;
         Ok(List { cluster: self.cluster(answer.header)?, members: answer.members })
     }
 
     /// Does a linearizable read, which succeeds only with a quorum.
     pub async fn read(&self) -> Result<(), Fault> {
         let time = self.patience.max(READ_TIMEOUT);
-        let request =
-            || request_with_timeout(RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true }, time);
+        let request = || {
+            request_with_timeout(
+                RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true },
+                time,
+            )
+        };
         let send = |mut client: Client, path, request| async move {
             match client.unary(request, path, ProstCodec::default()).await {
-                // A token that the client has signed names another auth revision. etcd compares the revisions after the quorum has answered.
+                // A token that the client has signed names another auth revision. etcd compares the
+                // revisions after the quorum has answered.
                 Err(status) if status.message().contains("revision of auth store is old") => {
                     Ok(tonic::Response::new(()))
                 }
@@ -198,8 +216,9 @@ impl Endpoint {
         self.call(Method::Range, time, request, send).await
     }
 
-    /// Waits until the member has applied everything that the cluster has acknowledged. Fails without a quorum, but not
-    /// without a user: etcd checks the user only after a quorum has confirmed the read.
+    /// Waits until the member has applied everything that the cluster has acknowledged. Fails
+    /// without a quorum, but not without a user: etcd checks the user only after a quorum has
+    /// confirmed the read.
     pub(crate) async fn confirm_quorum(&self) -> Result<(), Fault> {
         match self.read().await {
             Err(fault) if fault.kind == Kind::Authentication => Ok(()),
@@ -207,21 +226,28 @@ impl Endpoint {
         }
     }
 
-    /// Deletes a key that doesn't exist. That is committed as any write, changes no revision, and also works in a full database.
+    /// Deletes a key that doesn't exist. That is committed as any write, changes no revision, and
+    /// also works in a full database.
     pub(crate) async fn write_nothing(&self) -> Result<(), Fault> {
         let key = b"\0etcd-warden/write-check";
-        self.unary(Method::DeleteRange, READ_TIMEOUT, DeleteRangeRequest { key: key.to_vec() }).await
+        self.unary(Method::DeleteRange, READ_TIMEOUT, DeleteRangeRequest { key: key.to_vec() })
+            .await
     }
 
     /// Enables or cancels the downgrade to a minor.
-    pub(crate) async fn downgrade(&self, action: DowngradeAction, minor: &str) -> Result<(), Fault> {
+    pub(crate) async fn downgrade(
+        &self,
+        action: DowngradeAction,
+        minor: &str,
+    ) -> Result<(), Fault> {
         let request = DowngradeRequest { action: action.into(), version: minor.to_owned() };
         self.unary(Method::Downgrade, CHANGE_TIMEOUT, request).await
     }
 
     /// Returns the alarms that are raised in the cluster.
     pub async fn alarms(&self) -> Result<Vec<Alarm>, Fault> {
-        let answer: AlarmResponse = self.unary(Method::Alarm, READ_TIMEOUT, AlarmRequest::default()).await?;
+        let answer: AlarmResponse =
+            self.unary(Method::Alarm, READ_TIMEOUT, AlarmRequest::default()).await?;
         let raised = answer.alarms.iter().filter(|alarm| alarm.alarm() != AlarmType::None);
         let mut alarms: Vec<Alarm> = raised.map(alarm_from_member).collect();
         alarms.sort();
@@ -241,12 +267,14 @@ impl Endpoint {
         self.unary(Method::Alarm, READ_TIMEOUT, request).await
     }
 
-    /// Rewrites the member's database without free pages. The member answers nothing else meanwhile.
+    /// Rewrites the member's database without free pages. The member answers nothing else
+    /// meanwhile.
     pub async fn defragment(&self, time: Duration) -> Result<(), Fault> {
         self.unary(Method::Defragment, time, DefragmentRequest {}).await
     }
 
-    /// Drops the history before a revision, in the whole cluster. Returns once the history is gone from this member's database.
+    /// Drops the history before a revision, in the whole cluster. Returns once the history is gone
+    /// from this member's database.
     pub(crate) async fn compact(&self, revision: i64, time: Duration) -> Result<(), Fault> {
         self.unary(Method::Compact, time, CompactionRequest { revision, physical: true }).await
     }
@@ -254,19 +282,26 @@ impl Endpoint {
     /// Adds a learner. Returns the learner's id and the new member list.
     pub async fn add_learner(&self, peer_urls: Vec<String>) -> Result<(MemberId, List), Fault> {
         let request = MemberAddRequest { peer_urls, is_learner: true };
-        let answer: MemberAddResponse = self.unary(Method::MemberAdd, CHANGE_TIMEOUT, request).await?;
-        let added = answer.member.ok_or_else(|| Fault::odd(&self.url, "an add without a member"))?;
+        let answer: MemberAddResponse =
+            self.unary(Method::MemberAdd, CHANGE_TIMEOUT, request).await?;
+        let added =
+            answer.member.ok_or_else(|| Fault::odd(&self.url, "an add without a member"))?;
         let list = List { cluster: self.cluster(answer.header)?, members: answer.members };
         Ok((MemberId(added.id), list))
     }
 
     /// Promotes a learner to a voter.
     pub async fn promote(&self, member: MemberId) -> Result<(), Fault> {
-        self.unary(Method::MemberPromote, CHANGE_TIMEOUT, MemberPromoteRequest { id: member.0 }).await
+        self.unary(Method::MemberPromote, CHANGE_TIMEOUT, MemberPromoteRequest { id: member.0 })
+            .await
     }
 
     /// Replaces the peer URLs of a voter.
-    pub(crate) async fn update(&self, member: MemberId, peer_urls: Vec<String>) -> Result<(), Fault> {
+    pub(crate) async fn update(
+        &self,
+        member: MemberId,
+        peer_urls: Vec<String>,
+    ) -> Result<(), Fault> {
         let request = MemberUpdateRequest { id: member.0, peer_urls };
         self.unary(Method::MemberUpdate, CHANGE_TIMEOUT, request).await
     }
@@ -291,14 +326,16 @@ impl Endpoint {
         Ok(Hashed::new(keys, answer.header.unwrap_or_default().revision))
     }
 
-    /// Begins to read the member's database. If the cluster has authentication enabled, only root may do that.
+    /// Begins to read the member's database. If the cluster has authentication enabled, only root
+    /// may do that.
     pub async fn snapshot(&self) -> Result<Snapshot, Fault> {
         // A snapshot may take long, so only the time between two pieces is limited.
         let send = |mut client: Client, path, request| async move {
             client.server_streaming(request, path, ProstCodec::default()).await
         };
-        let pieces =
-            self.call(Method::Snapshot, ANSWER_TIMEOUT, || Request::new(SnapshotRequest {}), send).await?;
+        let pieces = self
+            .call(Method::Snapshot, ANSWER_TIMEOUT, || Request::new(SnapshotRequest {}), send)
+            .await?;
         Ok(Snapshot { url: self.url.clone(), pieces })
     }
 
@@ -309,7 +346,8 @@ impl Endpoint {
 
     fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, Fault> {
         let id = header.map(|header| header.cluster_id).filter(|id| *id != 0);
-        let proxy = "the answer has no cluster id, as from etcd's gRPC proxy: use the client URL of a member";
+        let proxy = "the answer has no cluster id, as from etcd's gRPC proxy: use the client URL \
+                     of a member";
         id.map(ClusterId).ok_or_else(|| Fault::of_answer(&self.url, proxy))
     }
 }
@@ -351,7 +389,8 @@ mod tests {
 
     fn files() -> Files {
         let key = rcgen::KeyPair::generate().unwrap();
-        let certificate = rcgen::CertificateParams::new(Vec::new()).unwrap().self_signed(&key).unwrap().pem();
+        let certificate =
+            rcgen::CertificateParams::new(Vec::new()).unwrap().self_signed(&key).unwrap().pem();
         Files {
             ca: certificate.clone().into_bytes(),
             certificate: certificate.into_bytes(),

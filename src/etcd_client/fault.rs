@@ -1,5 +1,5 @@
-//! Why a request to etcd failed. Faults are recognised by etcd's messages, since etcd's status codes changed between
-//! releases.
+//! Why a request to etcd failed. Faults are recognised by etcd's messages, since etcd's status
+//! codes changed between releases.
 
 use std::error::Error;
 use std::time::Duration;
@@ -77,7 +77,8 @@ pub(crate) enum Cause {
     AlreadyExists,
 }
 
-/// Parts of error messages from etcd and tonic, and the cause that each part shows. The first match counts.
+/// Parts of error messages from etcd and tonic, and the cause that each part shows. The first match
+/// counts.
 const CAUSE_BY_WORDS: &[(&str, Cause)] = &[
     ("user name not found", Cause::UnknownUser),
     ("authentication failed", Cause::WrongPassword),
@@ -93,7 +94,8 @@ const CAUSE_BY_WORDS: &[(&str, Cause)] = &[
     ("already exists", Cause::AlreadyExists),
 ];
 
-/// Parts of error messages from etcd and TLS, and the kind of fault that each part shows. The first match counts.
+/// Parts of error messages from etcd and TLS, and the kind of fault that each part shows. The first
+/// match counts.
 const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("too many learner members", Kind::OtherLearner),
     ("in sync with leader", Kind::CatchingUp),
@@ -119,9 +121,9 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("no leader", Kind::Unknown),
 ];
 
-/// How a connection ends after the server rejected the client's certificate. With TLS 1.3, the client has finished its
-/// handshake by then, and receives a random part of the alert. Compared in lower case: the system's own
-/// messages begin with a capital letter.
+/// How a connection ends after the server rejected the client's certificate. With TLS 1.3, the
+/// client has finished its handshake by then, and receives a random part of the alert. Compared in
+/// lower case: the system's own messages begin with a capital letter.
 const REJECTED_CERTIFICATE_WORDS: [&str; 4] =
     ["received fatal alert", "connection closed", "broken pipe", "connection reset by peer"];
 
@@ -146,12 +148,19 @@ impl Fault {
 
     fn classify(url: &str, text: &str, otherwise: Kind, own_certificate: &str) -> Self {
         let lower = text.to_ascii_lowercase();
-        if url.starts_with("https:") && REJECTED_CERTIFICATE_WORDS.iter().any(|word| lower.contains(word)) {
-            // All such errors get the same text. Otherwise the report would change with every attempt.
+        if url.starts_with("https:")
+            && REJECTED_CERTIFICATE_WORDS.iter().any(|word| lower.contains(word))
+        {
+            // All such errors get the same text. Otherwise the report would change with every
+            // attempt.
             let message = format!(
-                "{url}: closes the connection in the handshake: it rejects this member's {own_certificate}, mostly"
+                "{url}: closes the connection in the handshake: it rejects this member's \
+                 {own_certificate}, mostly"
             );
-            return Self { advice: Advice::CompareCertificates, ..Self::new(Kind::Certificate, message) };
+            return Self {
+                advice: Advice::CompareCertificates,
+                ..Self::new(Kind::Certificate, message)
+            };
         }
 
         let kind = first_match(KIND_BY_WORDS, text).unwrap_or(otherwise);
@@ -165,10 +174,14 @@ impl Fault {
         Self { kind, message: format!("{url}: {}", tail(text)), cause, advice }
     }
 
-    /// Creates the fault for an endpoint that can't even be connected to, because the URL or the certificates are unusable.
+    /// Creates the fault for an endpoint that can't even be connected to, because the URL or the
+    /// certificates are unusable.
     pub fn of_setup(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
-        if text.contains("UnsupportedCertVersion") || text.contains("ertificate") || text.contains("key") {
+        if text.contains("UnsupportedCertVersion")
+            || text.contains("ertificate")
+            || text.contains("key")
+        {
             return Self::from_tls_error(url, error);
         }
         Self::new(Kind::Unreachable, format!("{url}: {}", tail(&text)))
@@ -178,7 +191,8 @@ impl Fault {
     pub(crate) fn from_tls_error(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
         let why = if text.contains("UnsupportedCertVersion") {
-            "the client certificate has X.509 version 1: issue it again, with extendedKeyUsage=clientAuth"
+            "the client certificate has X.509 version 1: issue it again, with \
+             extendedKeyUsage=clientAuth"
                 .to_owned()
         } else {
             tail(&text)
@@ -195,11 +209,13 @@ impl Fault {
     pub(super) fn withheld(url: &str, method: Method, needed: Minor, found: Option<Minor>) -> Self {
         let why = match found {
             Some(found) => format!("it is {found}: update or remove the older members"),
-            None => "/version shows none: check that this member answers, and that all members have started"
+            None => "/version shows none: check that this member answers, and that all members \
+                     have started"
                 .to_owned(),
         };
-        let message =
-            format!("{url}: {method:?} wasn't sent, since it needs the cluster version {needed}, and {why}");
+        let message = format!(
+            "{url}: {method:?} wasn't sent, since it needs the cluster version {needed}, and {why}"
+        );
         Self { cause: Some(Cause::Withheld), ..Self::new(Kind::Unknown, message) }
     }
 
@@ -207,7 +223,8 @@ impl Fault {
         self.says(Cause::Withheld)
     }
 
-    /// Creates the fault for a request without an answer in time. The request may have taken effect.
+    /// Creates the fault for a request without an answer in time. The request may have taken
+    /// effect.
     pub fn late(url: &str, time: Duration) -> Self {
         Self::new(Kind::Unknown, format!("{url}: no answer within {} s", time.as_secs()))
     }
@@ -257,7 +274,11 @@ impl Fault {
     pub const fn is_rejection(&self) -> bool {
         matches!(
             self.kind,
-            Kind::Authentication | Kind::Learner | Kind::OtherLearner | Kind::Exists | Kind::Unhealthy
+            Kind::Authentication
+                | Kind::Learner
+                | Kind::OtherLearner
+                | Kind::Exists
+                | Kind::Unhealthy
         )
     }
 
@@ -280,7 +301,8 @@ impl Fault {
     }
 }
 
-/// Returns the innermost cause of an error. The outer errors only say "transport error" in several ways.
+/// Returns the innermost cause of an error. The outer errors only say "transport error" in several
+/// ways.
 fn innermost(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
 }
@@ -303,11 +325,13 @@ impl Advice {
     const fn text(self) -> &'static str {
         match self {
             Self::None => "",
-            Self::CompareCertificates => " (compare the CA and the names in the certificates of both sides)",
+            Self::CompareCertificates => {
+                " (compare the CA and the names in the certificates of both sides)"
+            }
             Self::CorrectPassword => " (the password isn't the one that the cluster has)",
             Self::GiveUser => {
-                " (the cluster demands a user with the role root: name root's password in spec.etcd.authSecretRef, or give \
-                 backup run --user)"
+                " (the cluster demands a user with the role root: name root's password in \
+                 spec.etcd.authSecretRef, or give backup run --user)"
             }
         }
     }
@@ -320,13 +344,21 @@ mod tests {
     #[test]
     fn faults_are_classified_by_message_not_code() {
         for (code, message, kind) in [
-            (Code::FailedPrecondition, "etcdserver: too many learner members in cluster", Kind::OtherLearner),
+            (
+                Code::FailedPrecondition,
+                "etcdserver: too many learner members in cluster",
+                Kind::OtherLearner,
+            ),
             (
                 Code::FailedPrecondition,
                 "etcdserver: can only promote a learner member which is in sync with leader",
                 Kind::CatchingUp,
             ),
-            (Code::FailedPrecondition, "etcdserver: can only promote a learner member", Kind::Promoted),
+            (
+                Code::FailedPrecondition,
+                "etcdserver: can only promote a learner member",
+                Kind::Promoted,
+            ),
             (Code::Unavailable, "etcdserver: rpc not supported for learner", Kind::Learner),
             (Code::FailedPrecondition, "etcdserver: rpc not supported for learner", Kind::Learner),
             (Code::Unavailable, "etcdserver: unhealthy cluster", Kind::Unhealthy),
@@ -345,11 +377,16 @@ mod tests {
 
     #[test]
     fn rejected_client_certificates_share_one_message() {
-        let fault =
-            |url: &str, message: &str| Fault::of_status(url, &Status::new(Code::Unavailable, message));
-        let rejected = fault("https://source:2379", "transport error: received fatal alert: UnknownCA");
+        let fault = |url: &str, message: &str| {
+            Fault::of_status(url, &Status::new(Code::Unavailable, message))
+        };
+        let rejected =
+            fault("https://source:2379", "transport error: received fatal alert: UnknownCA");
         assert_eq!(rejected.kind, Kind::Certificate);
-        assert_eq!(fault("https://source:2379", "stream closed because of a broken pipe"), rejected);
+        assert_eq!(
+            fault("https://source:2379", "stream closed because of a broken pipe"),
+            rejected
+        );
 
         // ECONNRESET and EPIPE, as Linux words them.
         for code in [104, 32] {

@@ -39,7 +39,8 @@ impl Versions {
         self.etcdcluster.parse().ok()
     }
 
-    /// Returns the minor that the member's data is for. Before 3.6, that is the minor that the member runs.
+    /// Returns the minor that the member's data is for. Before 3.6, that is the minor that the
+    /// member runs.
     pub(crate) fn storage_minor(&self) -> Option<Minor> {
         Minor::of_version(self.storage.as_ref().unwrap_or(&self.etcdserver))
     }
@@ -64,26 +65,32 @@ impl V2Keys {
 }
 
 impl Endpoint {
-    /// Returns the version of the member's cluster. `None` if the port serves only gRPC, or the members haven't agreed yet.
+    /// Returns the version of the member's cluster. `None` if the port serves only gRPC, or the
+    /// members haven't agreed yet.
     pub(super) async fn cluster_version(&self) -> Option<Minor> {
         let answer = self.fetch("/version").await?;
         let version = serde_json::from_str::<Versions>(&answer).ok()?.cluster()?;
         (version != Release::UNDECIDED).then_some(version.minor)
     }
 
-    /// Returns the member's quota in bytes. `None` if the port serves no metrics, as behind a gRPC proxy.
+    /// Returns the member's quota in bytes. `None` if the port serves no metrics, as behind a gRPC
+    /// proxy.
     pub(crate) async fn quota(&self) -> Option<i64> {
         let metrics = self.fetch("/metrics").await?;
-        let value = metrics.lines().find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
+        let value = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
         format!("{:.0}", value.parse::<f64>().ok()?).parse().ok()
     }
 
-    /// Returns the ids of the peers that the member is connected to. `None` if the port serves no metrics.
+    /// Returns the ids of the peers that the member is connected to. `None` if the port serves no
+    /// metrics.
     pub(crate) async fn active_peers(&self) -> Option<Vec<MemberId>> {
         let metrics = self.fetch("/metrics").await?;
         let gauges = metrics.lines().filter(|line| line.starts_with("etcd_network_active_peers{"));
         let active = gauges.filter(|line| !line.ends_with(" 0"));
-        let ids = active.filter_map(|line| line.split_once("Remote=\"")?.1.split('"').next()?.parse().ok());
+        let ids = active
+            .filter_map(|line| line.split_once("Remote=\"")?.1.split('"').next()?.parse().ok());
         metrics.contains("etcd_server_has_leader").then(|| ids.collect())
     }
 
@@ -122,12 +129,21 @@ impl Endpoint {
             poll_fn(|context| channel.poll_ready(context)).await.ok()?;
             channel.call(request.body(Body::empty()).ok()?).await.ok()?.into_body()
         } else {
-            // hyper is compiled once for each type of body, and the other plain clients have this one.
+            // hyper is compiled once for each type of body, and the other plain clients have this
+            // one.
             let request = request.body(Full::<Bytes>::default()).ok()?;
             Body::new(
-                Client::builder(TokioExecutor::new()).build_http().request(request).await.ok()?.into_body(),
+                Client::builder(TokioExecutor::new())
+                    .build_http()
+                    .request(request)
+                    .await
+                    .ok()?
+                    .into_body(),
             )
         };
-        String::from_utf8(Limited::new(body, ANSWER_BYTES_MAX).collect().await.ok()?.to_bytes().into()).ok()
+        String::from_utf8(
+            Limited::new(body, ANSWER_BYTES_MAX).collect().await.ok()?.to_bytes().into(),
+        )
+        .ok()
     }
 }

@@ -1,4 +1,5 @@
-//! Reads keys, and writes keys on conditions. The generated messages are public, and so can't get the fields that this module needs.
+//! Reads keys, and writes keys on conditions. The generated messages are public, and so can't get
+//! the fields that this module needs.
 
 use std::time::Duration;
 
@@ -130,9 +131,11 @@ pub(crate) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
 }
 
 impl Endpoint {
-    /// Returns the id of the member's cluster, if the cluster has a quorum. The request needs no permission for a key.
+    /// Returns the id of the member's cluster, if the cluster has a quorum. The request needs no
+    /// permission for a key.
     pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, Fault> {
-        let answer: TxnResponse = self.unary(Method::Txn, KV_TIMEOUT, TxnRequest::default()).await?;
+        let answer: TxnResponse =
+            self.unary(Method::Txn, KV_TIMEOUT, TxnRequest::default()).await?;
         Ok(ClusterId(answer.header.cluster_id))
     }
 
@@ -142,7 +145,11 @@ impl Endpoint {
     }
 
     /// Reads a key at a revision. 0 is the current revision.
-    pub(crate) async fn get_at(&self, key: &[u8], revision: i64) -> Result<Option<KeyValue>, Fault> {
+    pub(crate) async fn get_at(
+        &self,
+        key: &[u8],
+        revision: i64,
+    ) -> Result<Option<KeyValue>, Fault> {
         let request = RangeRequest { key: key.to_vec(), revision, ..RangeRequest::default() };
         Ok(self.range(request).await?.pairs.pop())
     }
@@ -150,11 +157,23 @@ impl Endpoint {
     /// Reads the first keys with a prefix, from a key on.
     pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<Page, Fault> {
         let (key, range_end) = prefix_range(from, prefix);
-        self.range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision: 0, serializable: false }).await
+        self.range(RangeRequest {
+            key,
+            range_end,
+            limit: PAGE_KEYS,
+            revision: 0,
+            serializable: false,
+        })
+        .await
     }
 
-    /// Reads the first keys with a prefix at an earlier revision. `None` if that revision is compacted.
-    pub(crate) async fn page_at(&self, prefix: &[u8], revision: i64) -> Result<Option<Page>, Fault> {
+    /// Reads the first keys with a prefix at an earlier revision. `None` if that revision is
+    /// compacted.
+    pub(crate) async fn page_at(
+        &self,
+        prefix: &[u8],
+        revision: i64,
+    ) -> Result<Option<Page>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
         match self
             .range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision, serializable: false })
@@ -171,9 +190,14 @@ impl Endpoint {
     }
 
     /// Returns the revision of the write, or `None` if a condition isn't met.
-    pub(crate) async fn write_if(&self, compare: Vec<Condition>, write: Write) -> Result<Option<i64>, Fault> {
-        let answer: TxnResponse =
-            self.unary(Method::Txn, KV_TIMEOUT, TxnRequest { compare, success: vec![write] }).await?;
+    pub(crate) async fn write_if(
+        &self,
+        compare: Vec<Condition>,
+        write: Write,
+    ) -> Result<Option<i64>, Fault> {
+        let answer: TxnResponse = self
+            .unary(Method::Txn, KV_TIMEOUT, TxnRequest { compare, success: vec![write] })
+            .await?;
         Ok(answer.succeeded.then_some(answer.header.revision))
     }
 

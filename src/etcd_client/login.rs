@@ -1,6 +1,9 @@
 //! How a client authenticates: by a user's password, or by a self-signed token.
 //!
-//! Members share a key for JSON Web Tokens. Agents and backups sign their own tokens for root with that key, which needs no password and no quorum, and works at a learner. So no password change, restore or `etcdctl auth enable` can lock agents and backups out. A password is used only at members outside of the Etcd.
+//! Members share a key for JSON Web Tokens. Agents and backups sign their own tokens for root with
+//! that key, which needs no password and no quorum, and works at a learner. So no password change,
+//! restore or `etcdctl auth enable` can lock agents and backups out. A password is used only at
+//! members outside of the Etcd.
 
 use std::fmt;
 use std::future::ready;
@@ -33,7 +36,10 @@ impl User {
     /// Returns a user whose password doesn't change.
     pub(crate) fn with_password(name: &str, password: &str) -> Self {
         let password = Zeroizing::new(password.to_owned());
-        Self { name: name.to_owned(), password: Box::new(move || Box::pin(ready(Ok(password.clone())))) }
+        Self {
+            name: name.to_owned(),
+            password: Box::new(move || Box::pin(ready(Ok(password.clone())))),
+        }
     }
 }
 
@@ -43,7 +49,8 @@ impl fmt::Debug for User {
     }
 }
 
-/// A user at one endpoint. Each login is an entry in the WAL, so the token is kept until a request fails.
+/// A user at one endpoint. Each login is an entry in the WAL, so the token is kept until a request
+/// fails.
 pub(super) struct Login {
     pub(super) user: Arc<User>,
     pub(super) token: ArcSwapOption<String>,
@@ -55,7 +62,8 @@ impl fmt::Debug for Login {
     }
 }
 
-/// The key by which members sign and verify tokens. A client with this key is root without a password and without a quorum.
+/// The key by which members sign and verify tokens. A client with this key is root without a
+/// password and without a quorum.
 #[derive(Clone, Debug)]
 pub(super) struct TokenKey {
     key: hmac::Key,
@@ -74,9 +82,16 @@ impl TokenKey {
     pub(super) fn sign(&self, now: Timestamp) -> String {
         /// Long enough for a member whose clock is ahead.
         const TOKEN_LIFETIME_SECONDS: i64 = 3600;
-        let claims = json!({"username": ROOT, "revision": self.revision, "exp": now.as_second() + TOKEN_LIFETIME_SECONDS});
+        let claims = json!({
+            "username": ROOT,
+            "revision": self.revision,
+            "exp": now.as_second() + TOKEN_LIFETIME_SECONDS
+        });
         let parts = [json!({"alg": "HS256", "typ": "JWT"}), claims];
         let signed = parts.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.key, signed.as_bytes())))
+        format!(
+            "{signed}.{}",
+            BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.key, signed.as_bytes()))
+        )
     }
 }

@@ -1,6 +1,8 @@
 //! Every request of this client, with the cluster version that the request needs.
 //!
-//! A member accepts whatever its own release knows, and writes the request to the Raft log. An older member that applies an unknown entry panics, and does so again at each start. So the cluster version counts, which is the oldest member's.
+//! A member accepts whatever its own release knows, and writes the request to the Raft log. An
+//! older member that applies an unknown entry panics, and does so again at each start. So the
+//! cluster version counts, which is the oldest member's.
 
 use hyper::http::uri::PathAndQuery;
 
@@ -97,7 +99,8 @@ impl Method {
             // A member of 3.4 panics at the entries of these two methods.
             Self::AuthStatus => ("/etcdserverpb.Auth/AuthStatus", SINCE_3_5),
             Self::Downgrade => ("/etcdserverpb.Maintenance/Downgrade", SINCE_3_5),
-            // 3.5 logs the password's hash in a field that 3.4 lacks, so a member of 3.4 would store an empty password.
+            // 3.5 logs the password's hash in a field that 3.4 lacks, so a member of 3.4 would
+            // store an empty password.
             Self::UserAdd => ("/etcdserverpb.Auth/UserAdd", SINCE_3_5),
             Self::UserChangePassword => ("/etcdserverpb.Auth/UserChangePassword", SINCE_3_5),
         }

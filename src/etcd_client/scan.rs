@@ -1,4 +1,5 @@
-//! Reads a page of one member's own keys, and keeps only the page's checksum. A learner answers, too.
+//! Reads a page of one member's own keys, and keeps only the page's checksum. A learner answers,
+//! too.
 
 use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
@@ -71,11 +72,19 @@ impl Endpoint {
         let request = RangeRequest { key, range_end, limit, revision, serializable: true };
         let longest = if limit > 1 { PAGE_BYTES_MAX } else { usize::MAX };
         let send = |client: Client, path, request| async move {
-            client.max_decoding_message_size(longest).unary(request, path, ProstCodec::default()).await
+            client
+                .max_decoding_message_size(longest)
+                .unary(request, path, ProstCodec::default())
+                .await
         };
 
         let page: EncodedPage = self
-            .call(Method::Range, KV_TIMEOUT, || request_with_timeout(request.clone(), KV_TIMEOUT), send)
+            .call(
+                Method::Range,
+                KV_TIMEOUT,
+                || request_with_timeout(request.clone(), KV_TIMEOUT),
+                send,
+            )
             .await?;
         if page.header.member_id != member.0 {
             return Err(Fault::of_answer(self.url(), "another member answers"));

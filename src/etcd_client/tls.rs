@@ -37,7 +37,8 @@ impl fmt::Debug for Files {
 pub struct Unusable(String);
 
 impl Files {
-    /// Returns the TLS configuration of a client that presents this certificate and trusts these CAs.
+    /// Returns the TLS configuration of a client that presents this certificate and trusts these
+    /// CAs.
     pub fn client_config(&self) -> Result<ClientConfig, Unusable> {
         let key = PrivateKeyDer::from_pem_slice(&self.key)
             .map_err(|error| Unusable(format!("the key: {error}")))?;
@@ -45,10 +46,13 @@ impl Files {
             .with_safe_default_protocol_versions()
             .map_err(|error| Unusable(error.to_string()))?;
         let builder = builder.with_root_certificates(self.authorities()?);
-        builder.with_client_auth_cert(self.chain()?, key).map_err(|error| Unusable(error.to_string()))
+        builder
+            .with_client_auth_cert(self.chain()?, key)
+            .map_err(|error| Unusable(error.to_string()))
     }
 
-    /// Returns why other members would reject the certificate for a server at these hosts, or `None` if the certificate is valid for at least one host.
+    /// Returns why other members would reject the certificate for a server at these hosts, or
+    /// `None` if the certificate is valid for at least one host.
     pub fn rejected_as_server(&self, hosts: &[String]) -> Option<String> {
         let faults: Result<Vec<String>, Unusable> =
             hosts.iter().filter_map(|host| self.checked_for(host).transpose()).collect();
@@ -61,9 +65,12 @@ impl Files {
 
     fn checked_for(&self, host: &str) -> Result<Option<String>, Unusable> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-        let name = name.map_err(|_| Unusable(format!("{host} is no name that a certificate can be for")))?;
+        let name =
+            name.map_err(|_| Unusable(format!("{host} is no name that a certificate can be for")))?;
         let chain = self.chain()?;
-        let [own, rest @ ..] = chain.as_slice() else { return Err(Unusable("no certificate".to_owned())) };
+        let [own, rest @ ..] = chain.as_slice() else {
+            return Err(Unusable("no certificate".to_owned()));
+        };
 
         let chains = chain_verifier(self.authorities()?)?;
         let checked = chains.verify_server_cert(own, rest, &name, &[], UnixTime::now());
@@ -71,13 +78,20 @@ impl Files {
     }
 
     pub(super) fn verifier(&self) -> Result<Trusted, Unusable> {
-        Trusted::new(self.authorities()?, CertificateDer::pem_slice_iter(&self.ca).flatten().collect())
+        Trusted::new(
+            self.authorities()?,
+            CertificateDer::pem_slice_iter(&self.ca).flatten().collect(),
+        )
     }
 
     fn authorities(&self) -> Result<RootCertStore, Unusable> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&self.ca).flatten());
-        if roots.is_empty() { Err(Unusable("ca.crt holds no certificate".to_owned())) } else { Ok(roots) }
+        if roots.is_empty() {
+            Err(Unusable("ca.crt holds no certificate".to_owned()))
+        } else {
+            Ok(roots)
+        }
     }
 
     fn chain(&self) -> Result<Vec<CertificateDer<'static>>, Unusable> {
@@ -91,7 +105,8 @@ impl Files {
 pub(crate) enum Trust<'a> {
     /// No certificate.
     Nobody,
-    /// A certificate of these CAs. With a name, the certificate must be valid for that name instead of the URL's host.
+    /// A certificate of these CAs. With a name, the certificate must be valid for that name instead
+    /// of the URL's host.
     Authorities(&'a Files, Option<&'a str>),
     /// Any certificate: members with etcd's automatic TLS sign their own.
     Anybody,
@@ -102,7 +117,8 @@ pub(crate) enum Trust<'a> {
 /// Checks a server's certificate, and that the server has the private key.
 #[derive(Debug)]
 pub(crate) enum Trusted {
-    /// What a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a certificate.
+    /// What a CA has signed and, as Go does, a certificate that is itself among the CAs.
+    /// `openssl req -x509` writes such a certificate.
     Signed { chains: Arc<WebPkiServerVerifier>, own: Vec<CertificateDer<'static>> },
     /// Every certificate. etcd's automatic TLS allows no more.
     Any,
@@ -110,7 +126,10 @@ pub(crate) enum Trusted {
 
 impl Trusted {
     /// Trusts what these CAs have signed, and the `own` certificates themselves.
-    pub(crate) fn new(roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Result<Self, Unusable> {
+    pub(crate) fn new(
+        roots: RootCertStore,
+        own: Vec<CertificateDer<'static>>,
+    ) -> Result<Self, Unusable> {
         Ok(Self::Signed { chains: chain_verifier(roots)?, own })
     }
 
@@ -119,20 +138,25 @@ impl Trusted {
         let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(|error| Unusable(error.to_string()))?;
-        Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(self)).with_no_client_auth())
+        Ok(builder
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(self))
+            .with_no_client_auth())
     }
 }
 
 fn chain_verifier(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, Unusable> {
-    let builder = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider()));
+    let builder =
+        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider()));
     builder.build().map_err(|error| Unusable(error.to_string()))
 }
 
 /// Whether a certificate is within its validity period, and may be used by a server.
 fn is_valid_for_servers(certificate: &CertificateDer<'_>) -> bool {
     let Ok((_, parsed)) = parse_x509_certificate(certificate) else { return false };
-    let serves =
-        parsed.extended_key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.server_auth));
+    let serves = parsed
+        .extended_key_usage()
+        .is_ok_and(|usage| usage.is_none_or(|usage| usage.value.server_auth));
     serves && parsed.validity().is_valid()
 }
 
@@ -185,7 +209,8 @@ mod tests {
 
     /// Creates a certificate for these names, signed by a CA of its own.
     fn signed(names: &[&str], usage: rcgen::ExtendedKeyUsagePurpose) -> Files {
-        let (authority, key) = (rcgen::KeyPair::generate().unwrap(), rcgen::KeyPair::generate().unwrap());
+        let (authority, key) =
+            (rcgen::KeyPair::generate().unwrap(), rcgen::KeyPair::generate().unwrap());
         let mut ca_params = rcgen::CertificateParams::new(Vec::new()).unwrap();
         ca_params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         ca_params.distinguished_name.push(rcgen::DnType::CommonName, names.join(" "));
@@ -208,7 +233,9 @@ mod tests {
         use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 
         let rejected = |files: &Files, hosts: &[&str]| {
-            files.rejected_as_server(&hosts.iter().map(|host| (*host).to_owned()).collect::<Vec<_>>())
+            files.rejected_as_server(
+                &hosts.iter().map(|host| (*host).to_owned()).collect::<Vec<_>>(),
+            )
         };
         let good = signed(&["main-0.main-peer.shop.svc", "10.0.0.7"], ServerAuth);
         assert_eq!(rejected(&good, &["main-0.main-peer.shop.svc"]), None);

@@ -13,7 +13,8 @@ use crate::pb::etcdserverpb::{
     AuthenticateRequest, Permission, PermissionType,
 };
 
-/// Stands for an auth revision that the cluster can't be asked for. etcd's own revisions begin at 1.
+/// Stands for an auth revision that the cluster can't be asked for. etcd's own revisions begin
+/// at 1.
 pub(crate) const UNKNOWN_AUTH_REVISION: u64 = 0;
 
 #[derive(prost::Message)]
@@ -46,8 +47,8 @@ impl Endpoint {
         }
     }
 
-    /// Returns how often users and roles have changed, or `None` if authentication is disabled. A cluster whose version is
-    /// below 3.5 or unknown has [`UNKNOWN_AUTH_REVISION`].
+    /// Returns how often users and roles have changed, or `None` if authentication is disabled. A
+    /// cluster whose version is below 3.5 or unknown has [`UNKNOWN_AUTH_REVISION`].
     pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, Fault> {
         match self.unary(Method::AuthStatus, READ_TIMEOUT, AuthRequest {}).await {
             Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
@@ -58,7 +59,8 @@ impl Endpoint {
         }
     }
 
-    /// Finds out whether authentication is enabled, in a way that every version knows and that writes nothing.
+    /// Finds out whether authentication is enabled, in a way that every version knows and that
+    /// writes nothing.
     async fn demands_user(&self) -> Result<bool, Fault> {
         let anonymous = self.without_tokens();
         match anonymous.read().await {
@@ -66,11 +68,13 @@ impl Endpoint {
             read => read?,
         }
 
-        // The client certificate may name a user. A failed login tells the two cases apart, but makes etcd log a warning.
+        // The client certificate may name a user. A failed login tells the two cases apart, but
+        // makes etcd log a warning.
         tolerate(anonymous.accepts("", "").await, Cause::AuthenticationDisabled)
     }
 
-    /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on the cluster version.
+    /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on
+    /// the cluster version.
     pub(crate) async fn wait_until_passwords_can_be_set(&self) -> Result<(), Fault> {
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
@@ -82,31 +86,43 @@ impl Endpoint {
     }
 
     pub(crate) async fn list_users(&self) -> Result<Vec<String>, Fault> {
-        self.unary(Method::UserList, READ_TIMEOUT, AuthRequest {}).await.map(|Names { names }| names)
+        self.unary(Method::UserList, READ_TIMEOUT, AuthRequest {})
+            .await
+            .map(|Names { names }| names)
     }
 
     pub(crate) async fn list_roles(&self) -> Result<Vec<String>, Fault> {
-        self.unary(Method::RoleList, READ_TIMEOUT, AuthRequest {}).await.map(|Names { names }| names)
+        self.unary(Method::RoleList, READ_TIMEOUT, AuthRequest {})
+            .await
+            .map(|Names { names }| names)
     }
 
     pub(crate) async fn delete_user(&self, name: &str) -> Result<(), Fault> {
-        self.unary(Method::UserDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await
+        self.unary(Method::UserDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
+            .await
     }
 
     /// Deletes a role, which revokes the role from all users.
     pub(crate) async fn delete_role(&self, name: &str) -> Result<(), Fault> {
-        self.unary(Method::RoleDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await
+        self.unary(Method::RoleDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
+            .await
     }
 
     /// Creates a role, unless the role exists.
     pub(crate) async fn add_role(&self, name: &str) -> Result<(), Fault> {
-        let added: Result<(), _> =
-            self.unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await;
+        let added: Result<(), _> = self
+            .unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
+            .await;
         tolerate(added, Cause::AlreadyExists).map(drop)
     }
 
     /// Lets a role use the keys with a prefix. The empty prefix means all keys.
-    pub(crate) async fn permit(&self, role: &str, prefix: &str, kind: PermissionType) -> Result<(), Fault> {
+    pub(crate) async fn permit(
+        &self,
+        role: &str,
+        prefix: &str,
+        kind: PermissionType,
+    ) -> Result<(), Fault> {
         let (key, range_end) = prefix_range(prefix.as_bytes(), prefix.as_bytes());
         let perm = Some(Permission { perm_type: kind.into(), key, range_end });
         let request = AuthRoleGrantPermissionRequest { name: role.to_owned(), perm };
@@ -118,11 +134,13 @@ impl Endpoint {
         self.unary(Method::UserGrantRole, CHANGE_TIMEOUT, grant).await
     }
 
-    /// Gives a user this password, and creates the user if needed. Returns whether the password is new.
+    /// Gives a user this password, and creates the user if needed. Returns whether the password is
+    /// new.
     pub(crate) async fn put_user(&self, name: &str, password: &str) -> Result<bool, Fault> {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
-        let found: Result<(), _> =
-            self.unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await;
+        let found: Result<(), _> = self
+            .unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() })
+            .await;
 
         // Every change of a user invalidates the tokens of all clients.
         if !tolerate(found, Cause::UnknownUser)? {

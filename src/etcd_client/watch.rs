@@ -61,11 +61,17 @@ pub(crate) struct Watch<'e> {
 }
 
 impl Endpoint {
-    /// Watches all keys from a revision on. With `prev_kv`, each event has the key's previous version.
-    pub(crate) async fn watch_all(&self, start_revision: i64, prev_kv: bool) -> Result<Watch<'_>, Fault> {
+    /// Watches all keys from a revision on. With `prev_kv`, each event has the key's previous
+    /// version.
+    pub(crate) async fn watch_all(
+        &self,
+        start_revision: i64,
+        prev_kv: bool,
+    ) -> Result<Watch<'_>, Fault> {
         let (key, range_end) = prefix_range(&[], &[]);
-        let first =
-            WatchRequest { create_request: CreateRequest { key, range_end, start_revision, prev_kv } };
+        let first = WatchRequest {
+            create_request: CreateRequest { key, range_end, start_revision, prev_kv },
+        };
         let request = || Request::new(stream::iter([first.clone()]).chain(stream::pending()));
         let send = |mut client: Client, path, request| async move {
             client.streaming(request, path, ProstCodec::default()).await

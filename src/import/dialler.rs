@@ -37,7 +37,9 @@ impl Dial for Dialler {
         // Many clusters have one CA for clients and peers. Automatic TLS needs no certificate.
         let tls = match self.files.client_config() {
             Ok(tls) if !self.skips_verification => tls,
-            _ => Trusted::Any.client_config().map_err(|error| Fault::from_tls_error(url, &error))?,
+            _ => {
+                Trusted::Any.client_config().map_err(|error| Fault::from_tls_error(url, &error))?
+            }
         };
         Ok(PeerPort::new(reject_local_url(url)?, Some(tls)))
     }

@@ -1,4 +1,5 @@
-//! Surveys a running cluster, and derives the Etcd that joins the cluster. Nothing here writes to the cluster.
+//! Surveys a running cluster, and derives the Etcd that joins the cluster. Nothing here writes to
+//! the cluster.
 
 mod dialler;
 mod notes;

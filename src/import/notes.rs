@@ -47,12 +47,17 @@ impl PlannedJoin<'_> {
 
     /// Returns the full name of the Service `peer` or `client`.
     fn service(&self, purpose: &str) -> String {
-        format!("{}-{purpose}.{}.svc", self.wish.name, self.wish.namespace.as_deref().unwrap_or("NAMESPACE"))
+        format!(
+            "{}-{purpose}.{}.svc",
+            self.wish.name,
+            self.wish.namespace.as_deref().unwrap_or("NAMESPACE")
+        )
     }
 
     fn additional_hosts(&self) -> Vec<String> {
         let entries = items_of(at(self.manifest, "spec.etcd.additionalAdvertisePeerURLs"));
-        let urls = entries.iter().flat_map(|entry| items_of(at(entry, "urls"))).filter_map(Value::as_str);
+        let urls =
+            entries.iter().flat_map(|entry| items_of(at(entry, "urls"))).filter_map(Value::as_str);
         urls.map(|url| MemberUrl::read(url).host()).collect()
     }
 
@@ -68,8 +73,9 @@ fn comma_separated(items: impl Iterator<Item = String>) -> Option<String> {
 
 fn control_plane(join: &PlannedJoin<'_>) -> Option<String> {
     join.survey.has_kubernetes_keys.then(|| {
-        "this etcd stores a Kubernetes control plane. Never move it into pods of that same Kubernetes cluster: after an outage, \
-         neither could start. If Cluster API manages it, that removes members which it doesn't know"
+        "this etcd stores a Kubernetes control plane. Never move it into pods of that same \
+         Kubernetes cluster: after an outage, neither could start. If Cluster API manages it, that \
+         removes members which it doesn't know"
             .to_owned()
     })
 }
@@ -79,23 +85,29 @@ fn no_replicas(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn unhealthy_members(join: &PlannedJoin<'_>) -> Option<String> {
-    let unhealthy = join.survey.live().members.into_iter().filter(|member| member.unhealthy.is_some());
-    Some(format!("the join can go on without {}", comma_separated(unhealthy.map(|member| member.trouble()))?))
+    let unhealthy =
+        join.survey.live().members.into_iter().filter(|member| member.unhealthy.is_some());
+    Some(format!(
+        "the join can go on without {}",
+        comma_separated(unhealthy.map(|member| member.trouble()))?
+    ))
 }
 
 fn silent_members(join: &PlannedJoin<'_>) -> Option<String> {
-    let silent = join
-        .survey
-        .members
-        .iter()
-        .filter_map(|member| describe_silence(&member.name, join.survey.silent.get(&member.id)?));
+    let silent =
+        join.survey.members.iter().filter_map(|member| {
+            describe_silence(&member.name, join.survey.silent.get(&member.id)?)
+        });
 
     let purpose = if join.survey.has_authentication {
         "with authentication, the new pods must reach the leader's client port, so"
     } else {
         "to check every member,"
     };
-    Some(format!("{}: {purpose} give a working URL of each in --endpoints", comma_separated(silent)?))
+    Some(format!(
+        "{}: {purpose} give a working URL of each in --endpoints",
+        comma_separated(silent)?
+    ))
 }
 
 /// Describes a member that doesn't answer at a client URL, unless the member is known to be down.
@@ -103,34 +115,43 @@ fn describe_silence(name: &str, silent: &Silent) -> Option<String> {
     let why = &silent.why;
     match silent.evidence {
         Evidence::Runs(_) => Some(format!("{name} answers only at its peer port ({why})")),
-        Evidence::None => Some(format!("{name} can't be reached from here, and wasn't compared ({why})")),
+        Evidence::None => {
+            Some(format!("{name} can't be reached from here, and wasn't compared ({why})"))
+        }
         Evidence::Down => None,
     }
 }
 
 fn not_compared(join: &PlannedJoin<'_>) -> Option<String> {
-    let comparison =
-        join.survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::NoHash)?;
+    let comparison = join
+        .survey
+        .comparison
+        .as_ref()
+        .filter(|comparison| comparison.verdict == Verdict::NoHash)?;
     Some(format!(
         "{}. --allow-pause accepts a pause; otherwise the new members try again",
         comparison.message
     ))
 }
 
-/// Warns of a database that is more than half full. A leader can't reuse the pages of the database while sending a snapshot.
+/// Warns of a database that is more than half full. A leader can't reuse the pages of the database
+/// while sending a snapshot.
 fn little_room(join: &PlannedJoin<'_>) -> Option<String> {
     let known = join.survey.statuses.values().filter(|status| status.db_size_quota > 0);
-    let Some(fullest) = known.min_by_key(|status| status.db_size_quota - status.db_size_in_use) else {
+    let Some(fullest) = known.min_by_key(|status| status.db_size_quota - status.db_size_in_use)
+    else {
         return Some(
-            "the source's quota can't be read, so watch its database's size while a new member copies it"
+            "the source's quota can't be read, so watch its database's size while a new member \
+             copies it"
                 .to_owned(),
         );
     };
 
     (fullest.db_size_in_use > fullest.db_size_quota / 2).then(|| {
         format!(
-            "the source uses {} of its quota of {}, and grows with each write while a new member copies it. That member withdraws \
-             if the quota would fill up. To avoid that, first raise --quota-backend-bytes to twice what is used",
+            "the source uses {} of its quota of {}, and grows with each write while a new member \
+             copies it. That member withdraws if the quota would fill up. To avoid that, first \
+             raise --quota-backend-bytes to twice what is used",
             size(fullest.db_size_in_use.unsigned_abs()),
             size(fullest.db_size_quota.unsigned_abs()),
         )
@@ -139,8 +160,8 @@ fn little_room(join: &PlannedJoin<'_>) -> Option<String> {
 
 fn v2_unchecked(join: &PlannedJoin<'_>) -> Option<String> {
     (join.may_have_v2() && join.survey.v2_keys == V2Keys::Unknown).then(|| {
-        "keys of the v2 API couldn't be checked, since the endpoints serve only gRPC. New members don't serve such keys: check \
-         /v2/keys/ at the source's --listen-client-http-urls"
+        "keys of the v2 API couldn't be checked, since the endpoints serve only gRPC. New members \
+         don't serve such keys: check /v2/keys/ at the source's --listen-client-http-urls"
             .to_owned()
     })
 }
@@ -148,7 +169,10 @@ fn v2_unchecked(join: &PlannedJoin<'_>) -> Option<String> {
 fn v2_history(join: &PlannedJoin<'_>) -> Option<String> {
     let image = Minor::of_image(at(join.manifest, "spec.etcd.image").as_str()?)?;
     (join.may_have_v2() && image >= Minor::new(3, 6)).then(|| {
-        format!("etcd {image} can't join if the source ever had keys of the v2 API, even deleted ones: if it had, use an image of 3.5")
+        format!(
+            "etcd {image} can't join if the source ever had keys of the v2 API, even deleted ones: \
+             if it had, use an image of 3.5"
+        )
     })
 }
 
@@ -161,14 +185,16 @@ fn old_image(join: &PlannedJoin<'_>) -> Option<String> {
 fn aliases(join: &PlannedJoin<'_>) -> Option<String> {
     let named = join.survey.members.iter().zip(names_in_spec(join.survey, join.wish));
     let renamed = named.filter(|(member, name)| member.name != *name);
-    let pairs = comma_separated(renamed.map(|(member, name)| format!("{} as {name}", member.name)))?;
+    let pairs =
+        comma_separated(renamed.map(|(member, name)| format!("{} as {name}", member.name)))?;
     Some(format!("the manifest lists {pairs}. In etcd, the names stay"))
 }
 
 fn peer_secret(join: &PlannedJoin<'_>) -> Option<String> {
     let secret = join.secret("peerUrlTls.serverTLSSecretRef")?;
     let replicas = at(join.manifest, "spec.replicas").as_u64()?.clamp(1, 99);
-    let pods = (0..replicas).map(|ordinal| format!("{}-{ordinal}.{}", join.wish.name, join.service("peer")));
+    let pods = (0..replicas)
+        .map(|ordinal| format!("{}-{ordinal}.{}", join.wish.name, join.service("peer")));
     let hosts = comma_separated(pods.chain(join.additional_hosts()))?;
     let automatic = match join.wish.peer_auto_tls {
         None => ". If the source has --peer-auto-tls, give that flag instead",
@@ -176,9 +202,10 @@ fn peer_secret(join: &PlannedJoin<'_>) -> Option<String> {
     };
 
     Some(format!(
-        "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and tls.key from that CA: for \
-         {hosts}, with serverAuth and clientAuth. etcd also checks the caller's IP address: if the source can't resolve the pods' \
-         names, or sees the pods through NAT, add the addresses that it sees{automatic}"
+        "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and \
+         tls.key from that CA: for {hosts}, with serverAuth and clientAuth. etcd also checks the \
+         caller's IP address: if the source can't resolve the pods' names, or sees the pods \
+         through NAT, add the addresses that it sees{automatic}"
     ))
 }
 
@@ -192,9 +219,10 @@ fn client_secrets(join: &PlannedJoin<'_>) -> Option<String> {
     };
 
     Some(format!(
-        "create the Secret {server} with the source's CA in ca.crt, and with tls.crt and tls.key for *.{}, {}-client and {}, with \
-         serverAuth and clientAuth; and the Secret {client} with a client's tls.crt and tls.key. The new members demand a \
-         certificate of each client{json_clients}",
+        "create the Secret {server} with the source's CA in ca.crt, and with tls.crt and tls.key \
+         for *.{}, {}-client and {}, with serverAuth and clientAuth; and the Secret {client} with \
+         a client's tls.crt and tls.key. The new members demand a certificate of each \
+         client{json_clients}",
         join.service("peer"),
         join.wish.name,
         join.service("client")
@@ -209,11 +237,15 @@ fn password_secret(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn network(join: &PlannedJoin<'_>) -> Option<String> {
-    let is_inside =
-        join.survey.members.iter().all(|member| member.peer_urls.iter().any(|url| url.contains(".svc")));
+    let is_inside = join
+        .survey
+        .members
+        .iter()
+        .all(|member| member.peer_urls.iter().any(|url| url.contains(".svc")));
     (!is_inside && join.additional_hosts().is_empty()).then(|| {
         format!(
-            "the source must resolve and reach *.{}, or the URLs that you add in spec.etcd.additionalAdvertisePeerURLs",
+            "the source must resolve and reach *.{}, or the URLs that you add in \
+             spec.etcd.additionalAdvertisePeerURLs",
             join.service("peer")
         )
     })
@@ -221,15 +253,20 @@ fn network(join: &PlannedJoin<'_>) -> Option<String> {
 
 fn compaction(join: &PlannedJoin<'_>) -> Option<String> {
     at(join.manifest, "spec.sharedConfig.autoCompactionRetention").is_null().then(|| {
-        "a new member that leads compacts the history of the whole cluster, by default to 30 minutes: see spec.sharedConfig. New \
-         members accept requests of up to 1.5 MiB, unless you set max-request-bytes in spec.etcd.settings"
+        "a new member that leads compacts the history of the whole cluster, by default to 30 \
+         minutes: see spec.sharedConfig. New members accept requests of up to 1.5 MiB, unless you \
+         set max-request-bytes in spec.etcd.settings"
             .to_owned()
     })
 }
 
 fn guessed_quota(join: &PlannedJoin<'_>) -> Option<String> {
-    let is_chosen = join.wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
+    let is_chosen =
+        join.wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
     let is_known = join.survey.statuses.values().any(|status| status.db_size_quota > 0);
-    (!is_chosen && !is_known)
-        .then(|| "spec.etcd.quota is a guess, since the source shows none: compare it with its --quota-backend-bytes".to_owned())
+    (!is_chosen && !is_known).then(|| {
+        "spec.etcd.quota is a guess, since the source shows none: compare it with its \
+         --quota-backend-bytes"
+            .to_owned()
+    })
 }

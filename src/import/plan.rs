@@ -1,4 +1,5 @@
-//! Derives the Etcd that joins a cluster, and names what would stop the join. The plan is a pure function, and uses the agent's preflight.
+//! Derives the Etcd that joins a cluster, and names what would stop the join. The plan is a pure
+//! function, and uses the agent's preflight.
 
 use serde_json::{Value, json};
 
@@ -20,7 +21,8 @@ const GIBIBYTE: u64 = 1 << 30;
 /// The quota of an etcd that sets none.
 const DEFAULT_QUOTA_BYTES: u64 = 2 * GIBIBYTE;
 /// The releases that the tests run.
-const TESTED_RELEASES: [Release; 3] = [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
+const TESTED_RELEASES: [Release; 3] =
+    [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
 
 /// The Etcd that joins a cluster.
 #[derive(Clone, Debug)]
@@ -32,13 +34,15 @@ pub(crate) struct Import {
     pub(crate) notes: Vec<String>,
 }
 
-/// Returns etcd's own image for new members of a cluster that runs this release: of the same minor, or else of the oldest supported minor.
+/// Returns etcd's own image for new members of a cluster that runs this release: of the same minor,
+/// or else of the oldest supported minor.
 pub(crate) fn image_for(running: Release) -> String {
     let tested = TESTED_RELEASES.into_iter().find(|tested| tested.minor >= running.minor);
     format!("gcr.io/etcd-development/etcd:v{}", tested.unwrap_or(running).max(running))
 }
 
-/// Lists what keeps a cluster from being taken over in place. Unlike a join, a takeover needs every member.
+/// Lists what keeps a cluster from being taken over in place. Unlike a join, a takeover needs every
+/// member.
 pub(crate) fn faults(survey: &Survey) -> Vec<String> {
     let live = survey.live();
     let unhealthy = live.members.iter().filter(|member| member.unhealthy.is_some());
@@ -51,7 +55,10 @@ fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> 
     let candidate = Candidate {
         release: at(manifest, "spec.etcd.image").as_str().and_then(release_of_image),
         quota_bytes: bytes("spec.etcd.quota").unwrap_or(u64::MAX),
-        room: Room { database: survey.size(), free: bytes("spec.storageCapacity").unwrap_or(u64::MAX) },
+        room: Room {
+            database: survey.size(),
+            free: bytes("spec.storageCapacity").unwrap_or(u64::MAX),
+        },
         begins_join: true,
         finds_v2_keys: survey.v2_keys == V2Keys::Present,
     };
@@ -60,8 +67,9 @@ fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> 
 
 /// Returns the release of an image. A tag such as `3.5` stands for a recent release.
 fn release_of_image(image: &str) -> Option<Release> {
-    Release::of_image(image)
-        .or_else(|| TESTED_RELEASES.into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image)))
+    Release::of_image(image).or_else(|| {
+        TESTED_RELEASES.into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image))
+    })
 }
 
 /// Says why the comparison of the source's members would prevent a learner's promotion.
@@ -91,12 +99,14 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
     if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
         import.faults = vec![format!(
-            "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give another name to add a second Etcd",
+            "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give \
+             another name to add a second Etcd",
             wish.name
         )];
     }
 
-    // A member without a name breaks rules, too, so the rules are only asked if there is no other fault.
+    // A member without a name breaks rules, too, so the rules are only asked if there is no other
+    // fault.
     if import.faults.is_empty() {
         import.faults = rule_violations(&import.manifest, namespace);
     }
@@ -115,10 +125,9 @@ fn rule_violations(manifest: &Value, namespace: &str) -> Vec<String> {
 
     let mut faults = Vec::new();
     for violation in &verdict.violations {
-        let is_about_peer_urls = view
-            .members
-            .iter()
-            .any(|(index, _)| is_within(&violation.field, &format!("{BOOTSTRAP}.members[{index}].peerUrls")));
+        let is_about_peer_urls = view.members.iter().any(|(index, _)| {
+            is_within(&violation.field, &format!("{BOOTSTRAP}.members[{index}].peerUrls"))
+        });
         let remedy = if is_about_peer_urls {
             " (in the source: etcdctl member update ID --peer-urls=URL)"
         } else {
@@ -138,14 +147,16 @@ fn has_peer_tls(survey: &Survey) -> bool {
 }
 
 fn is_reachable(url: &str) -> bool {
-    Address::with_underscores(url, Address::read).is_ok_and(|address| address.unreachable().is_none())
+    Address::with_underscores(url, Address::read)
+        .is_ok_and(|address| address.unreachable().is_none())
 }
 
 fn advertised_urls(survey: &Survey) -> impl Iterator<Item = &String> {
     survey.members.iter().flat_map(|member| &member.client_urls).filter(|url| is_reachable(url))
 }
 
-/// Returns the endpoints for the new pods: the given endpoints, unless these belong to a tunnel from this machine.
+/// Returns the endpoints for the new pods: the given endpoints, unless these belong to a tunnel
+/// from this machine.
 fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
     const ENDPOINTS_MAX: usize = 10;
 
@@ -170,7 +181,8 @@ fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
     urls
 }
 
-/// Names the scheme that the new pods need, if the cluster was reached through a local port with the other scheme.
+/// Names the scheme that the new pods need, if the cluster was reached through a local port with
+/// the other scheme.
 fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
     let url = advertised_urls(survey).next()?;
     if !client_endpoints(survey, wish).is_empty() {
@@ -179,21 +191,30 @@ fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
 
     Some(if is_https(url) {
         format!(
-            "the members advertise only TLS, which the new pods have to use: give --endpoints {url} with --cacert, --cert and --key"
+            "the members advertise only TLS, which the new pods have to use: give --endpoints \
+             {url} with --cacert, --cert and --key"
         )
     } else {
-        format!("the members advertise no TLS, so the new pods can't use it: give --endpoints {url}")
+        format!(
+            "the members advertise no TLS, so the new pods can't use it: give --endpoints {url}"
+        )
     })
 }
 
 fn manifest(survey: &Survey, wish: &Wish) -> Value {
-    let of_source =
-        survey.statuses.values().map(|status| status.db_size_quota.unsigned_abs()).max().unwrap_or_default();
-    let quota = DEFAULT_QUOTA_BYTES.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
+    let of_source = survey
+        .statuses
+        .values()
+        .map(|status| status.db_size_quota.unsigned_abs())
+        .max()
+        .unwrap_or_default();
+    let quota =
+        DEFAULT_QUOTA_BYTES.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
 
     let members = survey.members.iter().zip(names_in_spec(survey, wish));
-    let members = members
-        .map(|(member, name)| json!({"name": name, "peerUrls": peer_urls(member, has_peer_tls(survey))}));
+    let members = members.map(
+        |(member, name)| json!({"name": name, "peerUrls": peer_urls(member, has_peer_tls(survey))}),
+    );
     let mut manifest = json!({
         "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND, "metadata": {"name": wish.name},
         "spec": {
@@ -204,7 +225,10 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
                 "quota": format!("{quota}Gi"),
                 // The gateway is on in a plain etcd, and APISIX needs the gateway.
                 "enableGRPCGateway": true,
-                "bootstrapWithExistingCluster": {"members": members.collect::<Vec<_>>(), "clientEndpoints": client_endpoints(survey, wish)},
+                "bootstrapWithExistingCluster": {
+                    "members": members.collect::<Vec<_>>(),
+                    "clientEndpoints": client_endpoints(survey, wish)
+                },
             },
         },
     });
@@ -214,7 +238,14 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         _ if !has_peer_tls(survey) => json!({}),
         Some(true) => json!({"security": {"peerAutoTLS": true}}),
         _ => {
-            json!({"etcd": {"peerUrlTls": {"tlsCASecretRef": secret("peer"), "serverTLSSecretRef": secret("peer")}}})
+            json!({
+                "etcd": {
+                    "peerUrlTls": {
+                        "tlsCASecretRef": secret("peer"),
+                        "serverTLSSecretRef": secret("peer")
+                    }
+                }
+            })
         }
     };
 
@@ -222,23 +253,35 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         _ if !wish.endpoints.iter().any(|url| is_https(url)) => json!({}),
         true => json!({"security": {"clientAutoTLS": true}}),
         false => json!({"etcd": {"clientUrlTls": {
-            "tlsCASecretRef": secret("server"), "serverTLSSecretRef": secret("server"), "clientTLSSecretRef": secret("client"),
+            "tlsCASecretRef": secret("server"),
+            "serverTLSSecretRef": secret("server"),
+            "clientTLSSecretRef": secret("client"),
         }}}),
     };
 
     let image = wish.image.clone().or_else(|| survey.release().map(image_for));
-    let others = json!({"etcd": {"image": image, "authSecretRef": survey.has_authentication.then(|| secret("password"))}});
+    let others = json!({
+        "etcd": {
+            "image": image,
+            "authSecretRef": survey.has_authentication.then(|| secret("password"))
+        }
+    });
     for spec in [peers, clients, others] {
-        json_patch::merge(&mut manifest, &json!({"metadata": {"namespace": wish.namespace}, "spec": spec}));
+        json_patch::merge(
+            &mut manifest,
+            &json!({"metadata": {"namespace": wish.namespace}, "spec": spec}),
+        );
     }
     manifest
 }
 
-/// Chooses the peer URLs that the rules accept. If a member has no such URL, the rules say what is wrong with the member's URLs.
+/// Chooses the peer URLs that the rules accept. If a member has no such URL, the rules say what is
+/// wrong with the member's URLs.
 fn peer_urls(member: &Member, has_tls: bool) -> Vec<&String> {
     const PEER_URLS_MAX: usize = 5;
 
-    let usable = member.peer_urls.iter().filter(|url| is_reachable(url) && is_https(url) == has_tls);
+    let usable =
+        member.peer_urls.iter().filter(|url| is_reachable(url) && is_https(url) == has_tls);
     let usable: Vec<&String> = usable.take(PEER_URLS_MAX).collect();
     if usable.is_empty() { member.peer_urls.iter().collect() } else { usable }
 }
@@ -255,7 +298,10 @@ mod tests {
             id,
             name: format!("m{id}"),
             peer_urls: vec![format!("http://10.0.0.{id}:2380")],
-            client_urls: vec!["http://localhost:2379".to_owned(), format!("http://10.0.0.{id}:2379")],
+            client_urls: vec![
+                "http://localhost:2379".to_owned(),
+                format!("http://10.0.0.{id}:2379"),
+            ],
             is_learner: false,
         };
 
@@ -297,12 +343,17 @@ mod tests {
             etcd["bootstrapWithExistingCluster"]["clientEndpoints"],
             json!([1, 2, 3].map(|id| format!("http://10.0.0.{id}:2379")))
         );
-        assert_eq!([&etcd["quota"], &etcd["image"]], ["3Gi", "gcr.io/etcd-development/etcd:v3.5.35"]);
+        assert_eq!(
+            [&etcd["quota"], &etcd["image"]],
+            ["3Gi", "gcr.io/etcd-development/etcd:v3.5.35"]
+        );
     }
 
     fn silence(survey: &mut Survey, evidence: Evidence) {
         survey.statuses.remove(&3);
-        survey.silent.insert(3, Silent { why: "http://10.0.0.3:2379: refused".to_owned(), evidence });
+        survey
+            .silent
+            .insert(3, Silent { why: "http://10.0.0.3:2379: refused".to_owned(), evidence });
     }
 
     #[test]
@@ -312,7 +363,11 @@ mod tests {
             silence(&mut survey, evidence);
             let Import { faults, notes, .. } = plan(&survey, &wish());
             assert_eq!(faults, [""; 0]);
-            assert!(notes.iter().any(|note| note.contains("10.0.0.3:2379") && note.contains("--endpoints")));
+            assert!(
+                notes
+                    .iter()
+                    .any(|note| note.contains("10.0.0.3:2379") && note.contains("--endpoints"))
+            );
         }
     }
 
@@ -332,7 +387,9 @@ mod tests {
 
     #[test]
     fn unknown_quota_is_called_a_guess() {
-        assert!(plan(&survey(), &wish()).notes.iter().any(|note| note.contains("quota is a guess")));
+        assert!(
+            plan(&survey(), &wish()).notes.iter().any(|note| note.contains("quota is a guess"))
+        );
     }
 
     #[test]
@@ -342,7 +399,8 @@ mod tests {
             member.client_urls = vec![format!("https://10.0.0.{}:2379", member.id)];
         }
 
-        let block = json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
+        let block =
+            json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
         for patch in [None, Some(json!({"spec": {"etcd": block}}))] {
             let faults = plan(&survey, &Wish { patch, ..wish() }).faults;
             assert!(
@@ -364,7 +422,9 @@ mod tests {
                 "update to 3.5.26",
             ),
             (
-                |survey, _| survey.alarms.push(Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }),
+                |survey, _| {
+                    survey.alarms.push(Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) })
+                },
                 "defragment",
             ),
             (

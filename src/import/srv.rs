@@ -19,8 +19,8 @@ pub(crate) enum DiscoveryError {
     #[error("can't read {path}: {0}", path = RESOLVER_CONFIG)]
     ResolverConfig(io::Error),
     #[error(
-        "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or _etcd-client-ssl{suffix}._tcp.{domain}{}: correct the \
-         domain, or give --endpoints",
+        "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or \
+         _etcd-client-ssl{suffix}._tcp.{domain}{}: correct the domain, or give --endpoints",
         .last_error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default()
     )]
     NoRecords { domain: String, suffix: String, last_error: Option<io::Error> },
@@ -38,7 +38,8 @@ pub(crate) async fn discover_endpoints(
 
     let mut domains = vec![domain.to_owned()];
     if !domain.ends_with('.') {
-        domains.extend(config.get_last_search_or_domain().map(|suffix| format!("{domain}.{suffix}")));
+        domains
+            .extend(config.get_last_search_or_domain().map(|suffix| format!("{domain}.{suffix}")));
     }
     let suffix = name.map(|name| format!("-{name}")).unwrap_or_default();
 
@@ -47,7 +48,9 @@ pub(crate) async fn discover_endpoints(
         let mut urls = Vec::new();
         for (service, scheme) in [("etcd-client-ssl", "https"), ("etcd-client", "http")] {
             match look_up(&servers, &format!("_{service}{suffix}._tcp.{domain}")).await {
-                Ok(found) => urls.extend(found.iter().map(|address| format!("{scheme}://{address}"))),
+                Ok(found) => {
+                    urls.extend(found.iter().map(|address| format!("{scheme}://{address}")))
+                }
                 Err(error) => last_error = Some(error),
             }
         }
@@ -106,7 +109,10 @@ async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> 
 
     let answer = Packet::parse(&buffer).map_err(io::Error::other)?;
     if answer.id() != query.id() || !matches!(answer.rcode(), RCODE::NoError | RCODE::NameError) {
-        return Err(io::Error::other(format!("the answer is {:?}, or about another query", answer.rcode())));
+        return Err(io::Error::other(format!(
+            "the answer is {:?}, or about another query",
+            answer.rcode()
+        )));
     }
 
     Ok(answer.answers.iter().filter_map(|record| srv_address(&record.rdata)).collect())

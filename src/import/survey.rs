@@ -1,4 +1,5 @@
-//! Reads the member list of a cluster, asks each member for its status, and compares the members' keys.
+//! Reads the member list of a cluster, asks each member for its status, and compares the members'
+//! keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,7 +60,8 @@ pub(super) struct Silent {
 pub(super) enum Evidence {
     /// The member answers at a peer URL.
     Runs(Option<Release>),
-    /// The member answers nowhere, and the members that answer have no connection to the member either.
+    /// The member answers nowhere, and the members that answer have no connection to the member
+    /// either.
     Down,
     /// The member may only be out of reach from here.
     None,
@@ -70,7 +72,10 @@ pub(super) enum Evidence {
 pub(crate) enum SurveyError {
     #[error("{}", explain_faults(.0))]
     Requests(Vec<Fault>),
-    #[error("{url} is of cluster {cluster}, and {other_url} of {other_cluster}: give the endpoints of one")]
+    #[error(
+        "{url} is of cluster {cluster}, and {other_url} of {other_cluster}: give the endpoints of \
+         one"
+    )]
     SeveralClusters { url: String, cluster: ClusterId, other_url: String, other_cluster: ClusterId },
 }
 
@@ -81,14 +86,17 @@ impl From<Fault> for SurveyError {
 }
 
 impl Survey {
-    /// Asks these endpoints. With `dial`, also asks the members that no endpoint leads to, and compares all members.
+    /// Asks these endpoints. With `dial`, also asks the members that no endpoint leads to, and
+    /// compares all members.
     pub(crate) async fn collect(
         endpoints: &[Endpoint],
         dial: Option<(&dyn Dial, Options<'_>)>,
     ) -> Result<Self, SurveyError> {
         let answers = join_all(endpoints.iter().map(ask)).await;
         let Some((AtClientPort { endpoint, .. }, list)) = answers.iter().flatten().next() else {
-            return Err(SurveyError::Requests(answers.into_iter().filter_map(Result::err).collect()));
+            return Err(SurveyError::Requests(
+                answers.into_iter().filter_map(Result::err).collect(),
+            ));
         };
         if let Some((other, other_list)) =
             answers.iter().flatten().find(|(_, other)| other.cluster != list.cluster)
@@ -101,14 +109,17 @@ impl Survey {
             });
         }
 
-        let known: Vec<AtClientPort> = answers.iter().flatten().map(|(known, _)| known.clone()).collect();
+        let known: Vec<AtClientPort> =
+            answers.iter().flatten().map(|(known, _)| known.clone()).collect();
         let answering: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
         let mut survey = Self {
             cluster: list.cluster,
             members: list.members.clone(),
             statuses: known
                 .iter()
-                .map(|known| (known.status.header.unwrap_or_default().member_id, known.status.clone()))
+                .map(|known| {
+                    (known.status.header.unwrap_or_default().member_id, known.status.clone())
+                })
                 .collect(),
             silent: BTreeMap::new(),
             v2_keys: V2Keys::find(&answering).await,
@@ -124,8 +135,10 @@ impl Survey {
 
         survey.members.sort_by(|one, other| one.name.cmp(&other.name));
         if let Some((dial, options)) = dial {
-            let asked =
-                survey.members.iter().map(|member| Contact::find(dial, list.cluster, member.clone(), &known));
+            let asked = survey
+                .members
+                .iter()
+                .map(|member| Contact::find(dial, list.cluster, member.clone(), &known));
             let contacts = join_all(asked).await;
             survey.add_members(&contacts).await;
             survey.compare(contacts, options).await;
@@ -140,7 +153,8 @@ impl Survey {
             let fault = match &contact.client {
                 Ok(client) => {
                     let db_size_quota = client.quota().await.unwrap_or_default();
-                    self.statuses.insert(id, StatusResponse { db_size_quota, ..client.status.clone() });
+                    self.statuses
+                        .insert(id, StatusResponse { db_size_quota, ..client.status.clone() });
                     continue;
                 }
                 Err(fault) => fault,
@@ -171,7 +185,9 @@ impl Survey {
         for attempt in 0..COMPARISON_ATTEMPTS {
             sleep(pause).await;
             let began = Instant::now();
-            if self.comparison.insert(compare(&contacts, options).await).verdict != Verdict::Undecided {
+            if self.comparison.insert(compare(&contacts, options).await).verdict
+                != Verdict::Undecided
+            {
                 return;
             }
             pause = began.elapsed().max(Duration::from_secs(1 << attempt));
@@ -243,7 +259,8 @@ impl Survey {
 }
 
 fn describe_alarm(alarm: &Alarm) -> String {
-    let remedy = if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
+    let remedy =
+        if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
     format!("{} at member {} ({remedy})", alarm.kind, alarm.member)
 }
 
@@ -258,7 +275,8 @@ async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), Fault> {
 async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
     let witnesses = contacts.iter().flat_map(|contact| &contact.client);
     let answers = join_all(witnesses.map(|witness| witness.endpoint.active_peers())).await;
-    answers.iter().any(Option::is_some) && answers.iter().flatten().all(|peers| !peers.contains(&member))
+    answers.iter().any(Option::is_some)
+        && answers.iter().flatten().all(|peers| !peers.contains(&member))
 }
 
 fn explain_faults(faults: &[Fault]) -> String {
@@ -273,16 +291,19 @@ fn explain_faults(faults: &[Fault]) -> String {
     format!("{}: {remedy}", faults.iter().map(Fault::without_advice).collect::<Vec<_>>().join("; "))
 }
 
-/// Whether the server at an `https` URL has a certificate of etcd's automatic TLS. `None` if the server can't be reached.
+/// Whether the server at an `https` URL has a certificate of etcd's automatic TLS. `None` if the
+/// server can't be reached.
 pub(crate) async fn has_automatic_tls(url: &str) -> Option<bool> {
     let url = Url::parse(url).ok()?;
     let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
     let connector = TlsConnector::from(Arc::new(Trusted::Any.client_config().ok()?));
 
     let handshake = async {
-        let stream = TcpStream::connect((host.as_str(), url.port_or_known_default()?)).await.ok()?;
+        let stream =
+            TcpStream::connect((host.as_str(), url.port_or_known_default()?)).await.ok()?;
         // With TLS 1.2, a server that demands a certificate ends the handshake.
-        let Ok(stream) = connector.connect(ServerName::try_from(host.clone()).ok()?, stream).await else {
+        let Ok(stream) = connector.connect(ServerName::try_from(host.clone()).ok()?, stream).await
+        else {
             return Some(false);
         };
         Some(is_automatic(stream.get_ref().1.peer_certificates()?.first()?))

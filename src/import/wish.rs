@@ -22,7 +22,8 @@ pub(crate) struct Wish {
     pub(crate) client_auto_tls: bool,
 }
 
-/// Returns the name of each member in the spec: the real name, if the rules accept that name, and otherwise an alias.
+/// Returns the name of each member in the spec: the real name, if the rules accept that name, and
+/// otherwise an alias.
 pub(super) fn names_in_spec(survey: &Survey, wish: &Wish) -> Vec<String> {
     let prefix = wish.patch.as_ref().and_then(|patch| at(patch, "spec.memberNamePrefix").as_str());
     let own = MemberNames { prefix, name: &wish.name };

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 
-/// Doubles the wait with every failure. Each wait is up to a fifth longer at random, so that replicas that failed
-/// together don't retry together.
+/// Doubles the wait with every failure. Each wait is up to a fifth longer at random, so that
+/// replicas that failed together don't retry together.
 #[derive(Clone, Debug)]
 pub struct Backoff {
     first: Duration,
@@ -25,9 +25,13 @@ impl Backoff {
             .with_min_delay(self.first.min(self.longest))
             .with_max_delay(self.longest);
 
-        // After 64 doublings, every wait is the longest. The crate's own jitter could double the wait again.
-        let wait =
-            doubling.without_max_times().build().nth(self.failures.min(64) as usize).unwrap_or(self.longest);
+        // After 64 doublings, every wait is the longest. The crate's own jitter could double the
+        // wait again.
+        let wait = doubling
+            .without_max_times()
+            .build()
+            .nth(self.failures.min(64) as usize)
+            .unwrap_or(self.longest);
         self.failures = self.failures.saturating_add(1);
         wait.mul_f64(1.0 + fastrand::f64() / 5.0)
     }

@@ -11,7 +11,8 @@ use tokio::time::timeout;
 
 use crate::text::causes;
 
-/// How long a request may take: longer than a healthy API server needs. The API server itself gives up after 60 s.
+/// How long a request may take: longer than a healthy API server needs. The API server itself gives
+/// up after 60 s.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a request does, in the terms of an RBAC rule.
@@ -43,7 +44,12 @@ enum CallFailure {
 
 impl Target {
     /// Returns the target of a request for an object in a namespace.
-    pub fn in_namespace(verb: &'static str, resource: &'static str, namespace: &str, name: &str) -> Self {
+    pub fn in_namespace(
+        verb: &'static str,
+        resource: &'static str,
+        namespace: &str,
+        name: &str,
+    ) -> Self {
         Self { verb, resource, namespace: Some(namespace.to_owned()), name: Some(name.to_owned()) }
     }
 
@@ -63,7 +69,10 @@ impl Target {
     }
 
     /// Waits for the response to a request, for a limited time.
-    pub async fn call<T>(self, request: impl Future<Output = kube::Result<T>>) -> Result<T, CallError> {
+    pub async fn call<T>(
+        self,
+        request: impl Future<Output = kube::Result<T>>,
+    ) -> Result<T, CallError> {
         match timeout(REQUEST_TIMEOUT, request).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(self.failed(error)),
@@ -98,13 +107,14 @@ impl CallError {
         self.status().is_some_and(lacks_permission)
     }
 
-    /// Whether the API server will never accept the request: the resource is unknown, the change is invalid, or a
-    /// permission is missing.
+    /// Whether the API server will never accept the request: the resource is unknown, the change is
+    /// invalid, or a permission is missing.
     pub fn is_final(&self) -> bool {
         matches!(self.code(), Some(404 | 405 | 422)) || self.is_forbidden()
     }
 
-    /// Whether a resize is rejected because the pod's node can never carry the resize out. Before Kubernetes 1.36, the kubelet reports that instead.
+    /// Whether a resize is rejected because the pod's node can never carry the resize out. Before
+    /// Kubernetes 1.36, the kubelet reports that instead.
     pub(crate) fn is_infeasible(&self) -> bool {
         let mut causes = self
             .status()
@@ -114,19 +124,24 @@ impl CallError {
         causes.any(|cause| ["NodeCapacity", "UnsupportedPlatform"].contains(&cause.reason.as_str()))
     }
 
-    /// Returns the message for a user of the command line. A missing permission is then the user's own.
+    /// Returns the message for a user of the command line. A missing permission is then the user's
+    /// own.
     pub fn to_person(&self) -> String {
         match self.status() {
             Some(status) if lacks_permission(status) => {
                 let target = &self.target;
                 let message = &status.message;
-                format!("can't {target}: no permission: ask for the verb {:?} on it ({message})", target.verb)
+                format!(
+                    "can't {target}: no permission: ask for the verb {:?} on it ({message})",
+                    target.verb
+                )
             }
             _ => self.to_string(),
         }
     }
 
-    /// Whether another client was faster: the stored version has changed, or the object already exists.
+    /// Whether another client was faster: the stored version has changed, or the object already
+    /// exists.
     pub fn is_conflict(&self) -> bool {
         self.code() == Some(409)
     }
@@ -147,8 +162,8 @@ impl CallError {
     }
 }
 
-/// Whether a request was rejected for lack of a permission: `User "NAME" cannot …`. Rules of the API server, such as quotas,
-/// forbid requests too.
+/// Whether a request was rejected for lack of a permission: `User "NAME" cannot …`. Rules of the
+/// API server, such as quotas, forbid requests too.
 fn lacks_permission(status: &Status) -> bool {
     status.code == 403 && status.message.contains("\" cannot ")
 }
@@ -174,7 +189,11 @@ impl fmt::Display for CallError {
         write!(formatter, "can't {target}: ")?;
         match cause {
             CallFailure::Timeout => {
-                write!(formatter, "the API server did not answer within {} s", REQUEST_TIMEOUT.as_secs())
+                write!(
+                    formatter,
+                    "the API server did not answer within {} s",
+                    REQUEST_TIMEOUT.as_secs()
+                )
             }
             CallFailure::UnexpectedAnswer(fault) => formatter.write_str(fault),
             CallFailure::Client(error) => match &**error {
@@ -230,29 +249,33 @@ mod tests {
         let error = target.failed(api_error(403, "User \"x\" cannot patch it")).to_string();
         assert_eq!(
             error,
-            "can't patch validatingwebhookconfigurations \"etcd-warden\": no permission: grant the verb \"patch\" on it \
-             to this pod's ServiceAccount (User \"x\" cannot patch it)"
+            "can't patch validatingwebhookconfigurations \"etcd-warden\": no permission: grant the \
+             verb \"patch\" on it to this pod's ServiceAccount (User \"x\" cannot patch it)"
         );
     }
 
     #[test]
     fn a_rule_that_forbids_a_request_is_no_missing_permission() {
         let target = Target::in_namespace("patch", "persistentvolumeclaims", "shop", "main-0");
-        let error =
-            target.failed(api_error(403, "it is forbidden: its class must support resize")).to_string();
-        assert!(
-            error.ends_with("the API server answers it is forbidden: its class must support resize (403)")
-        );
+        let error = target
+            .failed(api_error(403, "it is forbidden: its class must support resize"))
+            .to_string();
+        assert!(error.ends_with(
+            "the API server answers it is forbidden: its class must support resize (403)"
+        ));
     }
 
     #[test]
     fn call_error_distinguishes_not_found_and_conflict() {
-        let error = |code| Target::in_namespace("get", "secrets", "ns", "ca").failed(api_error(code, "no"));
+        let error =
+            |code| Target::in_namespace("get", "secrets", "ns", "ca").failed(api_error(code, "no"));
         assert!(error(404).is_not_found());
         assert!(!error(404).is_conflict());
         assert!(error(409).is_conflict());
         assert!(!error(409).is_not_found());
-        assert!(error(500).to_string().contains("in namespace \"ns\": the API server answers no (500)"));
+        assert!(
+            error(500).to_string().contains("in namespace \"ns\": the API server answers no (500)")
+        );
     }
 
     #[tokio::test(start_paused = true)]

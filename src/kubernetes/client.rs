@@ -14,7 +14,8 @@ use crate::util::crypto::with_any_version;
 /// Where the kubelet mounts the service account token.
 const TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
-/// How long the API server may send nothing while a response is expected: slightly longer than a watch lasts.
+/// How long the API server may send nothing while a response is expected: slightly longer than a
+/// watch lasts.
 const READ_TIMEOUT: Duration = Duration::from_secs(305);
 
 /// A client for a cluster's API server. Creating the client sends no request.
@@ -36,8 +37,9 @@ pub fn is_in_cluster() -> bool {
 }
 
 impl Cluster {
-    /// Returns the cluster of `kubeconfig` if a file is given, otherwise the cluster in which this pod runs. Returns `None`
-    /// outside of a pod. Sends no request, so an unreachable API server is no error here. Needs a tokio runtime.
+    /// Returns the cluster of `kubeconfig` if a file is given, otherwise the cluster in which this
+    /// pod runs. Returns `None` outside of a pod. Sends no request, so an unreachable API server is
+    /// no error here. Needs a tokio runtime.
     pub async fn connect(kubeconfig: Option<&Path>) -> Result<Option<Self>, ConnectError> {
         let config = match kubeconfig {
             Some(path) => from_files(&[path.to_owned()], None).await?,
@@ -50,10 +52,13 @@ impl Cluster {
         Self::from_config(config, user).map(Some)
     }
 
-    /// Returns the cluster that a user means, found as kubectl finds it: the given file, else the files in `KUBECONFIG`,
-    /// else `~/.kube/config`. In a pod without any of these files, returns the pod's own cluster. Needs a tokio
-    /// runtime.
-    pub async fn of_person(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Self, ConnectError> {
+    /// Returns the cluster that a user means, found as kubectl finds it: the given file, else the
+    /// files in `KUBECONFIG`, else `~/.kube/config`. In a pod without any of these files, returns
+    /// the pod's own cluster. Needs a tokio runtime.
+    pub async fn of_person(
+        kubeconfig: Option<&Path>,
+        context: Option<&str>,
+    ) -> Result<Self, ConnectError> {
         let files = match kubeconfig {
             Some(path) => vec![path.to_owned()],
             None => default_files(),
@@ -99,12 +104,14 @@ fn files_from_env() -> Vec<PathBuf> {
 
 fn no_kubeconfig_error(files: &[PathBuf]) -> ConnectError {
     let Some(first) = files.first() else { return ConnectError::NoCluster };
-    let cause = fs::metadata(first).map_or_else(|error| error.to_string(), |_| "it was just made".to_owned());
+    let cause = fs::metadata(first)
+        .map_or_else(|error| error.to_string(), |_| "it was just made".to_owned());
     let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
     ConnectError::Named { files: files.join(" or "), cause }
 }
 
-/// Returns the user of a service account token: its claim `sub`. Doesn't verify the token, since the API server does.
+/// Returns the user of a service account token: its claim `sub`. Doesn't verify the token, since
+/// the API server does.
 fn subject(token: &str) -> Option<String> {
     oidc::claim(token, "sub")?.as_str().map(str::to_owned)
 }
@@ -127,7 +134,8 @@ mod tests {
 
     #[test]
     fn subject_returns_the_user_of_a_token() {
-        let claims = URL_SAFE_NO_PAD.encode(r#"{"aud":["x"],"sub":"system:serviceaccount:warden:warden"}"#);
+        let claims =
+            URL_SAFE_NO_PAD.encode(r#"{"aud":["x"],"sub":"system:serviceaccount:warden:warden"}"#);
         assert_eq!(
             subject(&format!("e30.{claims}.x\n")).as_deref(),
             Some("system:serviceaccount:warden:warden")
@@ -142,9 +150,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("kubeconfig");
         let text = format!(
-            "apiVersion: v1\nkind: Config\nclusters: [{{name: c, cluster: {{server: 'http://127.0.0.1:1'{proxy}}}}}]\n\
+            "apiVersion: v1\nkind: Config\nclusters: [{{name: c, cluster: {{server: \
+             'http://127.0.0.1:1'{proxy}}}}}]\n\
              users: [{{name: u, user: {{token: t}}}}]\n\
-             contexts: [{{name: x, context: {{cluster: c, user: u, namespace: shop}}}}]\ncurrent-context: x\n"
+             contexts: [{{name: x, context: {{cluster: c, user: u, namespace: shop}}}}]\n\
+             current-context: x\n"
         );
         fs::write(&path, text).unwrap();
         (directory, path)
@@ -176,7 +186,8 @@ mod tests {
                 fs::write(&path, content).unwrap();
             }
 
-            let error = from_files(std::slice::from_ref(&path), None).await.unwrap_err().to_string();
+            let error =
+                from_files(std::slice::from_ref(&path), None).await.unwrap_err().to_string();
             assert!(error.contains("broken"), "{error}");
             assert!(error.contains("--kubeconfig"), "{error}");
         }

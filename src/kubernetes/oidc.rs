@@ -1,7 +1,8 @@
 //! Refreshes the ID token of a kubeconfig's `auth-provider: oidc`.
 //!
-//! kube refreshes a token in memory only. If the provider rotates refresh tokens, such a refresh invalidates the refresh token in the
-//! kubeconfig, and the user has to log in again. So kubectl is asked first, since kubectl locks the file and saves both tokens.
+//! kube refreshes a token in memory only. If the provider rotates refresh tokens, such a refresh
+//! invalidates the refresh token in the kubeconfig, and the user has to log in again. So kubectl is
+//! asked first, since kubectl locks the file and saves both tokens.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -30,7 +31,8 @@ pub(super) fn claim(token: &str, name: &str) -> Option<Value> {
 
 /// Whether the user logs in by OIDC, and has no valid ID token.
 pub(super) fn needs_refresh(user: &AuthInfo) -> bool {
-    let Some(provider) = user.auth_provider.as_ref().filter(|provider| provider.name == PROVIDER) else {
+    let Some(provider) = user.auth_provider.as_ref().filter(|provider| provider.name == PROVIDER)
+    else {
         return false;
     };
 
@@ -38,7 +40,8 @@ pub(super) fn needs_refresh(user: &AuthInfo) -> bool {
     expiry.is_none_or(|expiry| expiry <= Timestamp::now().as_second() + EXPIRY_MARGIN_SECONDS)
 }
 
-/// Has kubectl send one request, which makes kubectl refresh the token. Returns whether kubectl ran, and may have changed the files.
+/// Has kubectl send one request, which makes kubectl refresh the token. Returns whether kubectl
+/// ran, and may have changed the files.
 pub(super) async fn refresh_with_kubectl(paths: &[PathBuf], context: Option<&str>) -> bool {
     let Ok(paths) = std::env::join_paths(paths) else { return false };
     let mut kubectl = Command::new("kubectl");
@@ -49,7 +52,8 @@ pub(super) async fn refresh_with_kubectl(paths: &[PathBuf], context: Option<&str
 
 /// Gives a public client an empty secret, without which kube doesn't refresh.
 pub(super) fn allow_public_client(user: &mut AuthInfo) {
-    if let Some(provider) = user.auth_provider.as_mut().filter(|provider| provider.name == PROVIDER) {
+    if let Some(provider) = user.auth_provider.as_mut().filter(|provider| provider.name == PROVIDER)
+    {
         provider.config.entry("client-secret".to_owned()).or_default();
     }
 }

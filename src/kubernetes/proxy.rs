@@ -9,10 +9,12 @@ use hyper_util::client::proxy::matcher::Matcher;
 pub(super) const PROXY_URL_ADVICE: &str =
     "write http(s)://[USER:PASSWORD@]HOST:PORT, or socks5://HOST:PORT without a user";
 
-/// Returns what to check if `error` comes from a proxy. hyper-util doesn't export the types of these errors.
+/// Returns what to check if `error` comes from a proxy. hyper-util doesn't export the types of
+/// these errors.
 pub(super) fn advise(error: &str) -> &'static str {
     if error.contains("tunnel error") || error.contains("SOCKS error") {
-        ": check the proxy in the kubeconfig's proxy-url or in HTTPS_PROXY; NO_PROXY exempts servers from HTTPS_PROXY"
+        ": check the proxy in the kubeconfig's proxy-url or in HTTPS_PROXY; NO_PROXY exempts \
+         servers from HTTPS_PROXY"
     } else {
         ""
     }
@@ -49,7 +51,10 @@ impl ProxyVariables {
         if let Some(url) = proxy_url.filter(|url| !url.is_empty()) {
             return parse_proxy(url).map(Some).ok_or(InvalidProxy::Kubeconfig);
         }
-        if self.https_proxy.is_empty() || server.scheme_str() != Some("https") || self.excludes(server) {
+        if self.https_proxy.is_empty()
+            || server.scheme_str() != Some("https")
+            || self.excludes(server)
+        {
             return Ok(None);
         }
         parse_proxy(&self.https_proxy).map(Some).ok_or(InvalidProxy::Variable)
@@ -61,11 +66,15 @@ impl ProxyVariables {
             return true;
         }
 
-        // The matcher knows domains and networks. Go also accepts ports, `*.example.com`, and `*` for addresses.
+        // The matcher knows domains and networks. Go also accepts ports, `*.example.com`, and `*`
+        // for addresses.
         let port = format!(":{}", server.port_u16().unwrap_or(443));
         self.no_proxy.split(',').map(str::trim).any(|entry| {
-            let name =
-                entry.strip_suffix(&port).unwrap_or(entry).trim_matches(['[', ']']).trim_start_matches('*');
+            let name = entry
+                .strip_suffix(&port)
+                .unwrap_or(entry)
+                .trim_matches(['[', ']'])
+                .trim_start_matches('*');
             let wants_subdomain =
                 name.strip_prefix('.').is_some_and(|domain| domain.eq_ignore_ascii_case(host));
             let matcher = Matcher::builder().https("proxy.invalid").no(name).build();
@@ -145,14 +154,18 @@ mod tests {
 
     #[test]
     fn proxy_url_overrides_the_variables() {
-        let chosen = choose("ftp://other", "*", "https://localhost", Some("socks5://localhost:1080"));
+        let chosen =
+            choose("ftp://other", "*", "https://localhost", Some("socks5://localhost:1080"));
         assert_eq!(chosen.unwrap(), "socks5://localhost:1080/");
     }
 
     #[test]
     fn invalid_variable_fails_only_where_it_applies() {
         assert_eq!(choose("ftp://proxy", "", "https://api", None), Err(InvalidProxy::Variable));
-        assert_eq!(choose("socks5://me:pw@proxy:1", "", "https://api", None), Err(InvalidProxy::Variable));
+        assert_eq!(
+            choose("socks5://me:pw@proxy:1", "", "https://api", None),
+            Err(InvalidProxy::Variable)
+        );
         assert_eq!(choose("ftp://proxy", "api", "https://api", None).unwrap(), "");
     }
 }

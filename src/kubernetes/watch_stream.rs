@@ -1,4 +1,5 @@
-//! Lists and watches a resource without end. The caller decides what follows a failure: a pause, a new list, or both.
+//! Lists and watches a resource without end. The caller decides what follows a failure: a pause, a
+//! new list, or both.
 
 use std::future::pending;
 use std::time::Duration;
@@ -8,12 +9,14 @@ use futures_util::{Stream, StreamExt as _};
 use kube::runtime::watcher::{Error, Event};
 use tokio::time::{Instant, sleep_until};
 
-/// Objects per page of a list. A page is in memory for a moment, with whole objects and their managed fields.
+/// Objects per page of a list. A page is in memory for a moment, with whole objects and their
+/// managed fields.
 pub(crate) const PAGE_SIZE: u32 = 100;
 
 type Events<K> = BoxStream<'static, Result<Event<K>, Error>>;
 
-/// The events of one of kube's watchers. After a failure, the watcher resumes from its last resource version.
+/// The events of one of kube's watchers. After a failure, the watcher resumes from its last
+/// resource version.
 pub(crate) struct WatchStream<K> {
     open: Box<dyn Fn() -> Events<K> + Send>,
     events: Events<K>,
@@ -21,7 +24,8 @@ pub(crate) struct WatchStream<K> {
 }
 
 impl<K> WatchStream<K> {
-    /// Creates a stream, which sends no request before [`Self::next`]. `open` returns a new watcher.
+    /// Creates a stream, which sends no request before [`Self::next`]. `open` returns a new
+    /// watcher.
     pub(crate) fn new<S>(open: impl Fn() -> S + Send + 'static) -> Self
     where
         S: Stream<Item = Result<Event<K>, Error>> + Send + 'static,

@@ -10,7 +10,8 @@ use super::store::Record;
 /// The timings of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// How long a candidate must not have seen the Lease change before it may take the Lease from another holder.
+    /// How long a candidate must not have seen the Lease change before it may take the Lease from
+    /// another holder.
     pub lease: Duration,
     /// How long a leader may act after it sent the last accepted renewal.
     pub renew_deadline: Duration,
@@ -55,7 +56,12 @@ impl Candidate {
     }
 
     /// Returns the next step for a stored Lease.
-    pub(super) fn step(&mut self, stored: Option<&Record>, now: Instant, wall: Timestamp) -> ElectionStep {
+    pub(super) fn step(
+        &mut self,
+        stored: Option<&Record>,
+        now: Instant,
+        wall: Timestamp,
+    ) -> ElectionStep {
         if let Some(stored) = stored
             && self.seen.as_ref().is_none_or(|(seen, _)| seen != stored)
         {
@@ -68,8 +74,8 @@ impl Candidate {
         }
     }
 
-    /// Whether another replica may still act. Deleting a Lease doesn't stop its holder, so a candidate waits then as
-    /// well.
+    /// Whether another replica may still act. Deleting a Lease doesn't stop its holder, so a
+    /// candidate waits then as well.
     fn must_wait(&self, now: Instant) -> bool {
         self.seen.as_ref().is_some_and(|(seen, since)| {
             let is_free = seen.holder.is_empty() || seen.holder == self.identity;
@@ -77,7 +83,8 @@ impl Candidate {
         })
     }
 
-    /// Records that a write was accepted, and when the write was sent. From now on this replica leads, or continues to.
+    /// Records that a write was accepted, and when the write was sent. From now on this replica
+    /// leads, or continues to.
     pub(super) fn accepted(&mut self, sent: Instant) {
         self.renewed = Some(sent);
     }
@@ -92,7 +99,8 @@ impl Candidate {
         Some(self.renewed? + self.timing.renew_deadline)
     }
 
-    /// Returns the released Lease, which other replicas can take at once. Returns `None` if another replica holds the Lease.
+    /// Returns the released Lease, which other replicas can take at once. Returns `None` if another
+    /// replica holds the Lease.
     pub(super) fn released(&self, stored: &Record, wall: Timestamp) -> Option<Record> {
         let free = Record {
             holder: String::new(),
@@ -105,8 +113,9 @@ impl Candidate {
     fn next_record(&self, stored: Option<&Record>, wall: Timestamp) -> Record {
         let held = stored.filter(|stored| stored.holder == self.identity);
         let acquired = held.and_then(|stored| stored.acquired).unwrap_or(wall);
-        let transitions = stored
-            .map_or(0, |stored| stored.transitions.saturating_add(i32::from(stored.holder != self.identity)));
+        let transitions = stored.map_or(0, |stored| {
+            stored.transitions.saturating_add(i32::from(stored.holder != self.identity))
+        });
 
         Record {
             holder: self.identity.clone(),
@@ -118,8 +127,8 @@ impl Candidate {
     }
 }
 
-/// Returns the time of a renewal. The other replicas recognize a renewal only by its time, so the time must change even if
-/// the clock has stopped or was set back.
+/// Returns the time of a renewal. The other replicas recognize a renewal only by its time, so the
+/// time must change even if the clock has stopped or was set back.
 fn renewal_time(wall: Timestamp, last: Option<Timestamp>) -> Timestamp {
     let tick = jiff::SignedDuration::from_micros(1);
     let wall = truncate_to_microseconds(wall);
@@ -222,7 +231,8 @@ mod tests {
 
     #[test]
     fn renewal_with_a_stopped_clock_changes_the_time() {
-        let ElectionStep::Write(record) = candidate().step(Some(&held("me", 9)), Instant::now(), wall(9))
+        let ElectionStep::Write(record) =
+            candidate().step(Some(&held("me", 9)), Instant::now(), wall(9))
         else {
             panic!("does not renew")
         };

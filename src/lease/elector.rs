@@ -16,8 +16,8 @@ use super::candidate::{Candidate, ElectionStep, Timing};
 use super::store::{Store, StoreError, Stored};
 use crate::kubernetes::Backoff;
 
-/// The random part of a candidate's wait: at most this many retry periods, on top of one. client-go has the same
-/// factor.
+/// The random part of a candidate's wait: at most this many retry periods, on top of one. client-go
+/// has the same factor.
 const JITTER_FACTOR: f64 = 1.2;
 
 /// The longest wait of a candidate to which the API server doesn't answer, in retry periods.
@@ -48,7 +48,8 @@ impl Metrics {
         self.register_as(registry, "etcd_warden", "the lease");
     }
 
-    /// Registers the metrics for the controller's Lease, next to the metrics for the certificates' Lease.
+    /// Registers the metrics for the controller's Lease, next to the metrics for the certificates'
+    /// Lease.
     pub fn register_for_loop(&self, registry: &mut Registry) {
         self.register_as(registry, "etcd_warden_controller", "the controller's lease");
     }
@@ -92,21 +93,23 @@ enum TermEnd {
 }
 
 impl<S: Store> Elector<S> {
-    /// Creates an elector. `identity` must be unique among all candidates for this Lease, restarts included.
+    /// Creates an elector. `identity` must be unique among all candidates for this Lease, restarts
+    /// included.
     pub fn new(store: S, identity: String, timing: Timing, metrics: Metrics) -> Self {
         let candidate = Candidate::new(identity, timing);
         let fault = watch::Sender::new(Some("the Lease hasn't been read yet".to_owned()));
         Self { store: Arc::new(store), candidate, timing, metrics, known: None, fault }
     }
 
-    /// Returns a view of why this replica can't read or write the Lease. Another holder is no fault.
+    /// Returns a view of why this replica can't read or write the Lease. Another holder is no
+    /// fault.
     pub(crate) fn watch_fault(&self) -> watch::Receiver<Option<String>> {
         self.fault.subscribe()
     }
 
-    /// Runs `work` whenever this replica becomes the leader, until `stop` is cancelled. At the end of the term, the
-    /// token of `work` is cancelled: `work` must start nothing new, and return. Only then does this replica compete for
-    /// the Lease again, or release the Lease.
+    /// Runs `work` whenever this replica becomes the leader, until `stop` is cancelled. At the end
+    /// of the term, the token of `work` is cancelled: `work` must start nothing new, and return.
+    /// Only then does this replica compete for the Lease again, or release the Lease.
     pub async fn run<F>(
         mut self,
         stop: CancellationToken,
@@ -142,7 +145,8 @@ impl<S: Store> Elector<S> {
         Ok(())
     }
 
-    /// Tries to acquire the Lease. Returns true once this replica is the holder, or false if `stop` is cancelled.
+    /// Tries to acquire the Lease. Returns true once this replica is the holder, or false if `stop`
+    /// is cancelled.
     async fn acquire(&mut self, stop: &CancellationToken) -> bool {
         let mut backoff = Backoff::new(self.timing.retry, self.timing.retry * BACKOFF_PERIODS_MAX);
         loop {
@@ -190,7 +194,8 @@ impl<S: Store> Elector<S> {
         }
     }
 
-    /// Reads the Lease, and writes it if necessary. Returns whether this replica is the holder then.
+    /// Reads the Lease, and writes it if necessary. Returns whether this replica is the holder
+    /// then.
     async fn attempt(&mut self) -> Result<bool, StoreError> {
         let attempted = self.try_acquire_or_renew().await;
         match &attempted {
@@ -201,13 +206,15 @@ impl<S: Store> Elector<S> {
     }
 
     async fn try_acquire_or_renew(&mut self) -> Result<bool, StoreError> {
-        // A leader remembers its last write. If the Lease has changed since, the API server rejects the next write.
+        // A leader remembers its last write. If the Lease has changed since, the API server rejects
+        // the next write.
         let stored = match self.known.take() {
             Some(known) if self.candidate.acts_until().is_some() => Some(known),
             _ => self.store.read().await?,
         };
         let record = stored.as_ref().map(|stored| &stored.record);
-        let ElectionStep::Write(record) = self.candidate.step(record, Instant::now(), Timestamp::now())
+        let ElectionStep::Write(record) =
+            self.candidate.step(record, Instant::now(), Timestamp::now())
         else {
             return Ok(false);
         };
@@ -232,7 +239,8 @@ impl<S: Store> Elector<S> {
         )
     }
 
-    /// Releases the Lease, so that the other replicas needn't wait. If that fails, the Lease expires.
+    /// Releases the Lease, so that the other replicas needn't wait. If that fails, the Lease
+    /// expires.
     async fn release(&mut self) {
         match timeout(self.timing.retry, self.write_released()).await {
             Ok(Ok(())) => tracing::info!("lease released"),

@@ -2,7 +2,8 @@
 
 use std::time::SystemTime;
 
-/// Returns an identity for this process that differs from the identity of an earlier process in the same pod.
+/// Returns an identity for this process that differs from the identity of an earlier process in the
+/// same pod.
 pub(crate) fn identity() -> String {
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let mut bytes = [0_u8; 8];

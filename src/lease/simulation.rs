@@ -1,5 +1,6 @@
-//! Simulates two candidates with a slow API server that loses responses, and with clocks that run at different rates.
-//! The two candidates must never act at once. Also tests the elector itself, with a store in memory.
+//! Simulates two candidates with a slow API server that loses responses, and with clocks that run
+//! at different rates. The two candidates must never act at once. Also tests the elector itself,
+//! with a store in memory.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -25,12 +26,24 @@ struct Attempt {
 
 fn attempts() -> impl Strategy<Value = Vec<Attempt>> {
     let attempt = (200_u64..4000, 0_u64..3000, 0_u64..20_000, 0_u64..3000, any::<bool>()).prop_map(
-        |(pause, read, write, answer, answer_lost)| Attempt { pause, read, write, answer, answer_lost },
+        |(pause, read, write, answer, answer_lost)| Attempt {
+            pause,
+            read,
+            write,
+            answer,
+            answer_lost,
+        },
     );
 
     // Most writes are quick: if all were slow, no candidate would lead.
     let quick = (200_u64..2500, 0_u64..200, 0_u64..200, 0_u64..200, Just(false)).prop_map(
-        |(pause, read, write, answer, answer_lost)| Attempt { pause, read, write, answer, answer_lost },
+        |(pause, read, write, answer, answer_lost)| Attempt {
+            pause,
+            read,
+            write,
+            answer,
+            answer_lost,
+        },
     );
     proptest::collection::vec(prop_oneof![1 => attempt, 4 => quick], 40)
 }
@@ -78,7 +91,13 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
     let mut actors = scripts.map(|script| {
         let candidate = Candidate::new(format!("candidate-{number}"), Timing::default());
         number += 1;
-        Actor { candidate, rate: rates[number - 1], zero, script: script.into_iter(), acted: Vec::new() }
+        Actor {
+            candidate,
+            rate: rates[number - 1],
+            zero,
+            script: script.into_iter(),
+            acted: Vec::new(),
+        }
     });
 
     let mut server = Server::default();
@@ -90,7 +109,11 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
         match event {
             SimulationEvent::Begin => {
                 let Some(attempt) = actor.script.next() else { continue };
-                events.push((now + attempt.pause + attempt.read, index, SimulationEvent::Read(attempt)));
+                events.push((
+                    now + attempt.pause + attempt.read,
+                    index,
+                    SimulationEvent::Read(attempt),
+                ));
             }
             SimulationEvent::Read(attempt) => {
                 let local = actor.local(now);
@@ -117,7 +140,9 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
                     }
                 }
             }
-            SimulationEvent::Arrive { attempt, record, version, sent } if version == server.version => {
+            SimulationEvent::Arrive { attempt, record, version, sent }
+                if version == server.version =>
+            {
                 server.stored = Some(record);
                 server.version += 1;
                 if !attempt.answer_lost {
@@ -187,7 +212,10 @@ impl Store for Memory {
     async fn read(&self) -> Result<Option<Stored>, StoreError> {
         self.check()?;
         let server = self.server.lock().unwrap();
-        Ok(server.stored.clone().map(|record| Stored { record, version: server.version.to_string() }))
+        Ok(server
+            .stored
+            .clone()
+            .map(|record| Stored { record, version: server.version.to_string() }))
     }
 
     async fn write(&self, record: Record, version: Option<String>) -> Result<Stored, StoreError> {
@@ -204,14 +232,16 @@ impl Store for Memory {
     }
 }
 
-/// Starts a replica whose work fails if another replica works at the same time. `at_work` counts the working replicas.
+/// Starts a replica whose work fails if another replica works at the same time. `at_work` counts
+/// the working replicas.
 fn replica(
     store: &Memory,
     name: &str,
     stop: &CancellationToken,
     at_work: &Arc<AtomicUsize>,
 ) -> tokio::task::JoinHandle<Result<(), LeaseError>> {
-    let elector = Elector::new(store.clone(), name.to_owned(), Timing::default(), Metrics::default());
+    let elector =
+        Elector::new(store.clone(), name.to_owned(), Timing::default(), Metrics::default());
     let at_work = Arc::clone(at_work);
     tokio::spawn(elector.run(stop.clone(), move |over| {
         let at_work = Arc::clone(&at_work);
@@ -260,7 +290,8 @@ async fn stopped_leader_is_replaced_by_the_other_replica() {
 
 #[tokio::test(start_paused = true)]
 async fn leader_that_can_not_renew_stops_its_work_and_retries() {
-    let (store, at_work, stop) = (Memory::default(), Arc::new(AtomicUsize::new(0)), CancellationToken::new());
+    let (store, at_work, stop) =
+        (Memory::default(), Arc::new(AtomicUsize::new(0)), CancellationToken::new());
     let running = replica(&store, "a", &stop, &at_work);
     wait_until("a works", || at_work.load(Ordering::SeqCst) == 1).await;
     store.away.store(true, Ordering::SeqCst);
@@ -278,7 +309,8 @@ async fn leader_that_can_not_renew_stops_its_work_and_retries() {
 #[tokio::test(start_paused = true)]
 async fn run_fails_if_the_work_does_not_stop() {
     let (store, stop) = (Memory::default(), CancellationToken::new());
-    let elector = Elector::new(store.clone(), "a".to_owned(), Timing::default(), Metrics::default());
+    let elector =
+        Elector::new(store.clone(), "a".to_owned(), Timing::default(), Metrics::default());
     let running = tokio::spawn(elector.run(stop, |_| std::future::pending()));
     wait_until("a leads", || store.holder() == "a").await;
     store.away.store(true, Ordering::SeqCst);
@@ -289,7 +321,8 @@ async fn run_fails_if_the_work_does_not_stop() {
 async fn run_fails_and_releases_if_the_work_ends_or_panics() {
     for panics in [false, true] {
         let (store, stop) = (Memory::default(), CancellationToken::new());
-        let elector = Elector::new(store.clone(), "a".to_owned(), Timing::default(), Metrics::default());
+        let elector =
+            Elector::new(store.clone(), "a".to_owned(), Timing::default(), Metrics::default());
         let running = elector.run(stop, move |_| async move { assert!(!panics, "a defect") });
         let error = running.await.unwrap_err().to_string();
         assert!(error.contains(if panics { "panic" } else { "without an error" }), "{error}");

@@ -33,7 +33,8 @@ pub struct Record {
 pub struct Stored {
     /// The content of the Lease.
     pub record: Record,
-    /// The resource version. A write includes the version, and so can't replace a version that wasn't read.
+    /// The resource version. A write includes the version, and so can't replace a version that
+    /// wasn't read.
     pub version: String,
 }
 
@@ -92,9 +93,15 @@ impl KubernetesLease {
 
     /// Returns the record of a Lease, and remembers the metadata that the next write must preserve.
     fn read_record(&self, lease: Lease) -> Stored {
-        let ObjectMeta { labels, annotations, finalizers, owner_references, .. } = lease.metadata.clone();
-        *self.kept.lock().unwrap_or_else(PoisonError::into_inner) =
-            ObjectMeta { labels, annotations, finalizers, owner_references, ..ObjectMeta::default() };
+        let ObjectMeta { labels, annotations, finalizers, owner_references, .. } =
+            lease.metadata.clone();
+        *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = ObjectMeta {
+            labels,
+            annotations,
+            finalizers,
+            owner_references,
+            ..ObjectMeta::default()
+        };
         lease.into()
     }
 
@@ -105,13 +112,18 @@ impl KubernetesLease {
 
 impl Store for KubernetesLease {
     async fn read(&self) -> Result<Option<Stored>, StoreError> {
-        Ok(self.target("get").call(self.api.get_opt(&self.name)).await?.map(|lease| self.read_record(lease)))
+        Ok(self
+            .target("get")
+            .call(self.api.get_opt(&self.name))
+            .await?
+            .map(|lease| self.read_record(lease)))
     }
 
     async fn write(&self, record: Record, version: Option<String>) -> Result<Stored, StoreError> {
         let creates = version.is_none();
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let mut metadata = ObjectMeta { name: Some(self.name.clone()), resource_version: version, ..kept };
+        let mut metadata =
+            ObjectMeta { name: Some(self.name.clone()), resource_version: version, ..kept };
         if let Some((key, value)) = &self.annotation {
             let annotations = metadata.annotations.get_or_insert_default();
             match value {
@@ -130,7 +142,9 @@ impl Store for KubernetesLease {
 
         match written {
             // The namespace is missing: no other replica will create the Lease either.
-            Err(error) if creates && error.is_not_found() => Err(StoreError::Failed(error.to_string())),
+            Err(error) if creates && error.is_not_found() => {
+                Err(StoreError::Failed(error.to_string()))
+            }
             written => Ok(self.read_record(written?)),
         }
     }
@@ -150,7 +164,8 @@ impl From<CallError> for StoreError {
 impl From<Lease> for Stored {
     fn from(lease: Lease) -> Self {
         let spec = lease.spec.unwrap_or_default();
-        let seconds = u64::try_from(spec.lease_duration_seconds.unwrap_or_default()).unwrap_or_default();
+        let seconds =
+            u64::try_from(spec.lease_duration_seconds.unwrap_or_default()).unwrap_or_default();
         let record = Record {
             holder: spec.holder_identity.unwrap_or_default(),
             duration: Duration::from_secs(seconds),

@@ -7,11 +7,13 @@ use crate::rules::{Findings, Settings, list_enforcers};
 use crate::text::quoted;
 use std::collections::{HashMap, HashSet};
 
-/// Reports a mistyped required field once, at the typo. Otherwise there would be an error about the missing field, and
-/// one about the unknown one. Adds the other unknown fields to the findings.
+/// Reports a mistyped required field once, at the typo. Otherwise there would be an error about the
+/// missing field, and one about the unknown one. Adds the other unknown fields to the findings.
 pub(super) fn merge_mistyped(findings: &mut Vec<Finding>, unknown: Vec<UnknownField>) {
-    let missing =
-        findings.iter().enumerate().filter(|(_, finding)| finding.place.is_some_and(|place| place.missing));
+    let missing = findings
+        .iter()
+        .enumerate()
+        .filter(|(_, finding)| finding.place.is_some_and(|place| place.missing));
     let mut missing: HashMap<String, usize> =
         missing.rev().filter_map(|(at, finding)| Some((finding.field.clone()?, at))).collect();
 
@@ -48,7 +50,8 @@ pub(super) fn merge_encrypted(findings: &mut Vec<Finding>) {
     });
 }
 
-/// Names `--with-controller` at the findings that are only about etcd-druid: the findings in `for_druid` that `for_controller` lacks.
+/// Names `--with-controller` at the findings that are only about etcd-druid: the findings in
+/// `for_druid` that `for_controller` lacks.
 pub(super) fn name_controller_flag(
     findings: &mut [Finding],
     for_druid: &Findings,
@@ -84,12 +87,15 @@ mod tests {
         use crate::diagnostics::Source;
         use crate::lint::{Lint, Stored};
 
-        for (key, rules) in [("etcdd", &["required"][..]), ("etcd.image", &["required", "unknown-field"])] {
+        for (key, rules) in
+            [("etcdd", &["required"][..]), ("etcd.image", &["required", "unknown-field"])]
+        {
             let text = format!(
                 "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: a}}\n\
                  spec: {{replicas: 3, labels: {{}}, backup: {{}}, {key}: x}}"
             );
-            let findings = Lint::default().text(Source::new("a", text), &Stored::default()).report.findings;
+            let findings =
+                Lint::default().text(Source::new("a", text), &Stored::default()).report.findings;
             let errors = findings.iter().filter(|finding| finding.level == Level::Error);
             assert_eq!(errors.map(|error| error.rule.as_str()).collect::<Vec<_>>(), rules, "{key}");
         }

@@ -1,4 +1,5 @@
-//! Applies comments that allow a warning: `# etcd-warden: allow(rule-id, …) reason`, after or above the value.
+//! Applies comments that allow a warning: `# etcd-warden: allow(rule-id, …) reason`, after or above
+//! the value.
 
 use super::entries::{find, without_brackets};
 use super::own::{self, ALLOW, ALWAYS, FOREIGN_ETCD, UNKNOWN_FIELD};
@@ -19,8 +20,8 @@ const FORMER_WARNING: &str = "long-name";
 struct AllowComment<'c> {
     span: Span,
     ids: Vec<&'c str>,
-    /// The number of the line that the comment applies to: the comment's own line or, for a comment that stands alone, the next
-    /// line with content.
+    /// The number of the line that the comment applies to: the comment's own line or, for a comment
+    /// that stands alone, the next line with content.
     line: usize,
 }
 
@@ -50,8 +51,14 @@ pub(super) fn apply(
         .collect()
 }
 
-/// Whether a comment allows a finding. `allowed` has the line and the id that each comment applies to.
-fn is_allowed(finding: &Finding, allowed: &HashSet<(usize, &str)>, source: &Source, levels: &Levels) -> bool {
+/// Whether a comment allows a finding. `allowed` has the line and the id that each comment applies
+/// to.
+fn is_allowed(
+    finding: &Finding,
+    allowed: &HashSet<(usize, &str)>,
+    source: &Source,
+    levels: &Levels,
+) -> bool {
     let rule = finding.rule.as_str();
     let can_be_allowed = finding.level == Level::Warning || ALLOWED_ERRORS.contains(&rule);
     if allowed.is_empty() || !can_be_allowed {
@@ -63,49 +70,65 @@ fn is_allowed(finding: &Finding, allowed: &HashSet<(usize, &str)>, source: &Sour
         && find(rule).is_ok_and(|entry| !is_error(&entry, levels))
 }
 
-/// Whether a comment, even a malformed one, is meant for this program. Prose that begins with the program's name is no
-/// directive, nor is a key of that name without a value.
+/// Whether a comment, even a malformed one, is meant for this program. Prose that begins with the
+/// program's name is no directive, nor is a key of that name without a value.
 fn is_directive(comment: &str) -> bool {
-    let Some((name, rest)) = comment.trim_start().split_at_checked(PROGRAM_NAME.len()) else { return false };
+    let Some((name, rest)) = comment.trim_start().split_at_checked(PROGRAM_NAME.len()) else {
+        return false;
+    };
     let rest = rest.trim_start_matches([' ', '\t', '-', '_']);
-    let word = rest.split(|character: char| !character.is_alphanumeric()).next().unwrap_or_default();
+    let word =
+        rest.split(|character: char| !character.is_alphanumeric()).next().unwrap_or_default();
     let has_value = rest.strip_prefix(':').is_some_and(|value| !value.trim().is_empty());
     name.eq_ignore_ascii_case(PROGRAM_NAME) && (has_value || word.eq_ignore_ascii_case(KEYWORD))
 }
 
 fn report_malformed(comment: &Comment) -> Finding {
     let written = comment.text.trim();
-    let message = format!("{} allows nothing: it isn't written as such a comment is", quoted(written));
-    let help = format!("write \"# {PROGRAM_NAME}: {KEYWORD}(id) reason\", the id in the warning's brackets");
+    let message =
+        format!("{} allows nothing: it isn't written as such a comment is", quoted(written));
+    let help = format!(
+        "write \"# {PROGRAM_NAME}: {KEYWORD}(id) reason\", the id in the warning's brackets"
+    );
     own::at(Level::Warning, ALLOW, comment.span, message, Some(help))
 }
 
 impl<'c> AllowComment<'c> {
     fn read(comment: &'c Comment, source: &Source) -> Option<Self> {
-        let command = comment.text.trim_start().strip_prefix(PROGRAM_NAME)?.strip_prefix(':')?.trim_start();
+        let command =
+            comment.text.trim_start().strip_prefix(PROGRAM_NAME)?.strip_prefix(':')?.trim_start();
         let (ids, _reason) = command.strip_prefix(KEYWORD)?.strip_prefix('(')?.split_once(')')?;
-        let ids: Vec<&str> = ids.split(',').map(without_brackets).filter(|id| !id.is_empty()).collect();
+        let ids: Vec<&str> =
+            ids.split(',').map(without_brackets).filter(|id| !id.is_empty()).collect();
         if ids.is_empty() {
             return None;
         }
 
         let text = source.text();
         let own = source.position(comment.span.start).line;
-        let is_alone = Span::new(source.line(own - 1).start, comment.span.start).of(text).trim().is_empty();
-        let line = if is_alone { source.position(next_content(text, comment.span.end)).line } else { own };
+        let is_alone =
+            Span::new(source.line(own - 1).start, comment.span.start).of(text).trim().is_empty();
+        let line =
+            if is_alone { source.position(next_content(text, comment.span.end)).line } else { own };
         Some(Self { span: comment.span, ids, line })
     }
 
     /// Returns findings about unknown ids, and about ids of errors, which nothing allows.
     fn report_ineffective(&self, levels: &Levels) -> Vec<Finding> {
-        let findings = self.ids.iter().filter_map(|id| match find(id) {
-            Err(unknown) => Some(self.warning(unknown.to_string(), "write the id in the warning's brackets")),
-            Ok(entry) if is_error(&entry, levels) => {
-                let message = format!("{id} is an error, and only warnings can be allowed");
-                Some(self.warning(message, "remove it from the comment, and fix what the error says"))
-            }
-            Ok(_) => None,
-        });
+        let findings =
+            self.ids.iter().filter_map(|id| match find(id) {
+                Err(unknown) => Some(
+                    self.warning(unknown.to_string(), "write the id in the warning's brackets"),
+                ),
+                Ok(entry) if is_error(&entry, levels) => {
+                    let message = format!("{id} is an error, and only warnings can be allowed");
+                    Some(self.warning(
+                        message,
+                        "remove it from the comment, and fix what the error says",
+                    ))
+                }
+                Ok(_) => None,
+            });
         findings.collect()
     }
 
@@ -114,12 +137,14 @@ impl<'c> AllowComment<'c> {
     }
 }
 
-/// Whether an id is an error for `lint`. Only the server warns that an object isn't validated; `lint` reports an error.
+/// Whether an id is an error for `lint`. Only the server warns that an object isn't validated;
+/// `lint` reports an error.
 fn is_error(entry: &Entry, levels: &Levels) -> bool {
     if ALWAYS.contains(&entry.id) {
         return true;
     }
-    if entry.kind != Kind::Rule || ALLOWED_ERRORS.contains(&entry.id) || entry.id == FORMER_WARNING {
+    if entry.kind != Kind::Rule || ALLOWED_ERRORS.contains(&entry.id) || entry.id == FORMER_WARNING
+    {
         return false;
     }
 

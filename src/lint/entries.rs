@@ -5,8 +5,8 @@ use crate::rules::{self, Entry};
 use crate::text::quoted;
 use crate::text::typos::rank_similar;
 
-/// Maximum number of ids that are suggested for an unknown one. More would be a list, which `etcd-warden explain`
-/// prints.
+/// Maximum number of ids that are suggested for an unknown one. More would be a list, which
+/// `etcd-warden explain` prints.
 const SUGGESTIONS_MAX: usize = 5;
 
 /// Returns every rule, then every warning, then what only `lint` has, in the order of the tables.
@@ -30,16 +30,19 @@ pub fn find(asked: &str) -> Result<Entry, UnknownId> {
     found.ok_or_else(|| UnknownId { asked: id.to_owned(), offered: suggest_ids(id) })
 }
 
-/// Finds the rules and warnings that contain all words: in the id, otherwise in the summary, otherwise on the page.
+/// Finds the rules and warnings that contain all words: in the id, otherwise in the summary,
+/// otherwise on the page.
 pub fn search(words: &str) -> Vec<Entry> {
     let words: Vec<String> = words.split_whitespace().map(str::to_lowercase).collect();
     if words.is_empty() {
         return Vec::new();
     }
 
-    let texts: [fn(&Entry) -> &'static str; 3] = [|entry| entry.id, |entry| entry.summary, Entry::text];
+    let texts: [fn(&Entry) -> &'static str; 3] =
+        [|entry| entry.id, |entry| entry.summary, Entry::text];
     for text_of in texts {
-        let found: Vec<Entry> = entries().filter(|entry| contains_all(text_of(entry), &words)).collect();
+        let found: Vec<Entry> =
+            entries().filter(|entry| contains_all(text_of(entry), &words)).collect();
         if !found.is_empty() {
             return found;
         }
@@ -67,7 +70,8 @@ fn format_suggestions(offered: &[&str]) -> String {
     }
 }
 
-/// Returns the ids that were probably meant: the ids that contain the given text, otherwise the most similar ids.
+/// Returns the ids that were probably meant: the ids that contain the given text, otherwise the
+/// most similar ids.
 fn suggest_ids(asked: &str) -> Vec<&'static str> {
     let asked = asked.to_lowercase().replace(['_', ' '], "-");
     let ids = || entries().map(|entry| entry.id);

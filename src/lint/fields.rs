@@ -1,5 +1,5 @@
-//! Finds fields that the resource doesn't have. The API server rejects or prunes such fields before calling a webhook, so no
-//! webhook can report an unknown field.
+//! Finds fields that the resource doesn't have. The API server rejects or prunes such fields before
+//! calling a webhook, so no webhook can report an unknown field.
 
 use super::own::{self, UNKNOWN_FIELD};
 use super::placeholder;
@@ -12,7 +12,8 @@ use crate::text::quoted;
 use crate::text::typos::nearest;
 use std::sync::LazyLock;
 
-/// Fields of earlier releases of etcd-druid, which older charts still write: the parent's path, the name, and the fix.
+/// Fields of earlier releases of etcd-druid, which older charts still write: the parent's path, the
+/// name, and the fix.
 const FORMER_FIELDS: [(&str, &str, &str); 2] = [
     ("spec.etcd", "tls", "write clientUrlTls"),
     ("spec.backup", "compactionResources", "write it as resources below snapshotCompaction"),
@@ -40,7 +41,9 @@ impl From<Finding> for UnknownField {
 /// The fields of the resource, as the CRD has them.
 static ETCD_FIELDS: LazyLock<KnownFields> = LazyLock::new(|| {
     // Tests find a table with a wrong path. Here the error only means that no field is unknown.
-    KnownFields::from_schema(&crd::schema(Strength::Structural, /* with_cel */ false).unwrap_or_default())
+    KnownFields::from_schema(
+        &crd::schema(Strength::Structural, /* with_cel */ false).unwrap_or_default(),
+    )
 });
 
 /// Reports the fields of an Etcd that the resource doesn't have.
@@ -54,7 +57,9 @@ pub(super) fn find_unknown(etcd: Part<'_>) -> Vec<UnknownField> {
         match (name, ETCD_FIELDS.fields.get(name)) {
             ("metadata", _) => check_metadata(part, &mut found),
             // SOPS needs this field to decrypt the file, and then removes the field.
-            ("sops", _) => found.push(own::variable(part.location().at_key().span, &own::encrypted()).into()),
+            ("sops", _) => {
+                found.push(own::variable(part.location().at_key().span, &own::encrypted()).into())
+            }
             (_, Some(known)) => check_value(part, known, name, &mut found),
             (_, None) => found.push(explain_unknown(part, name, "", &ETCD_FIELDS)),
         }
@@ -104,7 +109,13 @@ fn explain_unknown(part: Part<'_>, name: &str, path: &str, siblings: &KnownField
 
     let is_miscased = siblings.names().any(|known| known.eq_ignore_ascii_case(name));
     if !is_miscased && let Some(other) = find_only_path(name) {
-        return unknown_field(part, name, path, Some(format!("there is {other}, if that is meant"))).into();
+        return unknown_field(
+            part,
+            name,
+            path,
+            Some(format!("there is {other}, if that is meant")),
+        )
+        .into();
     }
 
     suggest_nearest(part, name, path, siblings.names())
@@ -141,7 +152,8 @@ fn suggest_nearest<'k>(
     UnknownField { finding, typo }
 }
 
-/// Returns the path of the field with this name, if the spec has exactly one. `[]` marks each list on the path.
+/// Returns the path of the field with this name, if the spec has exactly one. `[]` marks each list
+/// on the path.
 fn find_only_path(name: &str) -> Option<String> {
     let spec = ETCD_FIELDS.fields.get("spec")?;
     let mut paths = spec.find_paths(name);
@@ -170,7 +182,8 @@ fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -
 
     let parent = if path.is_empty() { "an Etcd" } else { path };
     let message = format!("{} is no field of {parent}: kubectl rejects it", quoted(name));
-    let help = help.unwrap_or_else(|| "remove it, or look for its name with kubectl explain etcd".to_owned());
+    let help = help
+        .unwrap_or_else(|| "remove it, or look for its name with kubectl explain etcd".to_owned());
     Finding {
         field: Some(join_path(path, name)),
         ..own::at(Level::Error, UNKNOWN_FIELD, span, message, Some(help))

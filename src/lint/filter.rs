@@ -11,7 +11,8 @@ use crate::rules::Entry;
 pub struct Filter {
     only: Vec<&'static str>,
     skipped: Vec<&'static str>,
-    /// The levels of the rules, and what the controller allows. [`super::Lint::settings`] replaces the field `rules`.
+    /// The levels of the rules, and what the controller allows. [`super::Lint::settings`] replaces
+    /// the field `rules`.
     pub(crate) settings: ReviewSettings,
     stricter: OnceLock<Vec<(String, Vec<&'static str>)>>,
 }
@@ -23,16 +24,20 @@ impl Filter {
         Self { only: ids(only), skipped: ids(skipped), ..Self::default() }
     }
 
-    /// Lists the namespaces with stricter levels, each with the ids of the rules that reject there and not elsewhere.
+    /// Lists the namespaces with stricter levels, each with the ids of the rules that reject there
+    /// and not elsewhere.
     pub(super) fn stricter_namespaces(&self) -> &[(String, Vec<&'static str>)] {
         let found = || self.settings.levels.stricter_namespaces();
-        self.stricter.get_or_init(|| found().map(|(namespace, ids)| (namespace.to_owned(), ids)).collect())
+        self.stricter
+            .get_or_init(|| found().map(|(namespace, ids)| (namespace.to_owned(), ids)).collect())
     }
 
-    /// Whether the findings of a rule are shown. Findings about unreadable, unvalidated or omitted parts are always shown.
+    /// Whether the findings of a rule are shown. Findings about unreadable, unvalidated or omitted
+    /// parts are always shown.
     pub(super) fn shows(&self, rule: &str) -> bool {
         ALWAYS.contains(&rule)
-            || ((self.only.is_empty() || self.only.contains(&rule)) && !self.skipped.contains(&rule))
+            || ((self.only.is_empty() || self.only.contains(&rule))
+                && !self.skipped.contains(&rule))
     }
 }
 
@@ -45,7 +50,8 @@ mod tests {
     fn rules_are_chosen_and_left_out() {
         let entries = |ids: &[&str]| ids.iter().map(|id| find(id).unwrap()).collect::<Vec<_>>();
         let filter = Filter::new(&entries(&["ports", "labels"]), &entries(&["labels", "left-out"]));
-        let shown = ["ports", "labels", "name", "syntax", "left-out"].map(|rule| filter.shows(rule));
+        let shown =
+            ["ports", "labels", "name", "syntax", "left-out"].map(|rule| filter.shows(rule));
         assert_eq!(shown, [true, false, false, true, true]);
         assert!(Filter::default().shows("name"));
     }

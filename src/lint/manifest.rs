@@ -17,13 +17,14 @@ use crate::manifest::Part;
 use crate::rules::{self, Findings, NAMESPACE, View, bare_keys, overlapping_prefix};
 use crate::text::phrase::{Mistake, phrase, plain, quote};
 
-/// The metadata that an update keeps if the manifest omits the field: the API server's own fields, and finalizers,
-/// because `kubectl apply` doesn't remove other clients' finalizers.
+/// The metadata that an update keeps if the manifest omits the field: the API server's own fields,
+/// and finalizers, because `kubectl apply` doesn't remove other clients' finalizers.
 const KEPT_METADATA: [&str; 4] = ["finalizers", "deletionTimestamp", "uid", "generation"];
 
 impl Lint {
-    /// Returns the findings in an Etcd. `old` is the stored object that the Etcd replaces, if there is one. `backups` has the
-    /// places of other Etcds' backups, and `found_backups` gets the place of this Etcd's backup.
+    /// Returns the findings in an Etcd. `old` is the stored object that the Etcd replaces, if there
+    /// is one. `backups` has the places of other Etcds' backups, and `found_backups` gets the place
+    /// of this Etcd's backup.
     pub(super) fn validate_manifest(
         &self,
         settings: &ReviewSettings,
@@ -39,14 +40,22 @@ impl Lint {
             old
         });
         let validate_with = |settings: &ReviewSettings, manifest: Value| {
-            validate_as_sent(settings, as_sent(manifest, old.as_ref()), old.as_ref(), &namespace, backups)
+            validate_as_sent(
+                settings,
+                as_sent(manifest, old.as_ref()),
+                old.as_ref(),
+                &namespace,
+                backups,
+            )
         };
 
         found_backups.extend(find_backup_place(&manifest, &namespace));
 
         let mut found = validate_with(settings, manifest);
         if namespace.is_empty() {
-            found.all.retain(|finding| !finding.is_violation() || finding.related != Some(NAMESPACE));
+            found
+                .all
+                .retain(|finding| !finding.is_violation() || finding.related != Some(NAMESPACE));
         }
         found.all.extend(check_metadata(part));
         advise_quotes(&mut found, part, |manifest| validate_with(settings, manifest));
@@ -95,8 +104,10 @@ impl Lint {
 
     /// Returns the namespace of a manifest, or an empty text if the namespace isn't known.
     fn namespace_of(&self, manifest: &Value) -> String {
-        let own =
-            manifest.pointer("/metadata/namespace").and_then(Value::as_str).filter(|text| !text.is_empty());
+        let own = manifest
+            .pointer("/metadata/namespace")
+            .and_then(Value::as_str)
+            .filter(|text| !text.is_empty());
         own.or(self.namespace.as_deref()).unwrap_or_default().to_owned()
     }
 }
@@ -149,7 +160,8 @@ fn validate_as_sent(
     }
     found.all.splice(..0, mutation.warnings);
 
-    Unknowns::new(&new, old).excuse(&mut found, || validate_write(&view, None, "", settings, Vec::new()));
+    Unknowns::new(&new, old)
+        .excuse(&mut found, || validate_write(&view, None, "", settings, Vec::new()));
     found.enforce();
     found
 }
@@ -172,8 +184,8 @@ fn qualified_name(view: &View<'_>) -> String {
     }
 }
 
-/// Returns a manifest in the form that the API server sends to a webhook: with the stored status instead of the manifest's, and with
-/// defaults.
+/// Returns a manifest in the form that the API server sends to a webhook: with the stored status
+/// instead of the manifest's, and with defaults.
 pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
     let Value::Object(fields) = &mut manifest else { return manifest };
     fields.remove("status");
@@ -206,25 +218,30 @@ fn keep_annotations_of_others(manifest: &mut Value, old: &Value) {
     let Some(stored) = at(old, "metadata.annotations").as_object() else { return };
     let Some(applied) = stored.get(LAST_APPLIED).and_then(Value::as_str) else { return };
     let Ok(applied) = serde_json::from_str::<Value>(applied) else { return };
-    let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) else { return };
+    let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) else {
+        return;
+    };
 
     for (name, value) in stored {
         if name == LAST_APPLIED || at(&applied, "metadata.annotations").get(name).is_some() {
             continue;
         }
 
-        let annotations = metadata.entry("annotations").or_insert_with(|| serde_json::Map::new().into());
+        let annotations =
+            metadata.entry("annotations").or_insert_with(|| serde_json::Map::new().into());
         if let Some(annotations) = annotations.as_object_mut() {
             annotations.entry(name.as_str()).or_insert_with(|| value.clone());
         }
     }
 }
 
-/// Advises quotes for values that YAML reads as another type than a string. If the value would also be invalid in
-/// quotes, explains why. Validates all such values at once.
+/// Advises quotes for values that YAML reads as another type than a string. If the value would also
+/// be invalid in quotes, explains why. Validates all such values at once.
 fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) -> Findings) {
     let mut unquoted = Vec::new();
-    for finding in found.all.iter_mut().filter(|finding| finding.needs_string && finding.is_violation()) {
+    for finding in
+        found.all.iter_mut().filter(|finding| finding.needs_string && finding.is_violation())
+    {
         let written = part.written(part.at_field(&finding.field).span);
         // Anything else can't simply be put in quotes.
         if !written.contains(['"', '\'', '{', '[', '\n']) {
@@ -268,8 +285,8 @@ mod tests {
     /// Returns the help for an Etcd with this name, and with this line in `spec.etcd`.
     fn remedies(name: &str, line: &str) -> Vec<String> {
         let text = format!(
-            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: {name}}}\nspec:\n  replicas: 1\n  \
-             labels: {{}}\n  backup: {{}}\n  etcd:\n    {line}\n"
+            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: {name}}}\n\
+             spec:\n  replicas: 1\n  labels: {{}}\n  backup: {{}}\n  etcd:\n    {line}\n"
         );
         let linted = Lint::default().text(Source::new("x.yaml", text), &Stored::default());
         linted.report.findings.into_iter().filter_map(|finding| finding.help).collect()
@@ -285,22 +302,27 @@ mod tests {
         );
 
         let name = &remedies("123", "metrics: basic")[0];
-        assert!(name.starts_with("write a string, but not \"123\": Services are named after it"), "{name}");
+        assert!(
+            name.starts_with("write a string, but not \"123\": Services are named after it"),
+            "{name}"
+        );
     }
 
     #[test]
     fn omitted_violations_are_not_reported_by_the_schema() {
-        let annotations: Vec<String> = (0..2100).map(|number| format!("a{number}: {number}")).collect();
+        let annotations: Vec<String> =
+            (0..2100).map(|number| format!("a{number}: {number}")).collect();
         let text = format!(
-            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: {{replicas: 1, labels: \
-             {{}}, backup: {{}}, etcd: {{}}, annotations: {{{}}}}}\n",
+            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\n\
+             spec: {{replicas: 1, labels: {{}}, backup: {{}}, etcd: {{}}, annotations: {{{}}}}}\n",
             annotations.join(", ")
         );
         let linted = Lint::default().text(Source::new("x.yaml", text), &Stored::default());
         assert_eq!((linted.report.findings.len(), linted.counts.left_out), (2001, 100));
     }
 
-    /// A manifest may contain thousands of such values, and the time for one validation grows with its size.
+    /// A manifest may contain thousands of such values, and the time for one validation grows with
+    /// its size.
     #[test]
     fn values_without_quotes_are_validated_at_once() {
         let text = "spec:\n  annotations: {a: 1, b: 2, c: [3]}\n";
@@ -331,11 +353,14 @@ mod tests {
             ("labels: {a: \"b c\"}", "\"b c\""),
         ] {
             let text = format!(
-                "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec:\n  replicas: 1\n  \
-                 labels: {{}}\n  backup: {{}}\n  etcd:\n    clientService: {{{labels}}}\n"
+                "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\n\
+                 spec:\n  replicas: 1\n  labels: {{}}\n  backup: {{}}\n  etcd:\n    clientService: \
+                 {{{labels}}}\n"
             );
-            let linted = Lint::default().text(Source::new("x.yaml", text.as_str()), &Stored::default());
-            let places = linted.report.findings.iter().map(|finding| finding.place.unwrap().span.of(&text));
+            let linted =
+                Lint::default().text(Source::new("x.yaml", text.as_str()), &Stored::default());
+            let places =
+                linted.report.findings.iter().map(|finding| finding.place.unwrap().span.of(&text));
             assert_eq!(places.collect::<Vec<_>>(), [underlined], "{text}");
         }
     }

@@ -1,4 +1,5 @@
-//! Checks the types of the metadata that no rule reads. The API server rejects a wrong type there before calling a webhook.
+//! Checks the types of the metadata that no rule reads. The API server rejects a wrong type there
+//! before calling a webhook.
 
 use crate::etcd::Path;
 use crate::etcd::shape::{Misfit, Shape};
@@ -26,11 +27,12 @@ mod tests {
     use crate::diagnostics::Source;
     use crate::lint::{Lint, Stored};
 
-    /// Returns rule, field and help of the findings in an Etcd with this metadata, and with this in its spec.
+    /// Returns rule, field and help of the findings in an Etcd with this metadata, and with this in
+    /// its spec.
     fn found(metadata: &str, spec: &str) -> Vec<String> {
         let text = format!(
-            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {metadata}\nspec: {{replicas: 1, labels: {{}}, \
-             backup: {{}}, {spec}}}\n"
+            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {metadata}\nspec: \
+             {{replicas: 1, labels: {{}}, backup: {{}}, {spec}}}\n"
         );
         let linted = Lint::default().text(Source::new("x.yaml", text), &Stored::default());
         let findings = linted.report.findings.into_iter().map(|finding| {
@@ -62,7 +64,11 @@ mod tests {
                 "etcd: {}",
                 &["type metadata.ownerReferences: write a list"],
             ),
-            ("{name: main, finalizers: a}", "etcd: {}", &["type metadata.finalizers: write a list"]),
+            (
+                "{name: main, finalizers: a}",
+                "etcd: {}",
+                &["type metadata.finalizers: write a list"],
+            ),
             (
                 "{name: main}",
                 "etcd: {}, priorityClassName: [x]",
@@ -70,11 +76,10 @@ mod tests {
             ),
             (
                 "{name: main}",
-                "etcd: {}, schedulingConstraints: {topologySpreadConstraints: [{maxSkew: x, topologyKey: a, whenUnsatisfiable: DoNotSchedule, labelSelector: {}}]}",
-                &[
-                    "type spec.schedulingConstraints.topologySpreadConstraints[0].maxSkew: write a whole number that \
-                   fits 32 bits",
-                ],
+                "etcd: {}, schedulingConstraints: {topologySpreadConstraints: [{maxSkew: x, \
+                 topologyKey: a, whenUnsatisfiable: DoNotSchedule, labelSelector: {}}]}",
+                &["type spec.schedulingConstraints.topologySpreadConstraints[0].maxSkew: write a \
+                     whole number that fits 32 bits"],
             ),
             (
                 "{name: main}",
@@ -83,7 +88,8 @@ mod tests {
             ),
             (
                 "{name: main}",
-                "etcd: {resources: {limits: {memory: 1000000000, cpu: \"1\"}}}, priorityClassName: null",
+                "etcd: {resources: {limits: {memory: 1000000000, cpu: \"1\"}}}, priorityClassName: \
+                 null",
                 &[],
             ),
             // The rules report these.
@@ -91,8 +97,10 @@ mod tests {
                 "{name: main}",
                 "etcd: {quota: [1], metrics: 1}",
                 &[
-                    "type spec.etcd.metrics: write a string, but not \"1\": write one of \"basic\", \"extensive\"",
-                    "type spec.etcd.quota: write a quantity: a string such as \"8Gi\", or a whole number",
+                    "type spec.etcd.metrics: write a string, but not \"1\": write one of \
+                     \"basic\", \"extensive\"",
+                    "type spec.etcd.quota: write a quantity: a string such as \"8Gi\", or a whole \
+                     number",
                 ],
             ),
         ] {

@@ -1,9 +1,11 @@
 //! Validates manifests in a text by the rules, without a server.
 //!
-//! Takes texts and stored objects, and returns findings. Only `discovery` and `batch` read files and Git.
+//! Takes texts and stored objects, and returns findings. Only `discovery` and `batch` read files
+//! and Git.
 //!
-//! An `Etcd` is processed as in a cluster: the status is dropped, defaults are filled in, URLs are rewritten as the
-//! mutating webhook does, and then the result is validated. An AdmissionReview is validated as in the server.
+//! An `Etcd` is processed as in a cluster: the status is dropped, defaults are filled in, URLs are
+//! rewritten as the mutating webhook does, and then the result is validated. An AdmissionReview is
+//! validated as in the server.
 
 mod advice;
 mod allow;
@@ -49,17 +51,22 @@ use std::collections::{BTreeMap, HashSet};
 
 /// Number of findings in a text after which further objects aren't validated.
 const FINDINGS_MAX: usize = 50_000;
-/// Most stored objects that a manifest with an unknown name is compared with. Each comparison takes a validation.
+/// Most stored objects that a manifest with an unknown name is compared with. Each comparison takes
+/// a validation.
 const CANDIDATES_MAX: usize = 8;
 /// The name under which the texts are counted that [`is_bulk`] skips.
 const BULK_LABEL: &str = "large file without an Etcd";
 
-/// Whether a text is larger than any request to an API server, and names neither the kind nor the group.
+/// Whether a text is larger than any request to an API server, and names neither the kind nor the
+/// group.
 fn is_bulk(text: &str) -> bool {
-    text.len() > 3 * 1024 * 1024 && !text.contains(crate::etcd::KIND) && !text.contains(crate::etcd::GROUP)
+    text.len() > 3 * 1024 * 1024
+        && !text.contains(crate::etcd::KIND)
+        && !text.contains(crate::etcd::GROUP)
 }
 
-/// Whether a file has a usual name for the values of a chart, such as `values-prod.yaml` or `values/prod.yaml`.
+/// Whether a file has a usual name for the values of a chart, such as `values-prod.yaml` or
+/// `values/prod.yaml`.
 fn is_helm_values(path: &str) -> bool {
     path.rsplit('/').take(2).any(|name| name.split(['.', '-', '_']).any(|word| word == "values"))
 }
@@ -123,7 +130,8 @@ impl Lint {
     /// Validates like [`Self::text`], and also returns the keys of the text's Etcds.
     pub(crate) fn text_with_keys(&self, source: Source, stored: &Stored) -> (Linted, Vec<Key>) {
         if is_bulk(source.text()) {
-            let counts = Counts { passed_over: [(BULK_LABEL.to_owned(), 1)].into(), ..Counts::default() };
+            let counts =
+                Counts { passed_over: [(BULK_LABEL.to_owned(), 1)].into(), ..Counts::default() };
             let report = Report { source, findings: Vec::new() };
             return (Linted { report, counts, unreadable: false }, Vec::new());
         }
@@ -139,13 +147,17 @@ impl Lint {
         (self.report(source, findings, counts, &file), keys)
     }
 
-    /// Validates only the syntax of a text with patches, since patches contain only parts of objects.
+    /// Validates only the syntax of a text with patches, since patches contain only parts of
+    /// objects.
     pub fn patch(&self, source: Source) -> Linted {
         let mut linted = self.text(source, &Stored::default());
         linted.report.findings.retain(|finding| finding.rule == own::SYNTAX);
         let counts = std::mem::take(&mut linted.counts);
         let patches = counts.validated + counts.not_validated;
-        Linted { counts: Counts { patches, passed_over: counts.passed_over, ..Counts::default() }, ..linted }
+        Linted {
+            counts: Counts { patches, passed_over: counts.passed_over, ..Counts::default() },
+            ..linted
+        }
     }
 
     /// Returns the result for a Helm template, which isn't YAML yet and so isn't validated.
@@ -188,8 +200,9 @@ struct TextValidation<'l> {
     lint: &'l Lint,
     settings: ReviewSettings,
     stored: &'l Stored,
-    /// The places of all backups in the text, if a first pass found that two Etcds share a place. Manifests in different files may be
-    /// for different clusters, where equal names of Secrets mean nothing.
+    /// The places of all backups in the text, if a first pass found that two Etcds share a place.
+    /// Manifests in different files may be for different clusters, where equal names of Secrets
+    /// mean nothing.
     backups: &'l BackupPlaces,
     found_backups: BackupPlaces,
     keys: Vec<Key>,
@@ -209,13 +222,15 @@ struct Validated {
 }
 
 impl Validated {
-    /// Keeps only the errors at fields that are also wrong in an update, which tolerates old mistakes.
+    /// Keeps only the errors at fields that are also wrong in an update, which tolerates old
+    /// mistakes.
     fn keep_errors_of(&mut self, update: &Self) {
         let errors = update.findings.iter().filter(|finding| finding.level == Level::Error);
         let wrong: Vec<&str> = errors.filter_map(|error| error.field.as_deref()).collect();
         let is_wrong = |field: &str| wrong.iter().any(|above| is_within(field, above));
-        self.findings
-            .retain(|finding| finding.level != Level::Error || finding.field.as_deref().is_none_or(is_wrong));
+        self.findings.retain(|finding| {
+            finding.level != Level::Error || finding.field.as_deref().is_none_or(is_wrong)
+        });
     }
 
     /// Adds a warning for each error that the object has only if the join isn't complete.
@@ -223,7 +238,8 @@ impl Validated {
         let place = |finding: &Finding| (finding.rule.clone(), finding.field.clone());
         let known: HashSet<_> = self.findings.iter().map(place).collect();
         let errors = joining.findings.into_iter().filter(|finding| finding.level == Level::Error);
-        self.findings.extend(errors.filter(|error| !known.contains(&place(error))).map(own::join_unknown));
+        self.findings
+            .extend(errors.filter(|error| !known.contains(&place(error))).map(own::join_unknown));
         self
     }
 }
@@ -239,7 +255,10 @@ impl<'l> TextValidation<'l> {
     ) -> Self {
         let mut run = Self {
             lint,
-            settings: ReviewSettings { rules: lint.settings.clone(), ..lint.filter.settings.clone() },
+            settings: ReviewSettings {
+                rules: lint.settings.clone(),
+                ..lint.filter.settings.clone()
+            },
             stored,
             backups,
             found_backups: BackupPlaces::default(),
@@ -253,7 +272,12 @@ impl<'l> TextValidation<'l> {
             run.validate_document(document, source);
         }
 
-        run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.filter.settings.levels));
+        run.findings.extend(allow::apply(
+            Vec::new(),
+            &file.loose,
+            source,
+            &lint.filter.settings.levels,
+        ));
         run
     }
 
@@ -261,8 +285,9 @@ impl<'l> TextValidation<'l> {
         let text = source.text();
         let mut found = Vec::new();
         for subject in select::subjects(document.root(text)) {
-            self.keys
-                .extend(stored::keyed_etcd(&subject, self.lint.namespace.as_deref()).map(|(key, _)| key));
+            self.keys.extend(
+                stored::keyed_etcd(&subject, self.lint.namespace.as_deref()).map(|(key, _)| key),
+            );
             match subject {
                 Subject::Etcd(Manifest { part, .. }) | Subject::Review(part)
                     if self.findings.len() + found.len() > FINDINGS_MAX =>
@@ -283,8 +308,11 @@ impl<'l> TextValidation<'l> {
                     found.extend(self.count_object(validated, part));
                     found.extend(own::replaced_bytes(document, part));
                 }
-                Subject::Foreign { why: select::Foreign::Join(_), .. } if is_helm_values(&source.name) => {
-                    *self.counts.passed_over.entry(select::WITHOUT_KIND.to_owned()).or_default() += 1;
+                Subject::Foreign { why: select::Foreign::Join(_), .. }
+                    if is_helm_values(&source.name) =>
+                {
+                    *self.counts.passed_over.entry(select::WITHOUT_KIND.to_owned()).or_default() +=
+                        1;
                 }
                 Subject::Foreign { part, why } => found.push(own::foreign_etcd(part, &why)),
                 Subject::Wrapped { part, within } => {
@@ -293,7 +321,10 @@ impl<'l> TextValidation<'l> {
                 }
                 Subject::Unknown { field, placeholder, .. } => {
                     self.counts.not_validated += 1;
-                    found.push(own::variable(field.location().span, &own::not_replaced(placeholder)));
+                    found.push(own::variable(
+                        field.location().span,
+                        &own::not_replaced(placeholder),
+                    ));
                 }
                 Subject::Other(kind) => *self.counts.passed_over.entry(kind).or_default() += 1,
             }
@@ -344,7 +375,13 @@ impl<'l> TextValidation<'l> {
         self.counts.updates += usize::from(old.is_some());
         self.counts.creations += usize::from(old.is_none());
         let mut validate = |old| {
-            self.lint.validate_manifest(&self.settings, part, old, self.backups, &mut self.found_backups)
+            self.lint.validate_manifest(
+                &self.settings,
+                part,
+                old,
+                self.backups,
+                &mut self.found_backups,
+            )
         };
         let joined = if self.stored.lacks_status { old.and_then(stored::as_joined) } else { None };
         let mut validated = match &joined {
@@ -359,7 +396,8 @@ impl<'l> TextValidation<'l> {
         self.count_object(validated, part)
     }
 
-    /// Adapts the findings about a new Etcd that may be an update once the placeholders in the names are replaced.
+    /// Adapts the findings about a new Etcd that may be an update once the placeholders in the
+    /// names are replaced.
     fn excuse_possible_update(&self, etcd: Manifest<'_>, validated: &mut Validated) {
         let key = stored::key(etcd, self.lint.namespace.as_deref());
         let candidates = self.stored.candidates(&key);

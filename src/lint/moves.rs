@@ -1,7 +1,8 @@
 //! Finds the Etcds that have moved from one file to another.
 //!
-//! An Etcd has moved if one file has lost the Etcd, and another file has a new Etcd with the same name. Environments often use the
-//! same names, so the file paths decide which is which. Content decides only if none of the Etcds has changed.
+//! An Etcd has moved if one file has lost the Etcd, and another file has a new Etcd with the same
+//! name. Environments often use the same names, so the file paths decide which is which. Content
+//! decides only if none of the Etcds has changed.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsStr;
@@ -57,14 +58,20 @@ pub(crate) struct Move {
 
 /// Whether two keys may mean the same object. A manifest can omit the namespace.
 fn may_be_same((namespace, name): &Key, (other_namespace, other_name): &Key) -> bool {
-    name == other_name && (namespace == other_namespace || namespace.is_empty() || other_namespace.is_empty())
+    name == other_name
+        && (namespace == other_namespace || namespace.is_empty() || other_namespace.is_empty())
 }
 
 /// Returns the objects of a file that the file's other version doesn't have.
 fn only_in(file: &Path, stored: &Stored, other: &Stored) -> Vec<EtcdInFile> {
-    let missing = stored.objects.iter().filter(|(key, _)| other.namespaces_that_fit(key).is_empty());
+    let missing =
+        stored.objects.iter().filter(|(key, _)| other.namespaces_that_fit(key).is_empty());
     missing
-        .map(|(key, object)| EtcdInFile { file: file.to_owned(), key: key.clone(), object: object.clone() })
+        .map(|(key, object)| EtcdInFile {
+            file: file.to_owned(),
+            key: key.clone(),
+            object: object.clone(),
+        })
         .collect()
 }
 
@@ -97,16 +104,20 @@ impl Moves {
             }
 
             gone.sort_by(|one, other| one.file.cmp(&other.file));
-            for former in
-                gone.iter().filter(|former| !new.iter().any(|present| may_be_same(&former.key, &present.key)))
+            for former in gone
+                .iter()
+                .filter(|former| !new.iter().any(|present| may_be_same(&former.key, &present.key)))
             {
                 removed.entry(former.file.clone()).or_default().gone.insert(former.key.clone());
             }
 
             for EtcdInFile { file, key, .. } in new {
-                let origins =
-                    gone.iter().filter(|former| may_be_same(&former.key, &key)).take(NAMED_FILES_MAX);
-                let origins: Vec<String> = origins.map(|former| former.file.display().to_string()).collect();
+                let origins = gone
+                    .iter()
+                    .filter(|former| may_be_same(&former.key, &key))
+                    .take(NAMED_FILES_MAX);
+                let origins: Vec<String> =
+                    origins.map(|former| former.file.display().to_string()).collect();
                 if origins.is_empty() {
                     removed.entry(file).or_default().added.push(key);
                 } else {
@@ -146,7 +157,8 @@ impl Namesakes {
         }
     }
 
-    /// Pairs a former and a new Etcd if no other has the same mark: first within namespaces, then across namespaces.
+    /// Pairs a former and a new Etcd if no other has the same mark: first within namespaces, then
+    /// across namespaces.
     fn pair_by<M: Eq + Hash>(&mut self, mark: impl Fn(&EtcdInFile) -> M) {
         for by_namespace in [true, false] {
             let mut groups: HashMap<(M, Option<String>), Self> = HashMap::new();

@@ -35,7 +35,9 @@ pub(crate) struct Objects {
 pub(crate) enum ObjectsError {
     #[error(transparent)]
     Unreadable(#[from] NoEtcd),
-    #[error("the files have no Etcd: give a manifest with apiVersion {GROUP}/{VERSION} and kind {KIND}")]
+    #[error(
+        "the files have no Etcd: give a manifest with apiVersion {GROUP}/{VERSION} and kind {KIND}"
+    )]
     NoEtcd,
     #[error("exactly one Etcd must match --name and --namespace: {0}")]
     Unchosen(String),
@@ -50,19 +52,22 @@ struct FileObject<'s> {
 
 impl FileObject<'_> {
     fn is_etcd(&self) -> bool {
-        *at(&self.value, "kind") == KIND && *at(&self.value, "apiVersion") == format!("{GROUP}/{VERSION}")
+        *at(&self.value, "kind") == KIND
+            && *at(&self.value, "apiVersion") == format!("{GROUP}/{VERSION}")
     }
 
     fn is_stored(&self) -> bool {
         at(&self.value, "metadata.uid").as_str().is_some_and(|uid| !uid.is_empty())
     }
 
-    /// Rejects an object that the controller can't parse, and would treat as missing. No message quotes a Secret.
+    /// Rejects an object that the controller can't parse, and would treat as missing. No message
+    /// quotes a Secret.
     fn check_types(&self) -> Result<(), NoEtcd> {
         let value = &self.value;
         if ObjectMeta::deserialize(at(value, "metadata")).is_err() {
             return Err(self.fail(
-        "this object's metadata has a wrong type: put labels and annotations in quotes, but no other numbers",
+        "this object's metadata has a wrong type: put labels and annotations in quotes, but no \
+         other numbers",
     ));
         }
         if *at(value, "apiVersion") != "v1" {
@@ -74,7 +79,8 @@ impl FileObject<'_> {
             Some("PersistentVolumeClaim") => PersistentVolumeClaim::deserialize(value).err(),
             Some("Secret") if Secret::deserialize(value).is_err() => {
                 return Err(self.fail(
-"this Secret has a value of a wrong type: write base64 in data, and put numbers in stringData in quotes",
+"this Secret has a value of a wrong type: write base64 in data, and put numbers in stringData in \
+ quotes",
 ));
             }
             _ => None,
@@ -98,7 +104,11 @@ fn fail_at(source: &Source, span: Span, message: &str) -> NoEtcd {
 }
 
 impl Objects {
-    pub(crate) fn read(sources: &[Source], name: Option<&str>, mut lint: Lint) -> Result<Self, ObjectsError> {
+    pub(crate) fn read(
+        sources: &[Source],
+        name: Option<&str>,
+        mut lint: Lint,
+    ) -> Result<Self, ObjectsError> {
         let mut files = ObjectCollector::default();
         for source in sources {
             files.add(source)?;
@@ -109,8 +119,9 @@ impl Objects {
         lint.namespace = Some(namespace.clone());
 
         let mut objects = deduplicate(files.objects, namespace)?;
-        let manifest =
-            objects.iter().position(|object| object.is_etcd() && object.key == etcd && !object.is_stored());
+        let manifest = objects
+            .iter()
+            .position(|object| object.is_etcd() && object.key == etcd && !object.is_stored());
         let manifest = manifest.map(|index| objects.remove(index));
         for object in &objects {
             object.check_types()?;
@@ -249,13 +260,19 @@ fn choose_etcd(
     }
 }
 
-/// Fills in the namespace, and drops repeated objects. Only an Etcd may occur twice: as a manifest and as a stored object.
-fn deduplicate<'s>(objects: Vec<FileObject<'s>>, namespace: &str) -> Result<Vec<FileObject<'s>>, NoEtcd> {
+/// Fills in the namespace, and drops repeated objects. Only an Etcd may occur twice: as a manifest
+/// and as a stored object.
+fn deduplicate<'s>(
+    objects: Vec<FileObject<'s>>,
+    namespace: &str,
+) -> Result<Vec<FileObject<'s>>, NoEtcd> {
     let mut unique: BTreeMap<_, FileObject<'s>> = BTreeMap::new();
     for mut object in objects {
         let kind = ["apiVersion", "kind"].map(|field| at(&object.value, field).to_string());
-        let is_of_cluster =
-            matches!(at(&object.value, "kind").as_str(), Some("Namespace" | "CustomResourceDefinition"));
+        let is_of_cluster = matches!(
+            at(&object.value, "kind").as_str(),
+            Some("Namespace" | "CustomResourceDefinition")
+        );
         if object.key.0.is_empty() && !is_of_cluster {
             namespace.clone_into(&mut object.key.0);
             json_patch::merge(&mut object.value, &json!({"metadata": {"namespace": namespace}}));
@@ -285,9 +302,9 @@ fn validate(lint: &Lint, manifest: &FileObject<'_>, stored: Option<&Value>) -> R
 
     let mut report = lint.text(source, &before).report;
     report.findings.retain(|finding| {
-        let is_within = finding
-            .place
-            .is_none_or(|place| (manifest.span.start..=manifest.span.end).contains(&place.span.start));
+        let is_within = finding.place.is_none_or(|place| {
+            (manifest.span.start..=manifest.span.end).contains(&place.span.start)
+        });
         is_within || finding.object.as_ref() == Some(&described)
     });
     // No API server would get a manifest with a variable.
@@ -297,7 +314,8 @@ fn validate(lint: &Lint, manifest: &FileObject<'_>, stored: Option<&Value>) -> R
     Report { source: blank_outside(manifest.source, manifest.span), ..report }
 }
 
-/// Replaces the text outside a span by spaces, and keeps all positions. An excerpt would otherwise show a Secret that shares a line with the Etcd.
+/// Replaces the text outside a span by spaces, and keeps all positions. An excerpt would otherwise
+/// show a Secret that shares a line with the Etcd.
 fn blank_outside(source: &Source, span: Span) -> Source {
     let mut text = String::with_capacity(source.text().len());
     for (at, character) in source.text().char_indices() {
@@ -332,14 +350,16 @@ fn admit(mut manifest: Value, stored: Option<&Value>) -> Value {
     new
 }
 
-/// Moves the `stringData` of a Secret to its `data`, as the API server does. Drops a value that is no string, which only
-/// an object of another kind can have here.
+/// Moves the `stringData` of a Secret to its `data`, as the API server does. Drops a value that is
+/// no string, which only an object of another kind can have here.
 fn with_encoded_data(mut object: Value) -> Value {
     let string_data = object.as_object_mut().and_then(|fields| fields.remove("stringData"));
     let Some(Value::Object(texts)) = string_data else { return object };
 
-    let data: Value =
-        texts.iter().filter_map(|(key, text)| Some((key, BASE64_STANDARD.encode(text.as_str()?)))).collect();
+    let data: Value = texts
+        .iter()
+        .filter_map(|(key, text)| Some((key, BASE64_STANDARD.encode(text.as_str()?))))
+        .collect();
     json_patch::merge(&mut object, &json!({"data": data}));
     object
 }

@@ -72,11 +72,16 @@ pub const OWN: &[OwnRule] = &[
         Level::Error,
         "A field isn't one of the resource: kubectl rejects it, and other clients lose it."
     ),
-    own!("duplicate-key", Level::Warning, "A key appears twice in one mapping: the later one counts."),
+    own!(
+        "duplicate-key",
+        Level::Warning,
+        "A key appears twice in one mapping: the later one counts."
+    ),
     own!(
         "foreign-etcd",
         Level::Warning,
-        "What looks like an Etcd is of a group, version or kind that isn't validated. It is an error unless the group is clearly another one."
+        "What looks like an Etcd is of a group, version or kind that isn't validated. It is an \
+         error unless the group is clearly another one."
     ),
     own!(
         "wrapped-etcd",
@@ -87,27 +92,45 @@ pub const OWN: &[OwnRule] = &[
     own!(
         "variable",
         Level::Warning,
-        "A value isn't known yet: it has a placeholder such as `${NAME}`, or SOPS has encrypted it. It isn't validated."
+        "A value isn't known yet: it has a placeholder such as `${NAME}`, or SOPS has encrypted \
+         it. It isn't validated."
     ),
-    own!("encoding", Level::Warning, "A key or a value has bytes that aren't UTF-8: kubectl replaces them."),
+    own!(
+        "encoding",
+        Level::Warning,
+        "A key or a value has bytes that aren't UTF-8: kubectl replaces them."
+    ),
     own!(
         "join-unknown",
         Level::Warning,
-        "With `--against` or `--complete`: a change is rejected until the join is complete, and Git has no status."
+        "With `--against` or `--complete`: a change is rejected until the join is complete, and \
+         Git has no status."
     ),
     own!(
         "etcd-removed",
         Level::Warning,
-        "With `--against` or `--complete`: an Etcd is gone from the files, or has another name or namespace."
+        "With `--against` or `--complete`: an Etcd is gone from the files, or has another name or \
+         namespace."
     ),
-    own!("allow", Level::Warning, "An `allow` comment isn't written as one, or names what can't be allowed."),
+    own!(
+        "allow",
+        Level::Warning,
+        "An `allow` comment isn't written as one, or names what can't be allowed."
+    ),
 ];
 
-/// Ids of findings that no filter removes, because these findings report what isn't validated, isn't shown or can't be read.
+/// Ids of findings that no filter removes, because these findings report what isn't validated,
+/// isn't shown or can't be read.
 pub(super) const ALWAYS: [&str; 4] = [SYNTAX, UNREADABLE, LEFT_OUT, NOT_VALIDATED];
 
 /// Returns a finding at a place in the text that is about no field.
-pub(super) fn at(level: Level, rule: &str, span: Span, message: String, help: Option<String>) -> Finding {
+pub(super) fn at(
+    level: Level,
+    rule: &str,
+    span: Span,
+    message: String,
+    help: Option<String>,
+) -> Finding {
     let place = Some(Location { span, alias: None, key: None, missing: false });
     Finding { place, ..Finding::new(level, rule, message, help) }
 }
@@ -128,7 +151,11 @@ fn at_kind(part: Part<'_>, rule: &str, message: String, help: &str) -> Finding {
 
 /// Reports at `metadata.name` that an Etcd isn't validated.
 fn at_name(part: Part<'_>, message: String, help: &str) -> Finding {
-    let place = part.field("metadata").and_then(|metadata| metadata.field("name")).unwrap_or(part).location();
+    let place = part
+        .field("metadata")
+        .and_then(|metadata| metadata.field("name"))
+        .unwrap_or(part)
+        .location();
     at(Level::Error, NOT_VALIDATED, place.span, message, Some(help.to_owned()))
 }
 
@@ -141,7 +168,13 @@ pub(super) fn left_out(count: usize, part: Part<'_>) -> Finding {
 pub(super) fn text_after_end(span: Span, text: &str) -> Finding {
     let span = span.first_line(text);
     let message = "kubectl reads nothing behind \"...\"".to_owned();
-    at(Level::Warning, TEXT_AFTER_END, span, message, Some("begin another document with \"---\"".to_owned()))
+    at(
+        Level::Warning,
+        TEXT_AFTER_END,
+        span,
+        message,
+        Some("begin another document with \"---\"".to_owned()),
+    )
 }
 
 /// What is wrong with a file that SOPS has encrypted.
@@ -161,7 +194,10 @@ pub(super) fn not_replaced(placeholder: &str) -> Mistake {
 
 /// Returns the message about a value whose former version has a placeholder.
 pub(super) fn was_not_replaced(placeholder: &str) -> Mistake {
-    explain_placeholder(placeholder, "isn't replaced in the former value: this change isn't validated")
+    explain_placeholder(
+        placeholder,
+        "isn't replaced in the former value: this change isn't validated",
+    )
 }
 
 /// Returns the message about an Etcd that can't be told from another one.
@@ -192,17 +228,22 @@ pub(super) fn variable_at(field: &str, why: Mistake) -> rules::Finding {
 
 /// Reports a manifest that a placeholder keeps from being paired with a stored object.
 pub(super) fn may_be_update(part: Part<'_>, placeholder: &str) -> Finding {
-    let is_in_namespace = part.written(part.at_field("metadata.namespace").span).contains(placeholder);
+    let is_in_namespace =
+        part.written(part.at_field("metadata.namespace").span).contains(placeholder);
     let place = part.at_field(if is_in_namespace { "metadata.namespace" } else { "metadata.name" });
     variable(
         place.span,
-        &explain_placeholder(placeholder, "isn't replaced yet: this may be an update, which isn't validated"),
+        &explain_placeholder(
+            placeholder,
+            "isn't replaced yet: this may be an update, which isn't validated",
+        ),
     )
 }
 
 /// Reports an Etcd without a namespace that a rule rejects in this namespace, and not everywhere.
 pub(super) fn level_unknown(part: Part<'_>, namespace: &str, rule: &str) -> Finding {
-    let message = format!("this Etcd names no namespace, and in {namespace}, {rule} would reject it");
+    let message =
+        format!("this Etcd names no namespace, and in {namespace}, {rule} would reject it");
     at_name(part, message, "say with --namespace where it is applied, or write metadata.namespace")
 }
 
@@ -214,7 +255,8 @@ pub(super) fn wrapped_etcd(part: Part<'_>, within: &str) -> Finding {
     at(Level::Warning, WRAPPED_ETCD, place.span, message, Some(help))
 }
 
-/// Reports an object that looks like an Etcd but isn't validated. Without this finding, the object would seem to be valid.
+/// Reports an object that looks like an Etcd but isn't validated. Without this finding, the object
+/// would seem to be valid.
 pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
     let (message, help, places) = match why {
         Foreign::Version("") => {
@@ -230,21 +272,30 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
             (message, format!("write \"kind: {KIND}\", if that is meant"), ["kind", "apiVersion"])
         }
         Foreign::Kind(other) => {
-            let message = format!("{GROUP} has no kind {}: this object isn't validated", quoted(other));
+            let message =
+                format!("{GROUP} has no kind {}: this object isn't validated", quoted(other));
             (message, format!("write \"kind: {KIND}\""), ["kind", "apiVersion"])
         }
         // The object may be a patch, or the values of a chart.
         Foreign::Join(join) => {
             let message = "this join is in no Etcd, and isn't validated".to_owned();
             let help = format!(
-                "write \"apiVersion: {GROUP}/{VERSION}\", \"kind: {KIND}\" and metadata.name, with the join in spec.etcd. \
-                 For a patch or a chart's values, lint the result"
+                "write \"apiVersion: {GROUP}/{VERSION}\", \"kind: {KIND}\" and metadata.name, with \
+                 the join in spec.etcd. For a patch or a chart's values, lint the result"
             );
-            return at(Level::Warning, FOREIGN_ETCD, join.location().at_key().span, message, Some(help));
+            return at(
+                Level::Warning,
+                FOREIGN_ETCD,
+                join.location().at_key().span,
+                message,
+                Some(help),
+            );
         }
         Foreign::Listed => {
-            let message = "this Etcd is in a list that isn't of kind List, and isn't validated".to_owned();
-            let help = "write it as a separate document, or as one of the items of a List".to_owned();
+            let message =
+                "this Etcd is in a list that isn't of kind List, and isn't validated".to_owned();
+            let help =
+                "write it as a separate document, or as one of the items of a List".to_owned();
             (message, help, ["kind", "apiVersion"])
         }
     };
@@ -280,8 +331,9 @@ pub(super) fn too_large(part: Part<'_>, most: usize) -> Finding {
 
 /// Reports the first object that isn't validated because the file has too many findings.
 pub(super) fn too_many_findings(part: Part<'_>, most: usize) -> Finding {
-    let message =
-        format!("the file has more than {most} findings, so this object and later ones aren't validated");
+    let message = format!(
+        "the file has more than {most} findings, so this object and later ones aren't validated"
+    );
     at_kind(part, NOT_VALIDATED, message, "fix those above, or split the file")
 }
 
@@ -302,7 +354,8 @@ fn describe_non_string(part: Part<'_>, field: &str, object: &str) -> String {
 /// Why the object that a manifest replaces is ambiguous.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Ambiguous<'s> {
-    /// The manifest has no namespace, and several stored objects have the same name. Contains the sorted namespaces.
+    /// The manifest has no namespace, and several stored objects have the same name. Contains the
+    /// sorted namespaces.
     Namespaces(Vec<&'s str>),
     /// The manifest may have moved from one of these files.
     Files(&'s [String]),
@@ -313,15 +366,16 @@ pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
     let (message, help) = match ambiguous {
         Ambiguous::Namespaces(namespaces) => {
             let message = format!(
-                "this Etcd names no namespace, and what is stored has its name in the namespaces {}: it isn't validated",
+                "this Etcd names no namespace, and what is stored has its name in the namespaces \
+                 {}: it isn't validated",
                 join_quoted(namespaces)
             );
             (message, "say with --namespace which it replaces, or write metadata.namespace")
         }
         Ambiguous::Files(files) => {
             let message = format!(
-                "several Etcds with this name have moved or are new, and it isn't clear which of them was in {}: it isn't \
-                 validated",
+                "several Etcds with this name have moved or are new, and it isn't clear which of \
+                 them was in {}: it isn't validated",
                 join_quoted(files)
             );
             (message, "move the files in a change of their own, or compare this one with --old")
@@ -338,14 +392,22 @@ pub(super) fn join_unknown(violation: Finding) -> Finding {
         violation.field.as_deref().unwrap_or_default()
     );
     let help = format!("apply it when the condition {BOOTSTRAPPED} is True");
-    Finding { level: Level::Warning, rule: JOIN_UNKNOWN.to_owned(), message, help: Some(help), ..violation }
+    Finding {
+        level: Level::Warning,
+        rule: JOIN_UNKNOWN.to_owned(),
+        message,
+        help: Some(help),
+        ..violation
+    }
 }
 
-/// Reports the first character of an object that replaces invalid bytes. Invalid bytes in comments do no harm.
+/// Reports the first character of an object that replaces invalid bytes. Invalid bytes in comments
+/// do no harm.
 pub(super) fn replaced_bytes(document: &Document, part: Part<'_>) -> Option<Finding> {
     let found = part.source().match_indices(char::REPLACEMENT_CHARACTER);
-    let start =
-        found.map(|(offset, _)| part.span().start + offset).find(|at| !is_in_comment(document, *at))?;
+    let start = found
+        .map(|(offset, _)| part.span().start + offset)
+        .find(|at| !is_in_comment(document, *at))?;
 
     let span = Span::new(start, start + char::REPLACEMENT_CHARACTER.len_utf8());
     let message = "this isn't UTF-8: kubectl sends U+FFFD in its place".to_owned();
@@ -357,14 +419,20 @@ fn is_in_comment(document: &Document, offset: usize) -> bool {
     document.comments.get(next).is_some_and(|comment| comment.span.start <= offset)
 }
 
-/// Reports an Etcd that another object in the same document replaces, as when the `---` between the two is missing.
-pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source) -> Option<Finding> {
+/// Reports an Etcd that another object in the same document replaces, as when the `---` between the
+/// two is missing.
+pub(super) fn replaced_etcd(
+    document: &Document,
+    root: Part<'_>,
+    source: &Source,
+) -> Option<Finding> {
     let kind = root.field("kind")?;
 
     // Only keys of the document's own mapping count, and these keys begin in one column.
     let column = |key: Span| source.position(key.start).column;
     let own_column = column(kind.location().key?);
-    let mut repeated = document.duplicates.iter().filter(|duplicate| column(duplicate.second) == own_column);
+    let mut repeated =
+        document.duplicates.iter().filter(|duplicate| column(duplicate.second) == own_column);
 
     let is_another =
         kind.text() != Some(KIND) || repeated.clone().any(|duplicate| duplicate.name == "metadata");
@@ -372,10 +440,11 @@ pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source
         return None;
     }
 
-    let duplicate =
-        repeated.find(|duplicate| duplicate.name == "kind" && has_etcd_value(source, duplicate.first))?;
+    let duplicate = repeated
+        .find(|duplicate| duplicate.name == "kind" && has_etcd_value(source, duplicate.first))?;
     let line = source.position(duplicate.first.start).line;
-    let message = format!("this replaces \"kind: {KIND}\" on line {line}: kubectl doesn't apply that Etcd");
+    let message =
+        format!("this replaces \"kind: {KIND}\" on line {line}: kubectl doesn't apply that Etcd");
     let help = "write \"---\" on a line between the two objects".to_owned();
     Some(at(Level::Error, DUPLICATE_KEY, duplicate.second, message, Some(help)))
 }
@@ -399,16 +468,27 @@ fn join_quoted(names: &[impl AsRef<str>]) -> String {
 /// Reports the keys that an object contains twice.
 pub(super) fn duplicate_keys(document: &Document, part: Part<'_>, source: &Source) -> Vec<Finding> {
     let whole = part.span();
-    let first = document.duplicates.partition_point(|duplicate| duplicate.second.start < whole.start);
-    let here =
-        document.duplicates.iter().skip(first).take_while(|duplicate| duplicate.second.end <= whole.end);
+    let first =
+        document.duplicates.partition_point(|duplicate| duplicate.second.start < whole.start);
+    let here = document
+        .duplicates
+        .iter()
+        .skip(first)
+        .take_while(|duplicate| duplicate.second.end <= whole.end);
 
     here.map(|duplicate| {
         let line = source.position(duplicate.first.start).line;
         let name = quoted(&duplicate.name);
-        let message =
-            format!("{name} is already in this mapping, on line {line}: kubectl uses the later one");
-        at(Level::Warning, DUPLICATE_KEY, duplicate.second, message, Some("remove one of the two".to_owned()))
+        let message = format!(
+            "{name} is already in this mapping, on line {line}: kubectl uses the later one"
+        );
+        at(
+            Level::Warning,
+            DUPLICATE_KEY,
+            duplicate.second,
+            message,
+            Some("remove one of the two".to_owned()),
+        )
     })
     .collect()
 }

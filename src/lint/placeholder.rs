@@ -1,4 +1,5 @@
-//! Recognizes placeholders: parts of a text that another tool replaces before a manifest is applied.
+//! Recognizes placeholders: parts of a text that another tool replaces before a manifest is
+//! applied.
 
 use std::ops::Range;
 
@@ -21,8 +22,9 @@ pub(super) fn find(text: &str) -> Option<&str> {
     text.get(locate(text)?)
 }
 
-/// Returns the first `<key>` in a text. Such a key is a placeholder only for argocd-vault-plugin, and only if an annotation names
-/// the secret. Elsewhere, someone has forgotten to fill in an example.
+/// Returns the first `<key>` in a text. Such a key is a placeholder only for argocd-vault-plugin,
+/// and only if an annotation names the secret. Elsewhere, someone has forgotten to fill in an
+/// example.
 pub(super) fn find_key(text: &str) -> Option<&str> {
     text.get(find_delimited(text, "<", ">")?)
 }
@@ -45,7 +47,8 @@ pub(super) fn may_equal(one: &str, other: &str) -> bool {
     }
 }
 
-/// Returns the text before and after the first placeholder. The second part is empty if another placeholder follows.
+/// Returns the text before and after the first placeholder. The second part is empty if another
+/// placeholder follows.
 fn known_ends(text: &str) -> Option<(&str, &str)> {
     let first = locate(text)?;
     let rest = text.get(first.end..).filter(|rest| locate(rest).is_none());
@@ -70,13 +73,15 @@ fn find_delimited(text: &str, open: &str, close: &str) -> Option<Range<usize>> {
 fn find_shell_variable(text: &str) -> Option<Range<usize>> {
     text.match_indices('$').find_map(|(start, _)| {
         let rest = text.get(start + 1..)?;
-        let length = rest.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_').count();
+        let length =
+            rest.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_').count();
         (length > 0 && !rest.starts_with(|first: char| first.is_ascii_digit()))
             .then(|| start..start + 1 + length)
     })
 }
 
-/// Whether a whole text refers to a secret, as for vals, 1Password and Bank-Vaults. `vault:1.20` is an image.
+/// Whether a whole text refers to a secret, as for vals, 1Password and Bank-Vaults. `vault:1.20` is
+/// an image.
 fn is_secret_reference(text: &str) -> bool {
     (text.starts_with("ref+") && text.contains("://"))
         || text.starts_with("op://")
@@ -116,7 +121,11 @@ mod tests {
             ("${A}-db", "${B}-events", false),
             ("db-${A}", "${B}-events", true),
         ] {
-            assert_eq!((may_equal(one, other), may_equal(other, one)), (expected, expected), "{one} {other}");
+            assert_eq!(
+                (may_equal(one, other), may_equal(other, one)),
+                (expected, expected),
+                "{one} {other}"
+            );
         }
     }
 }

@@ -27,10 +27,15 @@ pub(crate) struct Removed {
 
 impl Removed {
     pub(crate) fn by_move(key: &Key, to: &Path) -> Self {
-        Self { gone: [key.clone()].into(), added: Vec::new(), elsewhere: Some(to.display().to_string()) }
+        Self {
+            gone: [key.clone()].into(),
+            added: Vec::new(),
+            elsewhere: Some(to.display().to_string()),
+        }
     }
 
-    /// Compares all former Etcds with all present ones. A namespace that only one side names counts as another namespace.
+    /// Compares all former Etcds with all present ones. A namespace that only one side names counts
+    /// as another namespace.
     pub(crate) fn between(former: &Stored, present: &HashSet<Key>) -> Self {
         let gone = former.keys().filter(|key| !present.contains(*key)).cloned().collect();
         let added = present.iter().filter(|key| !former.objects.contains_key(*key)).cloned();
@@ -45,7 +50,8 @@ impl Removed {
 
         if let Some(file) = &self.elsewhere {
             let problem = phrase!(
-                "moves to {}, which isn't checked: a tool that prunes these files deletes its cluster",
+                "moves to {}, which isn't checked: a tool that prunes these files deletes its \
+                 cluster",
                 quote(file)
             );
             return Mistake::new(problem, SKIP_ADVICE);
@@ -56,7 +62,12 @@ impl Removed {
         let successor = match (namesakes.as_slice(), self.added.as_slice()) {
             ([namesake], _) => *namesake,
             (_, [only]) if self.gone.len() == 1 => only,
-            _ => return Mistake::new("is removed: a tool that prunes deletes its cluster", SKIP_ADVICE),
+            _ => {
+                return Mistake::new(
+                    "is removed: a tool that prunes deletes its cluster",
+                    SKIP_ADVICE,
+                );
+            }
         };
 
         let new = quote(&format_key(successor));
@@ -66,11 +77,15 @@ impl Removed {
                 "becomes {}: if that is another namespace, a tool that prunes deletes its cluster",
                 new
             );
-            return Mistake::new(problem, "give the namespace of manifests without one with --namespace");
+            return Mistake::new(
+                problem,
+                "give the namespace of manifests without one with --namespace",
+            );
         }
 
         let problem = phrase!(
-            "is renamed to {}: that is a new cluster without this one's data, and a tool that prunes deletes this one",
+            "is renamed to {}: that is a new cluster without this one's data, and a tool that \
+             prunes deletes this one",
             new
         );
         Mistake::new(problem, SKIP_ADVICE)
@@ -82,20 +97,25 @@ impl Lint {
     pub(crate) fn removed(&self, former: Source, removed: &Removed) -> Linted {
         let namespace = self.namespace.as_deref();
         let file = reader::read(if removed.gone.is_empty() { "" } else { former.text() });
-        let subjects =
-            file.documents.iter().flat_map(|document| select::subjects(document.root(former.text())));
+        let subjects = file
+            .documents
+            .iter()
+            .flat_map(|document| select::subjects(document.root(former.text())));
 
         let findings = subjects.filter_map(|subject| {
             let Subject::Etcd(manifest) = subject else { return None };
             let gone = removed.gone.get(&key(manifest, namespace))?;
             let object = describe_etcd(manifest.part, namespace);
 
-            let placeholder = removed.added.iter().find_map(|added| hiding_placeholder(added, gone));
+            let placeholder =
+                removed.added.iter().find_map(|added| hiding_placeholder(added, gone));
             let finding = if let Some(placeholder) = placeholder {
                 own::variable_at(NAME_FIELD, own::may_be_renamed(placeholder))
             } else {
                 let Mistake { problem, fix } = removed.explain(gone);
-                warning(NAME_FIELD, phrase!("{} {}", plain(&object), problem)).fix(fix).with_id(RULE_ID)
+                warning(NAME_FIELD, phrase!("{} {}", plain(&object), problem))
+                    .fix(fix)
+                    .with_id(RULE_ID)
             };
             Some(locate(&finding, manifest.part).about(&object))
         });

@@ -1,4 +1,5 @@
-//! Turns manifests into the AdmissionReview of a request, with the objects that `lint` would validate.
+//! Turns manifests into the AdmissionReview of a request, with the objects that `lint` would
+//! validate.
 
 use serde_json::{Value, json};
 
@@ -46,7 +47,8 @@ pub(crate) enum NoEtcd {
     #[error("{file} has no Etcd {wanted}, only {found}: correct the name or the namespace")]
     Other { file: String, wanted: String, found: String },
     #[error(
-        "{file} has several Etcds ({found}), and a review is about one: choose it with --name and --namespace"
+        "{file} has several Etcds ({found}), and a review is about one: choose it with --name and \
+         --namespace"
     )]
     Several { file: String, found: String },
 }
@@ -136,7 +138,8 @@ fn find_etcd(source: &Source, (namespace, name): &Key) -> Result<KeyedEtcd, NoEt
     let (wanted, others): (Vec<KeyedEtcd>, Vec<KeyedEtcd>) =
         read_etcds(source, namespace)?.into_iter().partition(|etcd| {
             let (own_namespace, own_name) = &etcd.key;
-            (namespace.is_empty() || namespace == own_namespace) && (name.is_empty() || name == own_name)
+            (namespace.is_empty() || namespace == own_namespace)
+                && (name.is_empty() || name == own_name)
         });
     let file = escaped(&source.name);
 
@@ -169,13 +172,16 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
     let mut etcds = Vec::new();
     let mut why_none = NoEtcd::Empty(escaped(&source.name));
     let subjects = file.documents.iter().flat_map(|document| {
-        select::subjects(document.root(source.text())).into_iter().map(move |subject| (document, subject))
+        select::subjects(document.root(source.text()))
+            .into_iter()
+            .map(move |subject| (document, subject))
     });
     for (document, subject) in subjects {
         match subject {
             // Mostly two manifests without a `---` in between. JSON could only show the later one.
             Subject::Etcd(etcd)
-                if let Some(twice) = own::duplicate_keys(document, etcd.part, source).into_iter().next() =>
+                if let Some(twice) =
+                    own::duplicate_keys(document, etcd.part, source).into_iter().next() =>
             {
                 return Err(unreadable(source, twice));
             }
@@ -183,9 +189,14 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
                 return Err(unreadable(source, own::too_large(etcd.part, VALUES_MAX)));
             }
             Subject::Etcd(etcd) => {
-                etcds.push(KeyedEtcd { key: own_key(etcd.part, Some(namespace)), object: etcd.part.value() });
+                etcds.push(KeyedEtcd {
+                    key: own_key(etcd.part, Some(namespace)),
+                    object: etcd.part.value(),
+                });
             }
-            Subject::Foreign { part, why } => why_none = unreadable(source, own::foreign_etcd(part, &why)),
+            Subject::Foreign { part, why } => {
+                why_none = unreadable(source, own::foreign_etcd(part, &why))
+            }
             Subject::Wrapped { part, within } => {
                 why_none = unreadable(source, own::wrapped_etcd(part, within));
             }
@@ -200,5 +211,9 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
 pub(super) fn unreadable(source: &Source, finding: Finding) -> NoEtcd {
     let line = finding.place.map_or(1, |place| source.position(place.span.start).line);
     let help = finding.help.map(|help| format!("; {help}")).unwrap_or_default();
-    NoEtcd::Unreadable { file: escaped(&source.name), line, message: escaped(&(finding.message + &help)) }
+    NoEtcd::Unreadable {
+        file: escaped(&source.name),
+        line,
+        message: escaped(&(finding.message + &help)),
+    }
 }

@@ -23,11 +23,13 @@ pub(super) fn validate_review(settings: &ReviewSettings, part: Part<'_>) -> Vali
     let namespace = part.field("request").and_then(|request| request.text_of("namespace"));
     let name = describe_etcd(object, namespace);
     let root = |id| if [REVIEW_INCOMPLETE, REVIEW_TYPO].contains(&id) { part } else { object };
-    let findings = found.all.iter().map(|finding| locate(finding, root(finding.id)).about(&name)).collect();
+    let findings =
+        found.all.iter().map(|finding| locate(finding, root(finding.id)).about(&name)).collect();
     Validated { findings, left_out: found.left_out, is_rejected: false }
 }
 
-/// Returns the body of the request. Keeps the text of a JSON file, which may contain more than the parsed value.
+/// Returns the body of the request. Keeps the text of a JSON file, which may contain more than the
+/// parsed value.
 fn request_body(part: Part<'_>) -> String {
     let text = part.source();
     match serde_json::from_str::<IgnoredAny>(text) {
@@ -44,8 +46,12 @@ fn reviewed_object(part: Part<'_>) -> Option<Part<'_>> {
 }
 
 fn not_validated(part: Part<'_>, why: &Mistake) -> Validated {
-    let finding =
-        Finding::new(Level::Error, NOT_VALIDATED, why.problem.to_string(), Some(why.fix.to_string()));
+    let finding = Finding::new(
+        Level::Error,
+        NOT_VALIDATED,
+        why.problem.to_string(),
+        Some(why.fix.to_string()),
+    );
     Validated {
         findings: vec![Finding { place: Some(part.location()), ..finding }],
         left_out: 0,

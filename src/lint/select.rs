@@ -55,7 +55,8 @@ pub(super) struct Manifest<'d> {
 pub(super) enum Foreign<'d> {
     /// The object has another group or version. Contains the `apiVersion`, empty if there is none.
     Version(&'d str),
-    /// The object has etcd-druid's group, and a kind similar to `Etcd`. Contains the kind, empty if there is none.
+    /// The object has etcd-druid's group, and a kind similar to `Etcd`. Contains the kind, empty if
+    /// there is none.
     Kind(&'d str),
     /// The object is an Etcd, but in a list whose items aren't validated.
     Listed,
@@ -107,14 +108,16 @@ fn collect_subjects<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Ve
     }
 }
 
-/// Recognizes an object that may be an Etcd once a placeholder in `kind` or `apiVersion` is replaced.
+/// Recognizes an object that may be an Etcd once a placeholder in `kind` or `apiVersion` is
+/// replaced.
 fn unknown_type(part: Part<'_>) -> Option<Subject<'_>> {
     let kind = part.text_of("kind")?;
     let api_version = part.text_of("apiVersion")?;
 
     // By default, SOPS encrypts the values of `kind` and `apiVersion`, but no keys.
     let has = |name| part.field("spec").is_some_and(|spec| spec.field(name).is_some());
-    let is_alike = kind == KIND || is_druid_group(api_version) || (has("replicas") && !has("template"));
+    let is_alike =
+        kind == KIND || is_druid_group(api_version) || (has("replicas") && !has("template"));
     let may_be = placeholder::may_equal(kind, KIND)
         && placeholder::may_equal(api_version, &format!("{GROUP}/{VERSION}"));
     if !is_alike || !may_be {
@@ -143,7 +146,8 @@ fn is_druid_group(api_version: &str) -> bool {
     to_half_width(api_version).split_once('/').is_some_and(|(group, _)| group == GROUP)
 }
 
-/// Replaces the full-width forms of ASCII characters, which East Asian input methods produce, and removes white space.
+/// Replaces the full-width forms of ASCII characters, which East Asian input methods produce, and
+/// removes white space.
 pub(super) fn to_half_width(text: &str) -> String {
     const OFFSET: u32 = 'Ａ' as u32 - 'A' as u32;
 
@@ -175,15 +179,20 @@ fn classify_other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>>
         hidden = find_wrapped_manifests(part);
     }
     if hidden.is_empty() {
-        hidden.extend(wrapped::search(part).into_iter().map(|part| Subject::Wrapped { part, within: kind }));
+        hidden.extend(
+            wrapped::search(part).into_iter().map(|part| Subject::Wrapped { part, within: kind }),
+        );
     }
     if hidden.is_empty() {
-        hidden.extend(find_join(part).map(|join| Subject::Foreign { part, why: Foreign::Join(join) }));
+        hidden.extend(
+            find_join(part).map(|join| Subject::Foreign { part, why: Foreign::Join(join) }),
+        );
     }
     if hidden.is_empty() { vec![Subject::Other(kind.to_owned())] } else { hidden }
 }
 
-/// Finds `bootstrapWithExistingCluster`, at most as deep as in a template. In a CRD's schema, the name is deeper.
+/// Finds `bootstrapWithExistingCluster`, at most as deep as in a template. In a CRD's schema, the
+/// name is deeper.
 fn find_join(object: Part<'_>) -> Option<Part<'_>> {
     search_join(object, 4)
 }
@@ -193,13 +202,15 @@ fn search_join(part: Part<'_>, depth: usize) -> Option<Part<'_>> {
         return (!join.is_null()).then_some(join);
     }
     let depth = depth.checked_sub(1)?;
-    let fields = part.fields().filter(|(name, _)| !name.starts_with("values")).map(|(_, field)| field);
+    let fields =
+        part.fields().filter(|(name, _)| !name.starts_with("values")).map(|(_, field)| field);
     fields.chain(part.items()).find_map(|child| search_join(child, depth))
 }
 
 /// Returns the Etcds among the whole manifests in an object.
 fn find_wrapped_manifests(object: Part<'_>) -> Vec<Subject<'_>> {
-    let mut found: Vec<Subject<'_>> = wrapped::manifests(object).into_iter().flat_map(subjects).collect();
+    let mut found: Vec<Subject<'_>> =
+        wrapped::manifests(object).into_iter().flat_map(subjects).collect();
     found.retain(|subject| !matches!(subject, Subject::Other(_)));
     for subject in &mut found {
         if let Subject::Etcd(manifest) = subject

@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
-/// Namespace and name of an object. The name of a wrapped Etcd includes the wrapper, since each wrapper may be for another cluster.
+/// Namespace and name of an object. The name of a wrapped Etcd includes the wrapper, since each
+/// wrapper may be for another cluster.
 pub(crate) type Key = (String, String);
 
 /// The stored objects that manifests replace.
@@ -54,7 +55,8 @@ impl Stored {
     /// Whether an object has been in a cluster, and so isn't only a former manifest.
     pub(crate) fn is_from_cluster(&self) -> bool {
         self.objects.values().any(|object| {
-            object.pointer("/metadata/uid").is_some() || object.pointer("/status/conditions").is_some()
+            object.pointer("/metadata/uid").is_some()
+                || object.pointer("/status/conditions").is_some()
         })
     }
 
@@ -63,7 +65,8 @@ impl Stored {
         Self { lacks_status: true, ..self }
     }
 
-    /// Returns the object that a manifest replaces, or `None` if there is none. Either the manifest or the object may have no namespace.
+    /// Returns the object that a manifest replaces, or `None` if there is none. Either the manifest
+    /// or the object may have no namespace.
     pub(super) fn find_replaced(
         &self,
         manifest: Manifest<'_>,
@@ -71,7 +74,9 @@ impl Stored {
     ) -> Result<Option<&Value>, Ambiguous<'_>> {
         match self.find_by_key(&key(manifest, namespace))? {
             // A cluster stores an Etcd without the wrapper.
-            None if manifest.wrapper.is_some() => self.find_by_key(&own_key(manifest.part, namespace)),
+            None if manifest.wrapper.is_some() => {
+                self.find_by_key(&own_key(manifest.part, namespace))
+            }
             found => Ok(found),
         }
     }
@@ -89,8 +94,8 @@ impl Stored {
         }
     }
 
-    /// Returns the objects that a manifest may replace once the placeholders in names and namespaces are replaced, each
-    /// with such a placeholder.
+    /// Returns the objects that a manifest may replace once the placeholders in names and
+    /// namespaces are replaced, each with such a placeholder.
     pub(super) fn candidates<'s>(&'s self, key: &'s Key) -> Vec<(&'s str, &'s Value)> {
         let mut keys: Vec<&Key> = if has_placeholder(key) {
             self.keys().collect()
@@ -107,7 +112,8 @@ impl Stored {
             .collect()
     }
 
-    /// Returns the namespaces of the objects that a key may mean. Either side can omit the namespace.
+    /// Returns the namespaces of the objects that a key may mean. Either side can omit the
+    /// namespace.
     pub(super) fn namespaces_that_fit(&self, (own, name): &Key) -> &[String] {
         let by_name = self.namespaces.get_or_init(|| self.index_namespaces());
 
@@ -133,9 +139,9 @@ impl Stored {
 }
 
 impl Lint {
-    /// Reads the Etcds in a text as the objects that manifests replace. If two Etcds have the same name, the later one counts.
-    /// Also returns findings about the text, because an update of an Etcd that can't be read would look like a
-    /// creation.
+    /// Reads the Etcds in a text as the objects that manifests replace. If two Etcds have the same
+    /// name, the later one counts. Also returns findings about the text, because an update of an
+    /// Etcd that can't be read would look like a creation.
     pub fn stored(&self, source: Source) -> (Stored, Linted) {
         let file = reader::read(if super::is_bulk(source.text()) { "" } else { source.text() });
         let mut objects = HashMap::new();
@@ -144,7 +150,8 @@ impl Lint {
         let roots = file.documents.iter().map(|document| document.root(source.text()));
         for subject in roots.flat_map(select::subjects) {
             objects.extend(
-                keyed_etcd(&subject, self.namespace.as_deref()).map(|(key, part)| (key, part.value())),
+                keyed_etcd(&subject, self.namespace.as_deref())
+                    .map(|(key, part)| (key, part.value())),
             );
             match subject {
                 Subject::Foreign { why: select::Foreign::Join(_), .. }
@@ -154,12 +161,18 @@ impl Lint {
                 Subject::Foreign { part, why } => findings.push(own::foreign_etcd(part, &why)),
                 Subject::Wrapped { part, within } => findings.push(own::wrapped_etcd(part, within)),
                 Subject::Unknown { field, placeholder, .. } => {
-                    findings.push(own::variable(field.location().span, &own::not_replaced(placeholder)));
+                    findings.push(own::variable(
+                        field.location().span,
+                        &own::not_replaced(placeholder),
+                    ));
                 }
             }
         }
 
-        (Stored { objects, ..Stored::default() }, self.report(source, findings, Counts::default(), &file))
+        (
+            Stored { objects, ..Stored::default() },
+            self.report(source, findings, Counts::default(), &file),
+        )
     }
 }
 
@@ -168,7 +181,10 @@ fn has_placeholder((namespace, name): &Key) -> bool {
 }
 
 /// Returns the key and the object of a subject that is an Etcd, or may be one.
-pub(super) fn keyed_etcd<'d>(subject: &Subject<'d>, namespace: Option<&str>) -> Option<(Key, Part<'d>)> {
+pub(super) fn keyed_etcd<'d>(
+    subject: &Subject<'d>,
+    namespace: Option<&str>,
+) -> Option<(Key, Part<'d>)> {
     match *subject {
         Subject::Etcd(manifest) => Some((key(manifest, namespace), manifest.part)),
         Subject::Unknown { part, .. } => Some((own_key(part, namespace), part)),
@@ -176,9 +192,12 @@ pub(super) fn keyed_etcd<'d>(subject: &Subject<'d>, namespace: Option<&str>) -> 
     }
 }
 
-/// Returns a manifest with the status of a complete join. Returns `None` if the Etcd joins no cluster.
+/// Returns a manifest with the status of a complete join. Returns `None` if the Etcd joins no
+/// cluster.
 pub(super) fn as_joined(manifest: &Value) -> Option<Value> {
-    manifest.pointer("/spec/etcd/bootstrapWithExistingCluster").filter(|block| block.is_object())?;
+    manifest
+        .pointer("/spec/etcd/bootstrapWithExistingCluster")
+        .filter(|block| block.is_object())?;
     let mut joined = manifest.clone();
     let status = json!({"conditions": [{"type": BOOTSTRAPPED, "status": "True"}]});
     joined.as_object_mut()?.insert("status".to_owned(), status);
@@ -192,7 +211,8 @@ pub(super) fn key(manifest: Manifest<'_>, namespace: Option<&str>) -> Key {
     (namespace, format!("{name} in {kind} {}", format_key(&own_key(wrapper, None))))
 }
 
-/// Returns the placeholder that hides whether two keys mean the same object. Returns `None` if the objects certainly differ.
+/// Returns the placeholder that hides whether two keys mean the same object. Returns `None` if the
+/// objects certainly differ.
 pub(super) fn hiding_placeholder<'k>(
     (namespace, name): &'k Key,
     (other_namespace, other_name): &'k Key,
@@ -203,8 +223,9 @@ pub(super) fn hiding_placeholder<'k>(
         return None;
     }
 
-    let mut differing =
-        [(name, other_name), (namespace, other_namespace)].into_iter().filter(|(one, other)| one != other);
+    let mut differing = [(name, other_name), (namespace, other_namespace)]
+        .into_iter()
+        .filter(|(one, other)| one != other);
     differing.find_map(|(one, other)| placeholder::find(one).or_else(|| placeholder::find(other)))
 }
 

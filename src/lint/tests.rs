@@ -11,12 +11,17 @@ fn found(text: &str) -> Vec<(Level, String, usize)> {
     let linted = linted(text);
     let report = &linted.report;
     let line = |finding: &Finding| report.source.position(finding.place.unwrap().span.start).line;
-    report.findings.iter().map(|finding| (finding.level, finding.rule.clone(), line(finding))).collect()
+    report
+        .findings
+        .iter()
+        .map(|finding| (finding.level, finding.rule.clone(), line(finding)))
+        .collect()
 }
 
 fn etcd(spec: &str) -> String {
     format!(
-        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec:\n  labels: {{}}\n  etcd: {{}}\n  backup: {{}}\n{spec}"
+        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec:\n  \
+         labels: {{}}\n  etcd: {{}}\n  backup: {{}}\n{spec}"
     )
 }
 
@@ -30,7 +35,10 @@ fn a_comment_allows_a_warning() {
         ("  # etcd-warden: allow(even-replicas) a test\n  replicas: 2\n", &[]),
         ("  # etcd-warden: allow(even-replicas) a test,\n  # for a day\n\n  replicas: 2\n", &[]),
         ("  # etcd-warden: allow(long-name)\n  replicas: 2\n", &["even-replicas"]),
-        ("  # etcd-warden: allow(even-replicas)\n  storageClass: x\n  replicas: 2\n", &["even-replicas"]),
+        (
+            "  # etcd-warden: allow(even-replicas)\n  storageClass: x\n  replicas: 2\n",
+            &["even-replicas"],
+        ),
         ("  replicas: 2 # etcd-warden: allow even-replicas\n", &["even-replicas", "allow"]),
         ("  replicas: 2 # etcd-warden: allow(even-replica)\n", &["even-replicas", "allow"]),
         ("  replicas: -1 # etcd-warden: allow(replicas-range)\n", &["replicas-range", "allow"]),
@@ -38,11 +46,16 @@ fn a_comment_allows_a_warning() {
     ] {
         let rules: Vec<&str> = rules.to_vec();
         let found = found(&etcd(spec));
-        assert_eq!(found.iter().map(|(_, rule, _)| rule.as_str()).collect::<Vec<_>>(), rules, "{spec}");
+        assert_eq!(
+            found.iter().map(|(_, rule, _)| rule.as_str()).collect::<Vec<_>>(),
+            rules,
+            "{spec}"
+        );
     }
 }
 
-/// If a comment is meant for this program but has no effect, the author learns that from a finding at the comment.
+/// If a comment is meant for this program but has no effect, the author learns that from a finding
+/// at the comment.
 #[test]
 fn comments_that_allow_nothing_are_reported() {
     for comment in [
@@ -101,7 +114,10 @@ fn malformed_comment_finding_shows_the_syntax() {
 
     let help = "write \"# etcd-warden: allow(id) reason\", the id in the warning's brackets";
     assert_eq!(finding.help.as_deref(), Some(help));
-    assert_eq!(finding.place.unwrap().span.of(linted.report.source.text()), "# etcd-warden: allow(ports");
+    assert_eq!(
+        finding.place.unwrap().span.of(linted.report.source.text()),
+        "# etcd-warden: allow(ports"
+    );
 }
 
 /// A violation that the stored object already has is only a warning, but a comment can't allow it.
@@ -111,23 +127,27 @@ fn comment_cannot_allow_a_stored_violation() {
     let (stored, _) = Lint::default().stored(Source::new("old", wrong.clone()));
     let new = wrong.replace("replicas: 3", "replicas: 5");
     let linted = Lint::default().text(Source::new("x.yaml", new), &stored);
-    let rules: Vec<&str> = linted.report.findings.iter().map(|finding| finding.rule.as_str()).collect();
+    let rules: Vec<&str> =
+        linted.report.findings.iter().map(|finding| finding.rule.as_str()).collect();
     assert_eq!(rules, ["quantities", "allow"]);
 }
 
 #[test]
 fn objects_in_lists_are_validated() {
-    let item = "  - apiVersion: druid.gardener.cloud/v1alpha1\n    kind: Etcd\n    spec: {replicas: -1}\n";
+    let item =
+        "  - apiVersion: druid.gardener.cloud/v1alpha1\n    kind: Etcd\n    spec: {replicas: -1}\n";
     for (list, validated) in [
         (format!("apiVersion: v1\nkind: List\nitems:\n  - {{kind: Pod}}\n{item}"), 1),
         (
             format!(
-                "kind: List\nitems:\n{item}  - kind: List\n    items: [{{kind: Etcd, apiVersion: druid.gardener.cloud/v1alpha1}}]\n"
+                "kind: List\nitems:\n{item}  - kind: List\n    items: [{{kind: Etcd, apiVersion: \
+                 druid.gardener.cloud/v1alpha1}}]\n"
             ),
             2,
         ),
         (
-            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: EtcdList\nitems: [{spec: {replicas: -1}}]\n"
+            "apiVersion: druid.gardener.cloud/v1alpha1\nkind: EtcdList\nitems: [{spec: {replicas: \
+             -1}}]\n"
                 .into(),
             1,
         ),
@@ -135,15 +155,18 @@ fn objects_in_lists_are_validated() {
     ] {
         let linted = linted(&list);
         assert_eq!(linted.counts.validated, validated, "{list}");
-        let replicas = linted.report.findings.iter().filter(|finding| finding.rule == "replicas-range");
+        let replicas =
+            linted.report.findings.iter().filter(|finding| finding.rule == "replicas-range");
         assert_eq!(replicas.count() > 0, validated > 0, "{list}");
     }
 }
 
 #[test]
 fn other_objects_are_counted() {
-    let linted =
-        linted("kind: Pod\n---\nkind: Pod\n---\n# nothing\n---\nreplicas: 3\n---\n- 1\n---\nkind: Service\n");
+    let linted = linted(
+        "kind: Pod\n---\nkind: Pod\n---\n# nothing\n---\nreplicas: 3\n---\n- 1\n---\nkind: \
+         Service\n",
+    );
     let counted: Vec<(&str, usize)> =
         linted.counts.passed_over.iter().map(|(kind, count)| (kind.as_str(), *count)).collect();
     assert_eq!(counted, [("Pod", 2), ("Service", 1), ("document without a kind", 2)]);
@@ -196,7 +219,8 @@ fn wrong_api_version_or_kind_is_explained() {
         ),
         (
             "apiVersion: druid.gardener.cloud/v1alpha1\nkind: [Etcd]\n",
-            "kind of this object of druid.gardener.cloud is a list, where a text should be: it isn't validated",
+            "kind of this object of druid.gardener.cloud is a list, where a text should be: it \
+             isn't validated",
         ),
         (
             "apiVersion: druid.gardener.cloud/v1alpha1\nspec: {}\n",
@@ -215,9 +239,12 @@ fn wrong_api_version_or_kind_is_explained() {
 fn unknown_fields_are_reported_with_a_suggestion() {
     let text = etcd("  replicas: 1\n").replace(
         "etcd: {}",
-        "etcd: {additionalAdvertisePeerUrls: [], quotaa: 1, storageCapacity: 1Gi, zzz: 1, bootstrapWithExistingCluster: {members: [{name: a, peerURLs: []}], clientEndpoints: [\"http://a:1\"]}}",
+        "etcd: {additionalAdvertisePeerUrls: [], quotaa: 1, storageCapacity: 1Gi, zzz: 1, \
+         bootstrapWithExistingCluster: {members: [{name: a, peerURLs: []}], clientEndpoints: \
+         [\"http://a:1\"]}}",
     ) + "status: {anything: 1}\nmetadat: {}\n";
-    let linted = linted(&text.replace("{name: main}", "{name: main, label: {a: b}, labels: {any: thing}}"));
+    let linted =
+        linted(&text.replace("{name: main}", "{name: main, label: {a: b}, labels: {any: thing}}"));
     let unknown = linted.report.findings.iter().filter(|finding| finding.rule == "unknown-field");
     let suggestions: Vec<(&str, &str)> = unknown
         .map(|finding| (finding.field.as_deref().unwrap(), finding.help.as_deref().unwrap()))
@@ -239,14 +266,23 @@ fn unknown_fields_are_reported_with_a_suggestion() {
 /// Fields that aren't objects have no unknown fields, and maps may have any.
 #[test]
 fn known_fields_are_not_reported() {
-    let text = etcd("  replicas: 1\n  annotations: {a: b}\n  schedulingConstraints:\n    affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: x, labelSelector: {matchLabels: {app.kubernetes.io/component: etcd-statefulset}}}]}}\n  selector: {matchLabels: {a: b}}\n  priorityClassName: x\n  runAsRoot: false\n")
-        .replace("etcd: {}", "etcd: {resources: {requests: {cpu: 1, memory: 1Gi}}, clientService: {labels: {x: z}}}");
+    let text = etcd(
+        "  replicas: 1\n  annotations: {a: b}\n  schedulingConstraints:\n    affinity: \
+         {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: x, \
+         labelSelector: {matchLabels: {app.kubernetes.io/component: etcd-statefulset}}}]}}\n  \
+         selector: {matchLabels: {a: b}}\n  priorityClassName: x\n  runAsRoot: false\n",
+    )
+    .replace(
+        "etcd: {}",
+        "etcd: {resources: {requests: {cpu: 1, memory: 1Gi}}, clientService: {labels: {x: z}}}",
+    );
     assert_eq!(found(&text), []);
 }
 
 #[test]
 fn foreign_secret_is_rejected_if_namespace_is_known() {
-    let tls = "peerUrlTls: {tlsCASecretRef: {name: a, namespace: x}, serverTLSSecretRef: {name: b}}";
+    let tls =
+        "peerUrlTls: {tlsCASecretRef: {name: a, namespace: x}, serverTLSSecretRef: {name: b}}";
     let text = etcd("  replicas: 1\n").replace("etcd: {}", &format!("etcd: {{{tls}}}"));
     assert_eq!(found(&text), []);
 
@@ -263,7 +299,8 @@ fn update_is_compared_with_the_stored_object() {
     let stored = |text: &str| Lint::default().stored(Source::new("old", text)).0;
     let validate = |new: &str, old: &str| {
         let linted = Lint::default().text(Source::new("x.yaml", new), &stored(old));
-        let rules = linted.report.findings.iter().map(|finding| (finding.level, finding.rule.clone()));
+        let rules =
+            linted.report.findings.iter().map(|finding| (finding.level, finding.rule.clone()));
         rules.collect::<Vec<_>>()
     };
 
@@ -293,36 +330,46 @@ fn update_is_compared_with_the_stored_object() {
     assert_eq!(validate(&etcd("  replicas: 3\n  storageCapacity: 16Gi\n"), &three), []);
 }
 
-/// `kubectl get -o yaml` shows status and finalizers, which the API server keeps. A manifest doesn't contain them.
+/// `kubectl get -o yaml` shows status and finalizers, which the API server keeps. A manifest
+/// doesn't contain them.
 #[test]
 fn status_and_finalizers_come_from_the_stored_object() {
-    let join = "etcd: {bootstrapWithExistingCluster: {members: [{name: a, peerUrls: [\"http://a:1\"]}], clientEndpoints: [\"http://a:2\"]}}";
+    let join = "etcd: {bootstrapWithExistingCluster: {members: [{name: a, peerUrls: \
+                [\"http://a:1\"]}], clientEndpoints: [\"http://a:2\"]}}";
     let new = etcd("  replicas: 2\n").replace("etcd: {}", join);
     let edited = new.replace("http://a:2", "http://b:2");
     let rules = |old: &str| {
-        let linted = Lint::default()
-            .text(Source::new("x.yaml", edited.as_str()), &Lint::default().stored(Source::new("old", old)).0);
+        let linted = Lint::default().text(
+            Source::new("x.yaml", edited.as_str()),
+            &Lint::default().stored(Source::new("old", old)).0,
+        );
         linted.report.findings.iter().map(|finding| finding.rule.clone()).collect::<Vec<_>>()
     };
 
     assert_eq!(rules(&new), ["bootstrap-frozen"]);
-    let complete =
-        format!("{new}status: {{conditions: [{{type: BootstrappedWithExistingCluster, status: 'True'}}]}}\n");
+    let complete = format!(
+        "{new}status: {{conditions: [{{type: BootstrappedWithExistingCluster, status: 'True'}}]}}\n"
+    );
     assert_eq!(rules(&complete), ["edit-after-join"]);
 
-    let with_finalizer = complete.replace("name: main", "name: main, finalizers: [etcd-warden.dev/leave]");
+    let with_finalizer =
+        complete.replace("name: main", "name: main, finalizers: [etcd-warden.dev/leave]");
     assert_eq!(rules(&(with_finalizer + "  \n")), ["edit-after-join"]);
 }
 
 #[test]
 fn reviews_are_validated_as_the_server_does() {
-    let delete = "apiVersion: admission.k8s.io/v1\nkind: AdmissionReview\nrequest:\n  uid: x\n  operation: DELETE\n  namespace: shop\n  resource: {group: druid.gardener.cloud, version: v1alpha1, resource: etcds}\n  oldObject:\n    apiVersion: druid.gardener.cloud/v1alpha1\n    kind: Etcd\n    metadata:\n      name: main\n      annotations: {etcd-warden.dev/deletion-protection: 'true'}\n";
+    let delete = "apiVersion: admission.k8s.io/v1\nkind: AdmissionReview\nrequest:\n  uid: x\n  \
+                  operation: DELETE\n  namespace: shop\n  resource: {group: druid.gardener.cloud, \
+                  version: v1alpha1, resource: etcds}\n  oldObject:\n    apiVersion: \
+                  druid.gardener.cloud/v1alpha1\n    kind: Etcd\n    metadata:\n      name: \
+                  main\n      annotations: {etcd-warden.dev/deletion-protection: 'true'}\n";
     assert_eq!(found(delete), [(Level::Error, "deletion-protected".to_owned(), 12)]);
     let no_uid = delete.replace("  uid: x\n", "");
     assert_eq!(found(&no_uid), [(Level::Error, "not-judged".to_owned(), 1)]);
 
-    let answered =
-        "apiVersion: admission.k8s.io/v1\nkind: AdmissionReview\nresponse: {uid: x, allowed: true}\n";
+    let answered = "apiVersion: admission.k8s.io/v1\nkind: AdmissionReview\nresponse: {uid: x, \
+                    allowed: true}\n";
     assert_eq!(found(answered), []);
     assert_eq!(linted(answered).counts.validated, 0);
 }
@@ -330,7 +377,8 @@ fn reviews_are_validated_as_the_server_does() {
 #[test]
 fn syntax_errors_are_reported_with_other_findings() {
     let text = format!("a: [\n---\n{}--- # x\n{{\"a\": 1,,}}\n", etcd("  replicas: -1\n"));
-    let rules: Vec<(String, usize)> = found(&text).into_iter().map(|(_, rule, line)| (rule, line)).collect();
+    let rules: Vec<(String, usize)> =
+        found(&text).into_iter().map(|(_, rule, line)| (rule, line)).collect();
     assert_eq!(
         rules,
         [("syntax".to_owned(), 1), ("replicas-range".to_owned(), 10), ("syntax".to_owned(), 12)]
@@ -342,8 +390,9 @@ fn syntax_errors_are_reported_with_other_findings() {
 fn etcds_of_one_text_cannot_share_their_backups() {
     let backed_up = |name: &str, prefix: &str| {
         format!(
-            "---\napiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: {name}}}\nspec:\n  labels: {{}}\n  etcd: {{}}\n  \
-             replicas: 1\n  backup:\n    store: {{provider: S3, container: backups, prefix: {prefix}}}\n"
+            "---\napiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: \
+             {name}}}\nspec:\n  labels: {{}}\n  etcd: {{}}\n  replicas: 1\n  backup:\n    store: \
+             {{provider: S3, container: backups, prefix: {prefix}}}\n"
         )
     };
 
@@ -353,9 +402,13 @@ fn etcds_of_one_text_cannot_share_their_backups() {
     // An overlay repeats the Etcd that it changes.
     assert!(!shares(&(backed_up("a", "x") + &backed_up("a", "x"))));
     let linted = linted(&(backed_up("a", "x") + &backed_up("b", "y") + &backed_up("c", "x")));
-    let of_rule = linted.report.findings.iter().filter(|finding| finding.rule == "backup-store-shared");
-    let others: Vec<_> = of_rule.map(|finding| (finding.object.as_deref(), &finding.message)).collect();
-    let [(first, first_message), (second, second_message)] = others[..] else { panic!("{others:?}") };
+    let of_rule =
+        linted.report.findings.iter().filter(|finding| finding.rule == "backup-store-shared");
+    let others: Vec<_> =
+        of_rule.map(|finding| (finding.object.as_deref(), &finding.message)).collect();
+    let [(first, first_message), (second, second_message)] = others[..] else {
+        panic!("{others:?}")
+    };
     assert_eq!(first, Some("Etcd a"), "{others:?}");
     assert!(first_message.contains("backups of c are"), "{others:?}");
     assert_eq!(second, Some("Etcd c"), "{others:?}");

@@ -30,7 +30,8 @@ const WRAPPERS: [Wrapper; 5] = [
 /// The fields of any object in which an Etcd is a copy or a patch, and not a manifest.
 const IGNORED_FIELDS: [&str; 4] = ["metadata", "status", "patches", "patchesStrategicMerge"];
 
-/// Returns the whole manifests in an object of a known kind. Returns none if the manifests may be completed from elsewhere.
+/// Returns the whole manifests in an object of a known kind. Returns none if the manifests may be
+/// completed from elsewhere.
 pub(super) fn manifests(object: Part<'_>) -> Vec<Part<'_>> {
     let Some(wrapper) = find_wrapper(object) else { return Vec::new() };
     if is_partial(object) {
@@ -48,8 +49,10 @@ pub(super) fn manifests(object: Part<'_>) -> Vec<Part<'_>> {
 
 fn find_wrapper(object: Part<'_>) -> Option<&'static Wrapper> {
     let kind = object.text_of("kind")?;
-    let group =
-        object.text_of("apiVersion").and_then(|version| version.split('/').next()).unwrap_or_default();
+    let group = object
+        .text_of("apiVersion")
+        .and_then(|version| version.split('/').next())
+        .unwrap_or_default();
     WRAPPERS.iter().find(|wrapper| wrapper.kind == kind && group.ends_with(wrapper.group))
 }
 
@@ -58,10 +61,13 @@ pub(super) fn is_template(object: Part<'_>) -> bool {
     object.text_of("kind") == Some(TEMPLATE_KIND)
 }
 
-/// Whether an object only reads what the manifests name, or patches the manifests with values of other objects.
+/// Whether an object only reads what the manifests name, or patches the manifests with values of
+/// other objects.
 fn is_partial(object: Part<'_>) -> bool {
-    let list = |name| find_at_path(object, &["spec", name]).into_iter().flat_map(|list| list.items());
-    let policies: Vec<&str> = list("managementPolicies").filter_map(|policy| policy.text()).collect();
+    let list =
+        |name| find_at_path(object, &["spec", name]).into_iter().flat_map(|list| list.items());
+    let policies: Vec<&str> =
+        list("managementPolicies").filter_map(|policy| policy.text()).collect();
     let strategy = |config| find_at_path(config, &["updateStrategy", "type"])?.text();
     list("references").any(|reference| reference.field("patchesFrom").is_some())
         || !(policies.is_empty() || policies.contains(&"*") || policies.contains(&"Create"))
@@ -80,7 +86,8 @@ pub(super) fn search(object: Part<'_>) -> Vec<Part<'_>> {
 }
 
 fn collect_etcds<'d>(part: Part<'d>, found: &mut Vec<Part<'d>>) {
-    let fields = part.fields().filter(|(name, _)| !IGNORED_FIELDS.contains(name)).map(|(_, field)| field);
+    let fields =
+        part.fields().filter(|(name, _)| !IGNORED_FIELDS.contains(name)).map(|(_, field)| field);
     for child in fields.chain(part.items()) {
         if is_etcd(child) || child.text().is_some_and(contains_etcd) {
             found.push(child);
@@ -97,7 +104,8 @@ fn is_etcd(part: Part<'_>) -> bool {
         && part.field("spec").is_some()
 }
 
-/// Whether a string contains an Etcd as YAML or JSON. The string isn't parsed, since such strings are often templates.
+/// Whether a string contains an Etcd as YAML or JSON. The string isn't parsed, since such strings
+/// are often templates.
 fn contains_etcd(text: &str) -> bool {
     if !text.contains(GROUP) {
         return false;

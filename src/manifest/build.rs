@@ -3,17 +3,23 @@
 use super::node::{Child, Content, Node, Span};
 use super::{Comment, DEPTH_MAX, Document, Duplicate, REPLACE_VARIABLES, SyntaxError, scalar};
 use crate::text::quoted;
-use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, StrInput, StructureStyle, Tag};
+use granit_parser::{
+    ErrorKind, Event, Options, Parser, ScalarStyle, StrInput, StructureStyle, Tag,
+};
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
-/// Maximum number of values that aliases may add to a document. go-yaml begins to reject documents at this number.
+/// Maximum number of values that aliases may add to a document. go-yaml begins to reject documents
+/// at this number.
 const ALIASED_MAX: usize = 400_000;
-/// Maximum length of the text that aliases may add to a file, in bytes. An API server accepts requests of 3 MiB.
+/// Maximum length of the text that aliases may add to a file, in bytes. An API server accepts
+/// requests of 3 MiB.
 const ALIASED_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Maximum number of keys, values and comments in a file, with those that aliases repeat. Each item takes up to 200 bytes.
+/// Maximum number of keys, values and comments in a file, with those that aliases repeat. Each item
+/// takes up to 200 bytes.
 const VALUES_MAX: usize = 1_000_000;
-/// Maximum length of a key in JSON, in characters. YAML allows 1,024, and an annotation's key has at most 317.
+/// Maximum length of a key in JSON, in characters. YAML allows 1,024, and an annotation's key has
+/// at most 317.
 const JSON_KEY_MAX: usize = 64 * 1024;
 
 /// How much of a file's limits the documents have used so far.
@@ -50,7 +56,11 @@ impl BuiltDocument {
 }
 
 /// Reads the document in a part of a text.
-pub(super) fn build(text: &str, chunk: Span, budget: &mut Budget) -> Result<BuiltDocument, SyntaxError> {
+pub(super) fn build(
+    text: &str,
+    chunk: Span,
+    budget: &mut Budget,
+) -> Result<BuiltDocument, SyntaxError> {
     let mut builder = Builder::new(text, chunk, budget)?;
     let root = builder.read_document()?;
     let unread = match &root {
@@ -60,10 +70,16 @@ pub(super) fn build(text: &str, chunk: Span, budget: &mut Budget) -> Result<Buil
 
     let Builder { comments, mut duplicates, .. } = builder;
     duplicates.sort_by_key(|duplicate| duplicate.second);
-    let Some(node) = root else { return Ok(BuiltDocument { document: None, unread, loose: comments }) };
+    let Some(node) = root else {
+        return Ok(BuiltDocument { document: None, unread, loose: comments });
+    };
 
     let root = Child { key: None, alias: None, node };
-    Ok(BuiltDocument { document: Some(Document { root, comments, duplicates }), unread, loose: Vec::new() })
+    Ok(BuiltDocument {
+        document: Some(Document { root, comments, duplicates }),
+        unread,
+        loose: Vec::new(),
+    })
 }
 
 struct Builder<'t> {
@@ -84,8 +100,11 @@ type SpannedEvent<'t> = (Event<'t>, Span);
 impl<'t> Builder<'t> {
     fn new(text: &'t str, chunk: Span, budget: &'t mut Budget) -> Result<Self, SyntaxError> {
         let part = chunk.of(text);
-        if let Some((at, character)) = part.char_indices().find(|(_, character)| is_forbidden(*character)) {
-            let message = format!("control character U+{:04X} can't stand in YAML", u32::from(character));
+        if let Some((at, character)) =
+            part.char_indices().find(|(_, character)| is_forbidden(*character))
+        {
+            let message =
+                format!("control character U+{:04X} can't stand in YAML", u32::from(character));
             return Err(SyntaxError::at(text, chunk.start + at, message));
         }
 
@@ -139,12 +158,13 @@ impl<'t> Builder<'t> {
         let is_tab = self.text.get(..at).is_some_and(|before| before.ends_with('\t'));
         let is_tab = is_tab || found.span.of(self.text) == "\t";
         let spaces = is_tab.then(|| "indent with spaces".to_owned());
-        let help = self.template_help(at).or(spaces).or(found.help).or_else(|| self.directive_help());
+        let help =
+            self.template_help(at).or(spaces).or(found.help).or_else(|| self.directive_help());
         SyntaxError { help, ..found }
     }
 
-    /// Returns help for a directive. kubectl splits the text at `---`, and so reads a directive as a
-    /// separate document, and fails.
+    /// Returns help for a directive. kubectl splits the text at `---`, and so reads a directive as
+    /// a separate document, and fails.
     fn directive_help(&self) -> Option<String> {
         let line = self.chunk.of(self.text).trim_start().lines().next()?;
         line.starts_with('%')
@@ -165,7 +185,8 @@ impl<'t> Builder<'t> {
         }
     }
 
-    /// Returns an error if a tab indents the first line of a block. The parser reports this only for the other lines.
+    /// Returns an error if a tab indents the first line of a block. The parser reports this only
+    /// for the other lines.
     fn check_no_tab_before(&self, first: Span) -> Result<(), SyntaxError> {
         let before = Span::new(self.chunk.start, first.start).of(self.text);
         let indentation = before.rsplit('\n').next().unwrap_or_default();
@@ -186,9 +207,11 @@ impl<'t> Builder<'t> {
                 Ok((Event::DocumentEnd, _)) => {}
                 Ok((Event::StreamEnd, _)) => return Ok(None),
                 Ok((_, span)) => break span.start,
-                // Mostly `name value` instead of `name: value`. The parser reads such a line as a whole
-                // document, but not as an object.
-                Err(error) if !is_object(root) && !self.is_ended(root.span.end, error.span.start) => {
+                // Mostly `name value` instead of `name: value`. The parser reads such a line as a
+                // whole document, but not as an object.
+                Err(error)
+                    if !is_object(root) && !self.is_ended(root.span.end, error.span.start) =>
+                {
                     return Err(error);
                 }
                 Err(error) => break error.span.start,
@@ -204,12 +227,18 @@ impl<'t> Builder<'t> {
         between.lines().skip(1).any(|line| line.starts_with("..."))
     }
 
-    fn read_child(&mut self, event: Event<'t>, span: Span, key: Option<Span>) -> Result<Child, SyntaxError> {
+    fn read_child(
+        &mut self,
+        event: Event<'t>,
+        span: Span,
+        key: Option<Span>,
+    ) -> Result<Child, SyntaxError> {
         self.written += 1;
         self.budget.values += 1;
         if let Event::Alias(id) = event {
             let node = self.anchors.get(&id).cloned();
-            let node = node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
+            let node =
+                node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
             self.budget.repeated += node.bytes;
             self.budget.values += node.size;
             return self.check_limits(Child { key, alias: Some(span), node });
@@ -217,7 +246,9 @@ impl<'t> Builder<'t> {
 
         let anchor = event.anchor_id();
         let node = Rc::new(match event {
-            Event::Scalar(text, style, _, tag) => self.read_scalar(&text, style, tag.as_deref(), span)?,
+            Event::Scalar(text, style, _, tag) => {
+                self.read_scalar(&text, style, tag.as_deref(), span)?
+            }
             Event::SequenceStart(style, ..) => self.read_list(style, span)?,
             Event::MappingStart(style, ..) => self.read_object(style, span)?,
             _ => return Err(SyntaxError::new(span, "no value stands here")),
@@ -242,7 +273,8 @@ impl<'t> Builder<'t> {
         }
         if self.budget.repeated > ALIASED_BYTES_MAX {
             let help = "no API server accepts such an object: use fewer aliases of long values";
-            let message = format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20);
+            let message =
+                format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20);
             return Err(SyntaxError::at(self.text, place.start, message).with_help(help));
         }
         if self.budget.values > VALUES_MAX {
@@ -261,8 +293,8 @@ impl<'t> Builder<'t> {
     ) -> Result<Node, SyntaxError> {
         // The parser returns `~` for a missing value.
         let text = if span.is_empty() && style == ScalarStyle::Plain { "" } else { text };
-        let value =
-            scalar::resolve(text, style, tag).map_err(|error| SyntaxError::new(span, &error.to_string()))?;
+        let value = scalar::resolve(text, style, tag)
+            .map_err(|error| SyntaxError::new(span, &error.to_string()))?;
         Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), true))
     }
 
@@ -320,7 +352,8 @@ impl<'t> Builder<'t> {
         let start = before.rfind('\n').map_or(0, |line_break| line_break + 1);
         let line = self.text.get(start..).and_then(|rest| rest.lines().next()).unwrap_or_default();
         if line.contains("{{") {
-            let help = "this is a Helm template: lint the result with `helm template . | etcd-warden lint -`";
+            let help = "this is a Helm template: lint the result with `helm template . | \
+                        etcd-warden lint -`";
             Some(help.to_owned())
         } else if line.contains("${") {
             Some(format!("this has a variable: {REPLACE_VARIABLES}"))
@@ -334,7 +367,8 @@ fn is_object(node: &Node) -> bool {
     matches!(node.content, Content::Object(_))
 }
 
-/// Returns the error for an alias without an anchor. Such an alias is often a text that was meant to begin with `*`.
+/// Returns the error for an alias without an anchor. Such an alias is often a text that was meant
+/// to begin with `*`.
 fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
     let rest = text.get(at + 1..).unwrap_or_default();
     let is_end = |character: char| character.is_whitespace() || ",[]{}".contains(character);
@@ -346,7 +380,8 @@ fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
         span,
         message: format!("no anchor &{name} stands before this alias in its document"),
         help: Some(format!(
-            "write &{name} before the value that is meant, or \"*{name}\" in quotes where a text is meant"
+            "write &{name} before the value that is meant, or \"*{name}\" in quotes where a text \
+             is meant"
         )),
     }
 }
@@ -370,10 +405,12 @@ impl Mapping {
         self.fields.insert(name, value);
     }
 
-    /// Adds the fields of a merge. Adds the later mappings of a list first, so that the earlier ones take precedence.
-    /// As for kubectl, merged fields replace the fields that the mapping itself has before the merge.
+    /// Adds the fields of a merge. Adds the later mappings of a list first, so that the earlier
+    /// ones take precedence. As for kubectl, merged fields replace the fields that the mapping
+    /// itself has before the merge.
     fn merge_from(&mut self, value: &Child, key: Span) -> Result<(), SyntaxError> {
-        let wrong = || SyntaxError::new(value.place(), "\"<<\" takes a mapping, or a list of mappings");
+        let wrong =
+            || SyntaxError::new(value.place(), "\"<<\" takes a mapping, or a list of mappings");
         match &value.node.content {
             Content::Object(fields) => self.merge_fields(fields, value.alias, key),
             Content::List(items) if value.alias.is_none() => {
@@ -399,8 +436,15 @@ impl Mapping {
     }
 }
 
-/// Returns the span of a collection. The span includes the brackets of a flow collection; a block ends with the last value.
-fn collection_span(style: StructureStyle, start: Span, end: Span, last: Option<&Child>, text: &str) -> Span {
+/// Returns the span of a collection. The span includes the brackets of a flow collection; a block
+/// ends with the last value.
+fn collection_span(
+    style: StructureStyle,
+    start: Span,
+    end: Span,
+    last: Option<&Child>,
+    text: &str,
+) -> Span {
     if style == StructureStyle::Flow {
         return Span::new(start.start, end.end);
     }
@@ -417,7 +461,8 @@ fn is_forbidden(character: char) -> bool {
 fn parser_options(is_json: bool) -> Options {
     granit_parser::options! {
         simple_key_max_lookahead: if is_json { JSON_KEY_MAX } else { 1024 },
-        // Comments at the top of a file can exceed the default, and the buffered text is in memory anyway.
+        // Comments at the top of a file can exceed the default, and the buffered text is in memory
+        // anyway.
         max_buffered_comment_events: usize::MAX,
         flow_nesting_limit: DEPTH_MAX,
         block_nesting_limit: DEPTH_MAX,

@@ -23,12 +23,15 @@ pub(crate) fn is_git_crypt(bytes: &[u8]) -> bool {
     bytes.starts_with(b"\0GITCRYPT\0")
 }
 
-/// Decodes UTF-16 after a byte order mark, and everything else as UTF-8. Invalid bytes become U+FFFD.
+/// Decodes UTF-16 after a byte order mark, and everything else as UTF-8. Invalid bytes become
+/// U+FFFD.
 pub(crate) fn decode(bytes: Vec<u8>) -> Result<String, EncodingError> {
     match bytes.as_slice() {
         bytes if is_git_crypt(bytes) => Err(EncodingError::GitCrypt),
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Err(EncodingError::Utf32),
-        [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => Err(EncodingError::UnmarkedUtf16),
+        [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => {
+            Err(EncodingError::UnmarkedUtf16)
+        }
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
             let mut text = String::new();
             let read = DecodeReaderBytes::new(bytes.as_slice()).read_to_string(&mut text);

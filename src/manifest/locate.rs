@@ -8,8 +8,8 @@ use std::borrow::Cow;
 /// The position of a value in a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Location {
-    /// What to underline: a scalar or a flow collection on one line, otherwise the key. If the value is missing, the
-    /// key of the value that should contain the missing one.
+    /// What to underline: a scalar or a flow collection on one line, otherwise the key. If the
+    /// value is missing, the key of the value that should contain the missing one.
     pub span: Span,
     /// The alias that refers to the value, if the value itself is elsewhere.
     pub alias: Option<Span>,
@@ -89,7 +89,10 @@ impl<'d> Part<'d> {
             Content::Object(fields) => Some(fields),
             Content::Scalar(_) | Content::List(_) => None,
         };
-        fields.into_iter().flatten().map(move |(name, child)| (name.as_str(), part.with_child(child)))
+        fields
+            .into_iter()
+            .flatten()
+            .map(move |(name, child)| (name.as_str(), part.with_child(child)))
     }
 
     /// Returns the items of a list. Any other value has none.
@@ -153,8 +156,8 @@ impl<'d> Part<'d> {
         locate(self.text, child, alias, key, /* missing */ false)
     }
 
-    /// Splits a field path into steps. Brackets contain either an index, or a map key that takes up the rest of the
-    /// path. The value at that position decides between the two.
+    /// Splits a field path into steps. Brackets contain either an index, or a map key that takes up
+    /// the rest of the path. The value at that position decides between the two.
     fn split_path<'p>(&self, path: &'p str) -> Vec<Cow<'p, str>> {
         let mut steps = Vec::new();
         let mut node: Option<&Node> = Some(&self.child.node);
@@ -199,7 +202,13 @@ fn step_into<'n>(node: &'n Node, step: &str) -> Option<&'n Child> {
     node.field(step).or_else(|| node.item(step.parse().ok()?))
 }
 
-fn locate(text: &str, child: &Child, alias: Option<Span>, key: Option<Span>, missing: bool) -> Location {
+fn locate(
+    text: &str,
+    child: &Child,
+    alias: Option<Span>,
+    key: Option<Span>,
+    missing: bool,
+) -> Location {
     let value = child.node.span;
     let is_on_one_line = child.node.compact && !value.of(text).contains('\n');
     let is_scalar = matches!(child.node.content, Content::Scalar(_));

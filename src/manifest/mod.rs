@@ -1,11 +1,12 @@
 //! Reads manifests as kubectl does, and keeps the position of every value.
 //!
-//! [`read`] splits the text of a file into documents. A document returns the whole value as JSON, and the position
-//! of the value at a JSON pointer or a Kubernetes field path. This module is pure, and only
-//! turns text into documents and errors.
+//! [`read`] splits the text of a file into documents. A document returns the whole value as JSON,
+//! and the position of the value at a JSON pointer or a Kubernetes field path. This module is pure,
+//! and only turns text into documents and errors.
 //!
-//! kubectl reads manifests with `k8s.io/apimachinery/pkg/util/yaml` and `sigs.k8s.io/yaml`, which is based on go-yaml
-//! v2. A table in the tests contains these libraries' results for unusual texts. `docs/lint-reference.md` lists the differences.
+//! kubectl reads manifests with `k8s.io/apimachinery/pkg/util/yaml` and `sigs.k8s.io/yaml`, which
+//! is based on go-yaml v2. A table in the tests contains these libraries' results for unusual
+//! texts. `docs/lint-reference.md` lists the differences.
 
 mod build;
 mod conflict;
@@ -127,7 +128,9 @@ pub fn read(text: &str) -> File {
         let conflict = || conflict::find_conflict(text, chunk.span);
         match build::build(text, chunk.span, &mut budget) {
             // A conflict marker that is alone between two `---` is valid YAML: a string.
-            Ok(built) if built.is_scalar() && conflict().is_some() => file.errors.extend(conflict()),
+            Ok(built) if built.is_scalar() && conflict().is_some() => {
+                file.errors.extend(conflict())
+            }
             Ok(built) => {
                 file.documents.extend(built.document);
                 file.loose.extend(built.loose);

@@ -23,7 +23,8 @@ impl Span {
         self.start >= self.end
     }
 
-    /// Returns the span's text, or an empty string if `text` is a different text that doesn't have this span.
+    /// Returns the span's text, or an empty string if `text` is a different text that doesn't have
+    /// this span.
     pub fn of(self, text: &str) -> &str {
         text.get(self.start..self.end).unwrap_or_default()
     }
@@ -43,7 +44,8 @@ impl Span {
 /// A value with a position. An alias shares the node of the repeated value.
 #[derive(Debug)]
 pub(super) struct Node {
-    /// The value without anchor, tag and block header. A block collection spans from the first to the last value.
+    /// The value without anchor, tag and block header. A block collection spans from the first to
+    /// the last value.
     pub(super) span: Span,
     pub(super) content: Content,
     /// Whether the value is a scalar or a flow collection.
@@ -69,7 +71,10 @@ impl Content {
     fn children(&self) -> impl Iterator<Item = (&str, &Child)> {
         let items = if let Self::List(items) = self { items.as_slice() } else { &[] };
         let fields = if let Self::Object(fields) = self { fields.as_slice() } else { &[] };
-        items.iter().map(|item| ("", item)).chain(fields.iter().map(|(key, field)| (key.as_str(), field)))
+        items
+            .iter()
+            .map(|item| ("", item))
+            .chain(fields.iter().map(|(key, field)| (key.as_str(), field)))
     }
 }
 
@@ -113,7 +118,9 @@ impl Node {
         match &self.content {
             Content::Scalar(value) => value.clone(),
             Content::List(items) => items.iter().map(|item| item.node.value()).collect(),
-            Content::Object(fields) => fields.iter().map(|(key, field)| (key, field.node.value())).collect(),
+            Content::Object(fields) => {
+                fields.iter().map(|(key, field)| (key, field.node.value())).collect()
+            }
         }
     }
 

@@ -1,5 +1,6 @@
-//! Resolves scalars as kubectl does: like go-yaml v2, on which sigs.k8s.io/yaml is based, and like that library's conversion to JSON.
-//! This is YAML 1.1 with deviations: booleans have eleven spellings, `010` is 8, and `08` is 8, too.
+//! Resolves scalars as kubectl does: like go-yaml v2, on which sigs.k8s.io/yaml is based, and like
+//! that library's conversion to JSON. This is YAML 1.1 with deviations: booleans have eleven
+//! spellings, `010` is 8, and `08` is 8, too.
 
 use crate::text::quoted;
 use base64::Engine;
@@ -8,12 +9,15 @@ use granit_parser::{ScalarStyle, Tag};
 use serde_json::{Number, Value};
 use std::borrow::Cow;
 
-const TRUE_SPELLINGS: [&str; 11] = ["y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"];
+const TRUE_SPELLINGS: [&str; 11] =
+    ["y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"];
 const FALSE_SPELLINGS: [&str; 11] =
     ["n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF"];
 const NULL_SPELLINGS: [&str; 5] = ["", "~", "null", "Null", "NULL"];
-const NON_FINITE_SPELLINGS: [&str; 12] =
-    [".nan", ".NaN", ".NAN", ".inf", ".Inf", ".INF", "+.inf", "+.Inf", "+.INF", "-.inf", "-.Inf", "-.INF"];
+const NON_FINITE_SPELLINGS: [&str; 12] = [
+    ".nan", ".NaN", ".NAN", ".inf", ".Inf", ".INF", "+.inf", "+.Inf", "+.INF", "-.inf", "-.Inf",
+    "-.INF",
+];
 
 /// Types that YAML's own tags can request.
 const TYPED_TAGS: [&str; 4] = ["bool", "int", "float", "null"];
@@ -34,7 +38,11 @@ pub(super) enum ScalarError {
 }
 
 /// Returns the value of a scalar.
-pub(super) fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, ScalarError> {
+pub(super) fn resolve(
+    text: &str,
+    style: ScalarStyle,
+    tag: Option<&Tag>,
+) -> Result<Value, ScalarError> {
     let Some(tag) = tag else {
         return if style == ScalarStyle::Plain { resolve_plain(text) } else { Ok(text.into()) };
     };
@@ -90,13 +98,16 @@ fn parse_number(text: &str) -> Option<Number> {
         b'.' => parse_float(text),
         b'+' | b'-' | b'0'..=b'9' => {
             let digits = text.replace('_', "");
-            parse_integer(&digits).or_else(|| parse_decimal(&digits)).or_else(|| parse_signed_binary(&digits))
+            parse_integer(&digits)
+                .or_else(|| parse_decimal(&digits))
+                .or_else(|| parse_signed_binary(&digits))
         }
         _ => None,
     }
 }
 
-/// Parses an integer like a Go literal of base 0. The number must fit into an `i64` or, without a sign, into a `u64`.
+/// Parses an integer like a Go literal of base 0. The number must fit into an `i64` or, without a
+/// sign, into a `u64`.
 fn parse_integer(text: &str) -> Option<Number> {
     let (sign, digits) = match text.as_bytes().first()? {
         b'-' => ("-", text.get(1..)?),
@@ -120,7 +131,8 @@ fn parse_integer(text: &str) -> Option<Number> {
 }
 
 fn split_radix(digits: &str) -> (u32, &str) {
-    let prefixed = |prefixes: [&str; 2]| prefixes.iter().find_map(|prefix| digits.strip_prefix(prefix));
+    let prefixed =
+        |prefixes: [&str; 2]| prefixes.iter().find_map(|prefix| digits.strip_prefix(prefix));
     if let Some(rest) = prefixed(["0x", "0X"]) {
         (16, rest)
     } else if let Some(rest) = prefixed(["0b", "0B"]) {
@@ -148,11 +160,14 @@ fn parse_decimal(text: &str) -> Option<Number> {
     if is_number && !exponent.is_empty() { parse_float(text) } else { None }
 }
 
-/// Parses a 64-bit floating-point number. A number out of range stays a string. A whole number becomes an integer,
-/// as in the conversion to JSON.
+/// Parses a 64-bit floating-point number. A number out of range stays a string. A whole number
+/// becomes an integer, as in the conversion to JSON.
 fn parse_float(text: &str) -> Option<Number> {
     let number: f64 = text.parse().ok().filter(|number: &f64| number.is_finite())?;
-    number.to_string().parse::<i64>().map_or_else(|_| Number::from_f64(number), |whole| Some(whole.into()))
+    number
+        .to_string()
+        .parse::<i64>()
+        .map_or_else(|_| Number::from_f64(number), |whole| Some(whole.into()))
 }
 
 /// Parses a binary number with a sign after `0b`, which go-yaml accepts.
@@ -175,7 +190,8 @@ fn resolve_tagged(text: &str, wanted: &str) -> Result<Value, ScalarError> {
 }
 
 fn decode_binary(text: &str) -> Result<Value, ScalarError> {
-    let digits: String = text.chars().filter(|character| !character.is_ascii_whitespace()).collect();
+    let digits: String =
+        text.chars().filter(|character| !character.is_ascii_whitespace()).collect();
     let bytes = STANDARD.decode(digits).map_err(|_| ScalarError::InvalidBase64)?;
     Ok(String::from_utf8_lossy(&bytes).into())
 }

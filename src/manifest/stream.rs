@@ -1,7 +1,7 @@
 //! Splits a file into documents like kubectl's decoder (`k8s.io/apimachinery/pkg/util/yaml`).
 //!
-//! A file that begins with `{` is read as a stream of JSON values until the first error. The rest, or a whole file that
-//! doesn't begin with `{`, is split at lines that begin with `---`.
+//! A file that begins with `{` is read as a stream of JSON values until the first error. The rest,
+//! or a whole file that doesn't begin with `{`, is split at lines that begin with `---`.
 
 use super::SyntaxError;
 use super::node::Span;
@@ -43,13 +43,15 @@ pub(super) fn split(text: &str) -> (Vec<Chunk>, Vec<SyntaxError>) {
     }
 
     if chunks.len() + errors.len() > DOCUMENTS_MAX {
-        let error = SyntaxError::at(text, 0, format!("the file has more than {DOCUMENTS_MAX} documents"));
+        let error =
+            SyntaxError::at(text, 0, format!("the file has more than {DOCUMENTS_MAX} documents"));
         return (Vec::new(), vec![error.with_help("split it into several files")]);
     }
     (chunks, errors)
 }
 
-/// Returns the JSON values at the beginning of a file, the offset after the last value, and why the rest isn't JSON.
+/// Returns the JSON values at the beginning of a file, the offset after the last value, and why the
+/// rest isn't JSON.
 fn split_json_values(text: &str) -> (Vec<Chunk>, usize, Option<SyntaxError>) {
     let mut chunks = Vec::new();
     if !text.trim_start().starts_with('{') {
@@ -90,7 +92,12 @@ fn line_start(text: &str, number: usize) -> usize {
     }
 }
 
-fn split_yaml_documents(text: &str, from: usize, chunks: &mut Vec<Chunk>, errors: &mut Vec<SyntaxError>) {
+fn split_yaml_documents(
+    text: &str,
+    from: usize,
+    chunks: &mut Vec<Chunk>,
+    errors: &mut Vec<SyntaxError>,
+) {
     let mut start = from;
     let mut at = from;
     for line in text.get(from..).unwrap_or_default().split_inclusive('\n') {
@@ -108,7 +115,8 @@ fn split_yaml_documents(text: &str, from: usize, chunks: &mut Vec<Chunk>, errors
     chunks.extend(Chunk::unless_blank(text, start, text.len()));
 }
 
-/// Returns an error if a document begins on the line of `---`. YAML allows such a line, but kubectl doesn't.
+/// Returns an error if a document begins on the line of `---`. YAML allows such a line, but kubectl
+/// doesn't.
 fn check_separator(rest: &str, line: usize) -> Option<SyntaxError> {
     let content = rest.trim();
     if content.is_empty() || content.starts_with('#') {

@@ -4,8 +4,8 @@ use super::*;
 use serde_json::{Value, json};
 use std::fmt::Write;
 
-/// The results of `k8s.io/apimachinery` 0.36 (`sigs.k8s.io/yaml` 1.6, go-yaml 2.4.3): each text, its documents, and its
-/// error. Documents that consist only of comments are omitted.
+/// The results of `k8s.io/apimachinery` 0.36 (`sigs.k8s.io/yaml` 1.6, go-yaml 2.4.3): each text,
+/// its documents, and its error. Documents that consist only of comments are omitted.
 const KUBECTL: &str = include_str!("../../tests/snapshots/kubectl.jsonl");
 
 /// Texts that are read differently here, and how. `docs/lint-reference.md` describes each kind.
@@ -25,7 +25,8 @@ const OTHERWISE: &[(&str, &str)] = &[
     ("a: {\n\t\"b\": 1\n}\n", "a tab can't begin a line of braces in YAML"),
 ];
 
-/// Converts whole floating-point numbers to integers: JSON distinguishes `1.0` from `1`, but an API server doesn't.
+/// Converts whole floating-point numbers to integers: JSON distinguishes `1.0` from `1`, but an API
+/// server doesn't.
 fn whole(value: Value) -> Value {
     match value {
         Value::Number(number) => match number.as_f64() {
@@ -52,16 +53,20 @@ fn documents(text: &str) -> Vec<Value> {
 fn unusual_texts_are_read_like_kubectl() {
     let mut wrong = Vec::new();
     for line in KUBECTL.lines() {
-        let (text, expected, error): (String, Vec<Value>, Option<String>) = match serde_json::from_str(line) {
-            Ok(row) => row,
-            Err(error) => panic!("{line}: {error}"),
-        };
-        let expected: Vec<Value> = expected.into_iter().map(whole).filter(|value| !value.is_null()).collect();
+        let (text, expected, error): (String, Vec<Value>, Option<String>) =
+            match serde_json::from_str(line) {
+                Ok(row) => row,
+                Err(error) => panic!("{line}: {error}"),
+            };
+        let expected: Vec<Value> =
+            expected.into_iter().map(whole).filter(|value| !value.is_null()).collect();
         let (got, errors) = (documents(&text), read(&text).errors);
 
-        let same = if error.is_some() { !errors.is_empty() } else { errors.is_empty() && got == expected };
+        let same =
+            if error.is_some() { !errors.is_empty() } else { errors.is_empty() && got == expected };
         if same == OTHERWISE.iter().any(|(otherwise, _)| *otherwise == text) {
-            wrong.push(format!("{text:?}: kubectl {expected:?} {error:?}, here {got:?} {errors:?}"));
+            wrong
+                .push(format!("{text:?}: kubectl {expected:?} {error:?}, here {got:?} {errors:?}"));
         }
     }
 
@@ -106,7 +111,10 @@ fn parser_errors_have_help() {
     let json = format!("{}1{}", "{\"a\":".repeat(200), "}".repeat(200));
     let deep = "no Etcd is: look for a bracket too many";
     for (text, help) in [
-        ("a: *x", "write &x before the value that is meant, or \"*x\" in quotes where a text is meant"),
+        (
+            "a: *x",
+            "write &x before the value that is meant, or \"*x\" in quotes where a text is meant",
+        ),
         ("%YAML 3.0\n---\na: 1\n", "remove \"%YAML 3.0\": kubectl takes no such line"),
         ("%YAML 1.2\n---\na: 1\n", "remove \"%YAML 1.2\": kubectl takes no such line"),
         (json.as_str(), deep),
@@ -124,7 +132,8 @@ fn parser_errors_have_help() {
 
 #[test]
 fn template_error_has_help() {
-    for text in ["replicas: {{ .Values.replicas }}\n", "{{- if .Values.etcd }}\na: 1\n{{- end }}\n"] {
+    for text in ["replicas: {{ .Values.replicas }}\n", "{{- if .Values.etcd }}\na: 1\n{{- end }}\n"]
+    {
         let help = read(text).errors.into_iter().next().and_then(|error| error.help);
         assert!(help.is_some_and(|help| help.starts_with("this is a Helm template: ")), "{text}");
     }
@@ -143,12 +152,17 @@ fn invalid_second_line_is_an_error() {
     }
 
     let ended = read("a: 1\n...\nb c\nd: [\n");
-    assert_eq!((ended.errors.len(), ended.documents.len(), ended.unread.len()), (0, 1, 1), "{ended:?}");
+    assert_eq!(
+        (ended.errors.len(), ended.documents.len(), ended.unread.len()),
+        (0, 1, 1),
+        "{ended:?}"
+    );
 }
 
 #[test]
 fn merge_conflict_is_reported() {
-    let yaml = "kind: Etcd\nspec:\n<<<<<<< HEAD\n  replicas: 3\n=======\n  replicas: 5\n>>>>>>> other\n";
+    let yaml =
+        "kind: Etcd\nspec:\n<<<<<<< HEAD\n  replicas: 3\n=======\n  replicas: 5\n>>>>>>> other\n";
     let whole = "<<<<<<< HEAD\nkind: Etcd\n=======\nkind: Pod\n>>>>>>> other\n";
     let json = "{\n<<<<<<< HEAD\n  \"a\": 3\n=======\n  \"a\": 5\n>>>>>>> other\n}\n";
     let half = "kind: Etcd\nspec:\n  replicas: 3\n=======\n  replicas: 5\n";
@@ -216,7 +230,9 @@ fn duplicate_keys_are_reported() {
     let found: Vec<(String, &str, &str)> = read(text).documents[0]
         .duplicates
         .iter()
-        .map(|duplicate| (duplicate.name.clone(), duplicate.first.of(text), duplicate.second.of(text)))
+        .map(|duplicate| {
+            (duplicate.name.clone(), duplicate.first.of(text), duplicate.second.of(text))
+        })
         .collect();
 
     assert_eq!(found, [("x".to_owned(), "x", "x"), ("b".to_owned(), "b", "<<")]);

@@ -10,10 +10,12 @@ use crate::member::{ClusterId, TaskResult};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupReport {
-    /// Since when every second can be recovered, in UTC (RFC 3339). `None` before the first full snapshot.
+    /// Since when every second can be recovered, in UTC (RFC 3339). `None` before the first full
+    /// snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// Until when every second can be recovered. The process reports this time every few minutes, so the backup may be newer.
+    /// Until when every second can be recovered. The process reports this time every few minutes,
+    /// so the backup may be newer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
     /// When the backup was last verified.
@@ -31,8 +33,8 @@ impl BackupReport {
     /// Returns the fault of a cluster that began empty over another cluster's backups.
     pub(crate) fn overshadows(other: ClusterId, until: Timestamp) -> String {
         format!(
-            "{OVERSHADOWS}{other}, until {until:.0}. They stay. To go on with them, restore with --cluster {other}. If they \
-             aren't needed, back up to another prefix"
+            "{OVERSHADOWS}{other}, until {until:.0}. They stay. To go on with them, restore with \
+             --cluster {other}. If they aren't needed, back up to another prefix"
         )
     }
 

@@ -1,4 +1,6 @@
-//! Records that a cluster was formed or joined, in the immutable ConfigMap `<name>-cluster`. The controller replaces the ConfigMap only when a new cluster succeeds the recorded cluster, while no member runs.
+//! Records that a cluster was formed or joined, in the immutable ConfigMap `<name>-cluster`. The
+//! controller replaces the ConfigMap only when a new cluster succeeds the recorded cluster, while
+//! no member runs.
 
 use crate::member::id::ClusterId;
 use std::collections::BTreeMap;
@@ -27,10 +29,12 @@ impl ClusterRecord {
         ])
     }
 
-    /// Reads the record from a ConfigMap's data. An unreadable record is an error: such a record proves that a cluster was formed, but not which cluster.
+    /// Reads the record from a ConfigMap's data. An unreadable record is an error: such a record
+    /// proves that a cluster was formed, but not which cluster.
     pub fn read(data: Option<&BTreeMap<String, String>>) -> Result<Self, String> {
-        let text =
-            data.and_then(|data| data.get(Self::KEY)).ok_or_else(|| format!("has no {}", Self::KEY))?;
+        let text = data
+            .and_then(|data| data.get(Self::KEY))
+            .ok_or_else(|| format!("has no {}", Self::KEY))?;
         let cluster = text.parse().map_err(|error| format!("{}: {error}", Self::KEY))?;
         Ok(Self { cluster })
     }
@@ -46,8 +50,11 @@ mod tests {
         assert_eq!(ClusterRecord::read(Some(&formed.data())), Ok(formed));
         assert!(ClusterRecord::read(None).is_err());
         assert!(
-            ClusterRecord::read(Some(&BTreeMap::from([(ClusterRecord::KEY.to_owned(), "x".to_owned())])))
-                .is_err()
+            ClusterRecord::read(Some(&BTreeMap::from([(
+                ClusterRecord::KEY.to_owned(),
+                "x".to_owned()
+            )])))
+            .is_err()
         );
     }
 }

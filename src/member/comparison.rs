@@ -38,9 +38,11 @@ pub(crate) enum Scope {
 pub(crate) enum Verdict {
     Equal,
     Different,
-    /// A member's keys can't be read or hashed without harm, and no difference was found among the others.
+    /// A member's keys can't be read or hashed without harm, and no difference was found among the
+    /// others.
     NoHash,
-    /// A member lagged or didn't answer, or a compaction came in between. The next attempt may decide.
+    /// A member lagged or didn't answer, or a compaction came in between. The next attempt may
+    /// decide.
     #[default]
     #[serde(other)]
     Undecided,

@@ -1,12 +1,13 @@
-//! Reads the two facts that released formats store only as a sentence. The words are part of those formats, and never
-//! change.
+//! Reads the two facts that released formats store only as a sentence. The words are part of those
+//! formats, and never change.
 
 use std::str::FromStr;
 
 use crate::member::succession::LastEntry;
 
 /// How the `fault` of a backup report begins if the backup goes on despite the fault.
-pub(super) const OVERSHADOWS: &str = "this cluster began empty, and the store has the backups of cluster ";
+pub(super) const OVERSHADOWS: &str =
+    "this cluster began empty, and the store has the backups of cluster ";
 
 /// The words before the index in the result of the task `inspect`.
 pub(super) const BEFORE_INDEX: &str = "its log ends with entry ";

@@ -1,5 +1,5 @@
-//! Defines how a member runs and which cluster it joins. The controller renders this from the Etcd into
-//! `<name>-config`.
+//! Defines how a member runs and which cluster it joins. The controller renders this from the Etcd
+//! into `<name>-config`.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,8 @@ pub struct Config {
     pub endpoints: Endpoints,
     /// Settings of etcd.
     pub etcd: EtcdSettings,
-    /// The existing cluster that the members join. `None` if the members form a new cluster. Stays set until the join is complete.
+    /// The existing cluster that the members join. `None` if the members form a new cluster. Stays
+    /// set until the join is complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
     /// Whether the Etcd is being deleted. No member joins a cluster then.
@@ -26,8 +27,9 @@ pub struct Config {
     /// Number of members that remain when the others have left the cluster. `None` if all remain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining: Option<u32>,
-    /// The last id of each member that leaves or has left since fewer were wanted, by pod. If the pod is wanted again and the
-    /// cluster doesn't list that member, the data on the pod's volume is of no use any more.
+    /// The last id of each member that leaves or has left since fewer were wanted, by pod. If the
+    /// pod is wanted again and the cluster doesn't list that member, the data on the pod's volume
+    /// is of no use any more.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub departed: std::collections::BTreeMap<String, MemberId>,
 }
@@ -42,7 +44,8 @@ pub struct Owner {
     pub namespace: String,
     /// The UID, which distinguishes the Etcd from an earlier or later Etcd of the same name.
     pub uid: String,
-    /// `spec.memberNamePrefix`: members are named `<prefix>-<pod>` with a prefix, and `<pod>` without.
+    /// `spec.memberNamePrefix`: members are named `<prefix>-<pod>` with a prefix, and `<pod>`
+    /// without.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_name_prefix: Option<String>,
 }
@@ -64,7 +67,8 @@ pub struct Endpoints {
     /// Further peer URLs, by member name.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub additional_peer_urls: std::collections::BTreeMap<String, Vec<String>>,
-    /// Whether members accept a peer's certificate without comparing the certificate's names with the address that the peer connects from.
+    /// Whether members accept a peer's certificate without comparing the certificate's names with
+    /// the address that the peer connects from.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_client_san_verification: bool,
 }
@@ -95,7 +99,9 @@ impl Scheme {
 
     /// Returns the scheme of a URL.
     pub(crate) fn from_url(url: &str) -> Self {
-        Self::with_tls(url.split_once("://").is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https")))
+        Self::with_tls(
+            url.split_once("://").is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https")),
+        )
     }
 
     /// Returns a URL with this scheme.
@@ -144,14 +150,18 @@ pub struct TlsFiles {
     pub ca: &'static str,
     /// Directory of the serving certificate's Secret (`tls.crt`, `tls.key`).
     pub server: &'static str,
-    /// Directory of the client certificate's Secret. For an endpoint without a separate client certificate, the directory of the serving certificate.
+    /// Directory of the client certificate's Secret. For an endpoint without a separate client
+    /// certificate, the directory of the serving certificate.
     pub client: &'static str,
 }
 
 impl TlsFiles {
     /// Files of the client endpoint.
-    pub const CLIENT: Self =
-        Self { ca: "/var/etcd/ssl/ca", server: "/var/etcd/ssl/server", client: "/var/etcd/ssl/client" };
+    pub const CLIENT: Self = Self {
+        ca: "/var/etcd/ssl/ca",
+        server: "/var/etcd/ssl/server",
+        client: "/var/etcd/ssl/client",
+    };
     /// Files of the peer endpoint.
     pub const PEER: Self = Self {
         ca: "/var/etcd/ssl/peer/ca",
@@ -179,7 +189,8 @@ impl Config {
         format::encode_pretty(self)
     }
 
-    /// Whether the member with this ordinal is wanted. Any other member has to leave its cluster, and never joins again. The pod may run for a while after the member has left.
+    /// Whether the member with this ordinal is wanted. Any other member has to leave its cluster,
+    /// and never joins again. The pod may run for a while after the member has left.
     pub fn wants(&self, ordinal: u32) -> bool {
         // The members of an Etcd that hibernates stay in their cluster.
         let hibernates = self.replicas == 0;
@@ -220,7 +231,8 @@ impl Config {
     pub fn peer_urls(&self, ordinal: u32) -> Vec<String> {
         let Endpoints { peer_scheme, peer_port, additional_peer_urls, .. } = &self.endpoints;
         let own = format!("{}://{}:{peer_port}", peer_scheme.name(), self.host(ordinal));
-        let additional = additional_peer_urls.get(&self.member(ordinal)).into_iter().flatten().cloned();
+        let additional =
+            additional_peer_urls.get(&self.member(ordinal)).into_iter().flatten().cloned();
         std::iter::once(own).chain(additional).collect()
     }
 
@@ -252,7 +264,11 @@ impl Config {
     /// Returns one member's part of `initial-cluster`.
     pub(crate) fn initial_entries(&self, ordinal: u32) -> String {
         let name = self.member(ordinal);
-        self.peer_urls(ordinal).iter().map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",")
+        self.peer_urls(ordinal)
+            .iter()
+            .map(|url| format!("{name}={url}"))
+            .collect::<Vec<_>>()
+            .join(",")
     }
 }
 
@@ -303,8 +319,7 @@ mod tests {
         let config = config();
         assert_eq!(
             config.initial_cluster(),
-            "main-0=https://main-0.main-peer.shop.svc:2380,main-1=https://main-1.main-peer.shop.svc:2380,\
-             main-1=https://10.0.0.7:2380"
+            "main-0=https://main-0.main-peer.shop.svc:2380,main-1=https://main-1.main-peer.shop.svc:2380,main-1=https://10.0.0.7:2380"
         );
         assert_eq!(config.client_url(1), "http://main-1.main-peer.shop.svc:2379");
     }

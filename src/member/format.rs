@@ -1,6 +1,10 @@
-//! Encodes everything that is stored on a volume or exchanged between the controller and the agents.
+//! Encodes everything that is stored on a volume or exchanged between the controller and the
+//! agents.
 //!
-//! Both sides may be of different releases: an upgrade replaces the pods one by one, and may be rolled back. So a reader ignores unknown fields, fields that are added later have a default, and each text carries a format version. The version increases only if an older reader would misinterpret the fields that it knows.
+//! Both sides may be of different releases: an upgrade replaces the pods one by one, and may be
+//! rolled back. So a reader ignores unknown fields, fields that are added later have a default, and
+//! each text carries a format version. The version increases only if an older reader would
+//! misinterpret the fields that it knows.
 
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -38,23 +42,28 @@ fn supported<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error
 
 /// Writes a value as JSON, with the format version.
 pub fn encode<T: Serialize>(content: &T) -> String {
-    // This can't fail: serde_json rejects only maps whose keys aren't strings, and these types have none.
+    // This can't fail: serde_json rejects only maps whose keys aren't strings, and these types have
+    // none.
     serde_json::to_string(&VersionedRef { format: CURRENT_VERSION, content }).unwrap_or_default()
 }
 
 /// Writes a value like [`encode`], but indented for people.
 pub fn encode_pretty<T: Serialize>(content: &T) -> String {
-    serde_json::to_string_pretty(&VersionedRef { format: CURRENT_VERSION, content }).unwrap_or_default()
+    serde_json::to_string_pretty(&VersionedRef { format: CURRENT_VERSION, content })
+        .unwrap_or_default()
 }
 
 /// Reads a value. The error explains what is wrong with the text.
 pub fn decode<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    serde_json::from_str::<Versioned<T>>(text).map(|read| read.content).map_err(|error| error.to_string())
+    serde_json::from_str::<Versioned<T>>(text)
+        .map(|read| read.content)
+        .map_err(|error| error.to_string())
 }
 
 /// A text has a format that only a later release can read.
 #[derive(Debug, thiserror::Error)]
-#[error("it has format {0}, and this release of etcd-warden reads up to format {max}: use a later release", max = CURRENT_VERSION)]
+#[error("it has format {0}, and this release of etcd-warden reads up to format {max}: use a later \
+         release", max = CURRENT_VERSION)]
 pub(crate) struct LaterFormat(u64);
 
 /// Fails for a text that has a later format, and so must not be overwritten.
@@ -66,7 +75,8 @@ pub(crate) fn check_version(text: &str) -> Result<(), LaterFormat> {
     }
 }
 
-/// Reads a field that may have a value which only later releases know. Such a value counts as missing.
+/// Reads a field that may have a value which only later releases know. Such a value counts as
+/// missing.
 pub fn known<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
     deserializer: D,
 ) -> Result<T, D::Error> {
@@ -90,7 +100,10 @@ mod tests {
         assert_eq!(encode(&sample), r#"{"format":1,"number":18446744073709551615,"later":true}"#);
         assert_eq!(decode(&encode(&sample)), Ok(sample));
         assert_eq!(decode(r#"{"number":1,"more":{}}"#), Ok(Sample { number: 1, later: None }));
-        assert_eq!(decode(r#"{"number":1,"later":"sometimes"}"#), Ok(Sample { number: 1, later: None }));
+        assert_eq!(
+            decode(r#"{"number":1,"later":"sometimes"}"#),
+            Ok(Sample { number: 1, later: None })
+        );
 
         let error = decode::<Sample>(r#"{"format":2,"number":1}"#).unwrap_err();
         assert!(error.contains("format 2"), "{error}");

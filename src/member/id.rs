@@ -1,4 +1,5 @@
-//! Defines the ids of members and clusters: 64 bits, written in hexadecimal, as by etcd and etcdctl.
+//! Defines the ids of members and clusters: 64 bits, written in hexadecimal, as by etcd and
+//! etcdctl.
 
 use std::fmt;
 use std::str::FromStr;

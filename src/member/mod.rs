@@ -1,4 +1,5 @@
-//! Defines what the controller and the agents write for each other, and what both know about a member.
+//! Defines what the controller and the agents write for each other, and what both know about a
+//! member.
 //!
 //! | from | to | where | what |
 //! |---|---|---|---|
@@ -16,8 +17,9 @@
 //! | controller | agent | `claim-template` in the members' ConfigMap | how the PVCs are named |
 //! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`], [`Usage`] and a stamp with its time: what the member is, and what it waits for |
 //!
-//! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't know, since the
-//! controller and the agents are of different releases while an upgrade is rolled out or rolled back.
+//! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't
+//! know, since the controller and the agents are of different releases while an upgrade is rolled
+//! out or rolled back.
 
 mod backup_report;
 mod cluster_record;
@@ -40,14 +42,14 @@ pub use cluster_record::ClusterRecord;
 pub use config::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, TlsFiles};
 pub use id::{ClusterId, MemberId};
 pub use report::{
-    Alarm, Eviction, Expiring, Listed, Progress, Report, Role, TaskResult, TooLong, Volume, WaitReason,
-    Waiting,
+    Alarm, Eviction, Expiring, Listed, Progress, Report, Role, TaskResult, TooLong, Volume,
+    WaitReason, Waiting,
 };
 #[allow(deprecated)]
 pub use requests::TaskRequest;
 pub use requests::{
-    Action, ActionRequest, BootstrapPermit, EvictionRequest, Preparation, RemovalRequest, RestoreRequest,
-    SnapshotRequest, Task,
+    Action, ActionRequest, BootstrapPermit, EvictionRequest, Preparation, RemovalRequest,
+    RestoreRequest, SnapshotRequest, Task,
 };
 pub use security::{Authentication, PasswordRef, SecurityReport};
 pub use starts::{SeenStarts, Starts};
@@ -67,7 +69,8 @@ pub const REMOVAL_REQUEST: &str = "etcd-warden.dev/removal-request";
 pub const EVICTION_REQUEST: &str = "etcd-warden.dev/eviction-request";
 /// Annotation with a task. Written only by the controller.
 pub const TASK_REQUEST: &str = "etcd-warden.dev/task-request";
-/// Annotation with a request for a snapshot. Written only by the controller. The kubelet hands the annotation to the backup process as a file.
+/// Annotation with a request for a snapshot. Written only by the controller. The kubelet hands the
+/// annotation to the backup process as a file.
 pub const SNAPSHOT_REQUEST: &str = "etcd-warden.dev/snapshot-request";
 /// Annotation with a member's report. Written only with the pod's own token.
 pub const MEMBER_REPORT: &str = "etcd-warden.dev/member-report";
@@ -78,5 +81,6 @@ pub const BACKUP_REPORT: &str = "etcd-warden.dev/backup-report";
 pub(crate) const DRAIN_KEY: &str = "drain-seconds";
 /// The default drain time. kube-proxy takes about a second to follow.
 pub(crate) const DRAIN_SECONDS: u64 = 5;
-/// Key in the members' ConfigMap: the name of the volume claim template, with which the names of the PVCs begin.
+/// Key in the members' ConfigMap: the name of the volume claim template, with which the names of
+/// the PVCs begin.
 pub(crate) const CLAIM_TEMPLATE_KEY: &str = "claim-template";

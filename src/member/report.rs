@@ -1,4 +1,5 @@
-//! Defines what a member reports about itself, in one annotation on the member's pod. The agent writes the report after each change, and renews the report every five minutes.
+//! Defines what a member reports about itself, in one annotation on the member's pod. The agent
+//! writes the report after each change, and renews the report every five minutes.
 
 use crate::member::format::{decode, encode, known};
 use crate::member::id::{ClusterId, MemberId};
@@ -14,19 +15,20 @@ use serde::{Deserialize, Deserializer, Serialize};
 pub struct Report {
     /// UID of the Etcd that the member belongs to.
     pub etcd: String,
-    /// When this agent started, in UTC (RFC 3339). A report from before the container's start is that of an earlier
-    /// agent.
+    /// When this agent started, in UTC (RFC 3339). A report from before the container's start is
+    /// that of an earlier agent.
     pub started: String,
     /// Name of the member.
     pub name: String,
-    /// Version of the etcd binary in the image, such as `3.6.16`. `None` until the agent has asked the binary.
+    /// Version of the etcd binary in the image, such as `3.6.16`. `None` until the agent has asked
+    /// the binary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub etcd_version: Option<String>,
     /// Content of the volume.
     #[serde(deserialize_with = "volume")]
     pub volume: Volume,
-    /// Index of a raft entry that the member is known to have committed. If a volume's WAL ends before this index, the volume
-    /// was rolled back to an older state.
+    /// Index of a raft entry that the member is known to have committed. If a volume's WAL ends
+    /// before this index, the volume was rolled back to an older state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed: Option<u64>,
     /// The member's id, once the member has one.
@@ -47,23 +49,27 @@ pub struct Report {
     /// Token of the bootstrap permit that the pod used last. A permit is never used again.
     #[serde(default, rename = "took", skip_serializing_if = "Option::is_none")]
     pub used_permit: Option<String>,
-    /// Whether a CA file has changed since etcd started. etcd reads these files only once, and must restart to trust
-    /// the new content.
+    /// Whether a CA file has changed since etcd started. etcd reads these files only once, and must
+    /// restart to trust the new content.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ca_changed: bool,
-    /// The member's certificate that expires first, once two thirds of the lifetime are over. The certificate should have been renewed by then.
+    /// The member's certificate that expires first, once two thirds of the lifetime are over. The
+    /// certificate should have been renewed by then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiring: Option<Expiring>,
-    /// How much of the quota the database uses, in percent: from 80 on, in steps of 5. `None` below 80.
+    /// How much of the quota the database uses, in percent: from 80 on, in steps of 5. `None`
+    /// below 80.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota_used: Option<u8>,
-    /// Whether the WAL holds requests of the v2 API, which etcd 3.5 wrote, 3.6 reads and 3.7 can't read. `None` if unknown, and for all minor versions but 3.6.
+    /// Whether the WAL holds requests of the v2 API, which etcd 3.5 wrote, 3.6 reads and 3.7 can't
+    /// read. `None` if unknown, and for all minor versions but 3.6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holds_v2: Option<bool>,
     /// Whether the member has left the cluster at the controller's request.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub left: bool,
-    /// How far this member is with the removal of another member. `None` if the controller hasn't requested a removal.
+    /// How far this member is with the removal of another member. `None` if the controller hasn't
+    /// requested a removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub eviction: Option<Eviction>,
     /// The result of the last task of each kind.
@@ -90,8 +96,9 @@ pub struct Expiring {
 /// Reads the content of the volume. A kind that only a later release knows counts as unreadable.
 fn volume<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Volume, D::Error> {
     let found = serde_json::Value::deserialize(deserializer)?;
-    let unknown =
-        |error| Volume::Unreadable(format!("its agent reports what this release can't read: {error}"));
+    let unknown = |error| {
+        Volume::Unreadable(format!("its agent reports what this release can't read: {error}"))
+    };
     Ok(serde_json::from_value(found).unwrap_or_else(unknown))
 }
 
@@ -111,7 +118,8 @@ pub struct Alarm {
 pub struct Eviction {
     /// The member to remove.
     pub member: MemberId,
-    /// Message for a person: why the member isn't removed yet. `None` once the member is no longer listed.
+    /// Message for a person: why the member isn't removed yet. `None` once the member is no longer
+    /// listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
 }
@@ -149,8 +157,8 @@ pub struct Progress {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Volume {
-    /// There is no data, and no record of an earlier start. Also reported while etcd starts for the first time and
-    /// creates its data.
+    /// There is no data, and no record of an earlier start. Also reported while etcd starts for the
+    /// first time and creates its data.
     Empty,
     /// There is a member's data.
     Data {
@@ -188,7 +196,9 @@ pub struct Listed {
     /// Whether the member is a learner, which has no vote.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub learner: bool,
-    /// Whether the reporting member finds this member unreachable or unhealthy. The field is stored as `unwell`, since the controller of an earlier release would ignore another name, and take the member for healthy.
+    /// Whether the reporting member finds this member unreachable or unhealthy. The field is stored
+    /// as `unwell`, since the controller of an earlier release would ignore another name, and take
+    /// the member for healthy.
     #[serde(default, rename = "unwell", skip_serializing_if = "std::ops::Not::not")]
     pub unhealthy: bool,
 }
@@ -199,14 +209,15 @@ pub struct Listed {
 pub struct Waiting {
     /// Kind of the reason.
     pub why: WaitReason,
-    /// Message for a person: the address or the member that this member waits for, what is wrong there, and the remedy.
+    /// Message for a person: the address or the member that this member waits for, what is wrong
+    /// there, and the remedy.
     pub message: String,
     /// Since when the member has waited, in UTC (RFC 3339).
     pub since: String,
 }
 
-/// Why a member waits. The set is closed, so that conditions and metrics have a bounded number of reasons. The aliases
-/// are the names that older releases wrote.
+/// Why a member waits. The set is closed, so that conditions and metrics have a bounded number of
+/// reasons. The aliases are the names that older releases wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub enum WaitReason {
@@ -221,7 +232,8 @@ pub enum WaitReason {
     Certificate,
     /// The cluster requires a user with a password, and the agent has none.
     Authentication,
-    /// The source members in the spec and in the live cluster differ, or the data of the source can't be copied.
+    /// The source members in the spec and in the live cluster differ, or the data of the source
+    /// can't be copied.
     #[serde(alias = "SourceDiffers")]
     SourceMismatch,
     /// A voter of the cluster is unhealthy, or an alarm is raised.
@@ -232,7 +244,8 @@ pub enum WaitReason {
     Version,
     /// The volume or the quota is too small for the cluster's database.
     Space,
-    /// The volume holds data of another cluster or another member. A person must decide what happens to the data.
+    /// The volume holds data of another cluster or another member. A person must decide what
+    /// happens to the data.
     ForeignData,
     /// The volume was rolled back, emptied or damaged.
     #[serde(alias = "LostData")]
@@ -251,7 +264,8 @@ pub enum WaitReason {
     /// The Etcd is being deleted. This pod has no member yet, and doesn't join any more.
     #[serde(alias = "Ending")]
     Terminating,
-    /// The volume was rolled back to an older state, so the member has forgotten acknowledged entries.
+    /// The volume was rolled back to an older state, so the member has forgotten acknowledged
+    /// entries.
     RolledBack,
     /// The cluster is restored from a backup, which is being recovered.
     Restoring,
@@ -289,7 +303,8 @@ impl WaitReason {
         Self::Other,
     ];
 
-    /// Whether etcd can't run in the pod for this reason. A restart of the pod then costs the cluster nothing more.
+    /// Whether etcd can't run in the pod for this reason. A restart of the pod then costs the
+    /// cluster nothing more.
     pub const fn prevents_etcd(self) -> bool {
         match self {
             Self::Configuration | Self::EtcdCrashLooping | Self::Version | Self::Space => true,
@@ -351,7 +366,8 @@ impl Report {
     /// Longest report that is read, in bytes.
     pub const BYTES_MAX: usize = 4096;
 
-    /// Creates the report of a member that has just started. Nothing is known about the member yet, and the volume counts as empty.
+    /// Creates the report of a member that has just started. Nothing is known about the member yet,
+    /// and the volume counts as empty.
     pub const fn new(etcd: String, started: String, name: String) -> Self {
         Self {
             etcd,
@@ -378,10 +394,15 @@ impl Report {
         }
     }
 
-    /// Returns what the report shows of the member's past, which later starts on the volume are compared with. Another member's data shows nothing about this member. An id that was removed never comes back, and must not replace the member's present id.
+    /// Returns what the report shows of the member's past, which later starts on the volume are
+    /// compared with. Another member's data shows nothing about this member. An id that was removed
+    /// never comes back, and must not replace the member's present id.
     pub fn seen(&self) -> Option<SeenStarts> {
-        let is_out = !self.members.is_empty() && self.members.iter().all(|listed| Some(listed.id) != self.id);
-        if is_out || self.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::ForeignData) {
+        let is_out = !self.members.is_empty()
+            && self.members.iter().all(|listed| Some(listed.id) != self.id);
+        if is_out
+            || self.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::ForeignData)
+        {
             return None;
         }
 
@@ -395,7 +416,8 @@ impl Report {
         }
     }
 
-    /// Returns the id that the volume holds, which is another member's if the volumes of two pods were exchanged.
+    /// Returns the id that the volume holds, which is another member's if the volumes of two pods
+    /// were exchanged.
     pub fn held_id(&self) -> Option<MemberId> {
         match self.volume {
             Volume::Data { member, .. } => Some(member),
@@ -416,8 +438,9 @@ impl Report {
         decode(annotation)
     }
 
-    /// Returns the annotation's text. If the text is too long, cuts the beginning of the message, since the end of a
-    /// program's output explains most. If that isn't enough, leaves out the member list.
+    /// Returns the annotation's text. If the text is too long, cuts the beginning of the message,
+    /// since the end of a program's output explains most. If that isn't enough, leaves out the
+    /// member list.
     pub fn annotation(&self) -> Result<String, TooLong> {
         self.annotation_with(&SecurityReport::default(), &Usage::default(), &Stamp::default())
     }
@@ -431,7 +454,8 @@ impl Report {
     ) -> Result<String, TooLong> {
         let mut report = self.clone();
         let mut written = report.written(security, usage, stamp);
-        while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX) {
+        while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX)
+        {
             written = report.written(security, usage, stamp);
         }
 
@@ -457,8 +481,8 @@ impl Report {
         encode(&ReportWithParts { report: self, security, usage, stamp })
     }
 
-    /// Cuts the beginning of the message, given that the report has `excess` bytes too many. Returns whether there was
-    /// anything to cut.
+    /// Cuts the beginning of the message, given that the report has `excess` bytes too many.
+    /// Returns whether there was anything to cut.
     fn cut_message(&mut self, excess: usize) -> bool {
         const MARK: char = '…';
         // One byte becomes at most six in JSON.
@@ -475,7 +499,8 @@ impl Report {
         true
     }
 
-    /// Whether two reports have the same content. Since when a member has waited makes no difference.
+    /// Whether two reports have the same content. Since when a member has waited makes no
+    /// difference.
     pub fn says_the_same_as(&self, other: &Self) -> bool {
         self.without_wait_time() == other.without_wait_time()
     }
@@ -498,7 +523,11 @@ mod tests {
     }
 
     fn waiting(message: &str, since: &str) -> Waiting {
-        Waiting { why: WaitReason::Unreachable, message: message.to_owned(), since: since.to_owned() }
+        Waiting {
+            why: WaitReason::Unreachable,
+            message: message.to_owned(),
+            since: since.to_owned(),
+        }
     }
 
     #[test]
@@ -528,7 +557,12 @@ mod tests {
                 failed: true,
             }],
             waiting: Some(waiting("\"quoted\"\n", "2026-11-29T20:00:00Z")),
-            progress: Some(Progress { revision: 1, leader_revision: 20, bytes: 300, leader_bytes: 4000 }),
+            progress: Some(Progress {
+                revision: 1,
+                leader_revision: 20,
+                bytes: 300,
+                leader_bytes: 4000,
+            }),
             ..report()
         };
         for report in [report(), full] {
@@ -544,7 +578,8 @@ mod tests {
         let mut report = Report { id: Some(member), volume, ..report() };
         assert_eq!(report.seen(), Some(SeenStarts { member, starts: 2, committed: 0 }));
 
-        let listed = |id| Listed { id, name: "main-0".to_owned(), learner: false, unhealthy: false };
+        let listed =
+            |id| Listed { id, name: "main-0".to_owned(), learner: false, unhealthy: false };
         report.members = vec![listed(MemberId(8))];
         assert_eq!(report.seen(), None);
 
@@ -557,22 +592,32 @@ mod tests {
         for (at, why) in WaitReason::ALL.into_iter().enumerate() {
             assert_eq!(why as usize, at, "{why:?}");
         }
-        // `Other` is the last reason. A new one comes before it, and this test fails until the list has it, too.
+        // `Other` is the last reason. A new one comes before it, and this test fails until the list
+        // has it, too.
         assert_eq!(WaitReason::ALL.last(), Some(&WaitReason::Other));
     }
 
     #[test]
     fn read_ignores_unknown_parts_of_later_release() {
-        let mut json: serde_json::Value = serde_json::from_str(&report().annotation().unwrap()).unwrap();
+        let mut json: serde_json::Value =
+            serde_json::from_str(&report().annotation().unwrap()).unwrap();
         json["more"] = 1.into();
         json["role"] = "Witness".into();
-        json["waiting"] = serde_json::json!({"why": "NewReason", "message": "m", "since": "", "more": 1});
+        json["waiting"] =
+            serde_json::json!({"why": "NewReason", "message": "m", "since": "", "more": 1});
 
-        let waiting = Waiting { why: WaitReason::Other, message: "m".to_owned(), since: String::new() };
-        assert_eq!(Report::read(&json.to_string()), Ok(Report { waiting: Some(waiting), ..report() }));
+        let waiting =
+            Waiting { why: WaitReason::Other, message: "m".to_owned(), since: String::new() };
+        assert_eq!(
+            Report::read(&json.to_string()),
+            Ok(Report { waiting: Some(waiting), ..report() })
+        );
         json["volume"] = serde_json::json!({"encrypted": {}});
         let read = Report::read(&json.to_string()).unwrap();
-        assert!(matches!(read.volume, Volume::Unreadable(_)), "never taken for an empty one: {read:?}");
+        assert!(
+            matches!(read.volume, Volume::Unreadable(_)),
+            "never taken for an empty one: {read:?}"
+        );
         assert!(Report::read(&" ".repeat(4097)).unwrap_err().contains("4097"));
     }
 
@@ -590,8 +635,12 @@ mod tests {
 
     #[test]
     fn long_member_list_is_left_out() {
-        let listed =
-            |id| Listed { id: MemberId(id), name: "n".repeat(250), learner: false, unhealthy: false };
+        let listed = |id| Listed {
+            id: MemberId(id),
+            name: "n".repeat(250),
+            learner: false,
+            unhealthy: false,
+        };
         let report = Report { members: (0..20).map(listed).collect(), ..report() };
         assert!(Report::read(&report.annotation().unwrap()).unwrap().members.is_empty());
     }

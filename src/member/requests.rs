@@ -1,5 +1,5 @@
-//! Defines what the controller requests from a member's pod: to bootstrap a cluster, to leave one, to remove another member, and to
-//! back up at once.
+//! Defines what the controller requests from a member's pod: to bootstrap a cluster, to leave one,
+//! to remove another member, and to back up at once.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -10,12 +10,13 @@ use serde::{Deserialize, Serialize};
 use crate::member::id::{ClusterId, MemberId};
 use crate::member::security::PasswordRef;
 
-/// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants the permit to all pods, and each pod uses the permit once.
+/// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants the
+/// permit to all pods, and each pod uses the permit once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BootstrapPermit {
-    /// Names the attempt by the Etcd's UID and a number that increases. This is also etcd's `initial-cluster-token`, so
-    /// that two attempts can never become one cluster.
+    /// Names the attempt by the Etcd's UID and a number that increases. This is also etcd's
+    /// `initial-cluster-token`, so that two attempts can never become one cluster.
     pub token: String,
     /// etcd's complete `initial-cluster`: `name=url,…`.
     pub initial_cluster: String,
@@ -24,7 +25,8 @@ pub struct BootstrapPermit {
     pub restore: Option<RestoreRequest>,
 }
 
-/// Asks a member to restore a backup. The member does so alone, and the other members join afterwards.
+/// Asks a member to restore a backup. The member does so alone, and the other members join
+/// afterwards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreRequest {
@@ -46,7 +48,8 @@ impl BootstrapPermit {
         format!("{uid}/{attempt}")
     }
 
-    /// Returns the id that etcd gives to this permit's cluster, or `None` if the permit can't be read.
+    /// Returns the id that etcd gives to this permit's cluster, or `None` if the permit can't be
+    /// read.
     pub fn cluster(&self) -> Option<ClusterId> {
         let mut ids = self.members()?.into_values().collect::<Vec<_>>();
         ids.sort_unstable();
@@ -54,12 +57,14 @@ impl BootstrapPermit {
         sha1_prefix(&bytes).map(ClusterId)
     }
 
-    /// Returns the id that etcd gives to a member of this permit's cluster, or `None` if the cluster has no such member.
+    /// Returns the id that etcd gives to a member of this permit's cluster, or `None` if the
+    /// cluster has no such member.
     pub fn member(&self, name: &str) -> Option<MemberId> {
         self.members()?.get(name).copied()
     }
 
-    /// Computes the members' ids from their sorted URLs and the token, as etcd 3.4 to 3.7 do (`computeMemberID`).
+    /// Computes the members' ids from their sorted URLs and the token, as etcd 3.4 to 3.7 do
+    /// (`computeMemberID`).
     fn members(&self) -> Option<BTreeMap<&str, MemberId>> {
         let mut urls: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for entry in self.initial_cluster.split(',') {
@@ -86,17 +91,20 @@ fn sha1_prefix(bytes: &[u8]) -> Option<u64> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RemovalRequest {
-    /// The member that must remove itself. An agent ignores a request for any other member than its own.
+    /// The member that must remove itself. An agent ignores a request for any other member than its
+    /// own.
     pub member: MemberId,
 }
 
-/// Asks a member to remove another member, which can't remove itself: that member belongs to the source cluster, or doesn't run.
+/// Asks a member to remove another member, which can't remove itself: that member belongs to the
+/// source cluster, or doesn't run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EvictionRequest {
     /// The member to remove.
     pub member: MemberId,
-    /// The member's name in the spec. A member of another name isn't removed, unless a spec can't have that name.
+    /// The member's name in the spec. A member of another name isn't removed, unless a spec can't
+    /// have that name.
     pub name: String,
     /// The peer URLs that the controller knows. A member that has none of these URLs isn't removed.
     pub peer_urls: Vec<String>,
@@ -107,7 +115,8 @@ pub struct EvictionRequest {
 #[serde(rename_all = "camelCase")]
 #[deprecated = "use `ActionRequest`, which has all tasks"]
 pub struct TaskRequest {
-    /// Names the occasion, such as the time of a schedule. The member does nothing twice for the same occasion.
+    /// Names the occasion, such as the time of a schedule. The member does nothing twice for the
+    /// same occasion.
     pub occasion: String,
     /// What to do.
     pub task: Task,
@@ -136,7 +145,8 @@ impl Task {
     }
 }
 
-/// Asks a member for any task. Extends the format of [`TaskRequest`]: an agent ignores an unknown task.
+/// Asks a member for any task. Extends the format of [`TaskRequest`]: an agent ignores an unknown
+/// task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ActionRequest {
@@ -161,9 +171,11 @@ pub enum Action {
         /// The member that isn't compared.
         without: MemberId,
     },
-    /// Compare the keys of all voters while clients write, and report the result for as long as the request stands.
+    /// Compare the keys of all voters while clients write, and report the result for as long as the
+    /// request stands.
     CompareMembers,
-    /// Like `CompareMembers`, but also by etcd's hash, even if the hash stops each member for a while.
+    /// Like `CompareMembers`, but also by etcd's hash, even if the hash stops each member for a
+    /// while.
     HashMembers,
     /// Clear the alarm `CORRUPT`, if all voters have the same keys.
     ClearCorruption,
@@ -186,14 +198,16 @@ pub enum Action {
         /// Where the password for applications is.
         application: PasswordRef,
     },
-    /// Like `EnableAuthentication`, for the users in the members' ConfigMap. Also delete the users that are no longer declared.
+    /// Like `EnableAuthentication`, for the users in the members' ConfigMap. Also delete the users
+    /// that are no longer declared.
     SyncUsers {
         /// The revision that the ConfigMap must have.
         revision: String,
     },
     /// Disable authentication. The users stay.
     DisableAuthentication,
-    /// Enable etcd's downgrade, and wait until the data of every member can be read by the earlier minor.
+    /// Enable etcd's downgrade, and wait until the data of every member can be read by the earlier
+    /// minor.
     EnableDowngrade {
         /// The earlier minor, such as `3.5`.
         minor: String,
@@ -243,15 +257,18 @@ impl Action {
 pub struct SnapshotRequest {
     /// Names the occasion. The process takes no second snapshot for the same occasion.
     pub occasion: String,
-    /// Whether a full snapshot is wanted. Otherwise, the process uploads the changes that the store doesn't contain yet.
+    /// Whether a full snapshot is wanted. Otherwise, the process uploads the changes that the store
+    /// doesn't contain yet.
     pub full: bool,
 }
 
-/// Asks a member to create the data of a new cluster, next to the present data. The member runs on the new data once that cluster is recorded.
+/// Asks a member to create the data of a new cluster, next to the present data. The member runs on
+/// the new data once that cluster is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Preparation {
-    /// The new cluster, which has this member alone. The keys come from the permit's backup, if the permit has one.
+    /// The new cluster, which has this member alone. The keys come from the permit's backup, if the
+    /// permit has one.
     pub permit: BootstrapPermit,
     /// Without a backup, the keys come from the volume's data of this cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]

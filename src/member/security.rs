@@ -47,7 +47,10 @@ impl PasswordRef {
     }
 
     /// Parses the value of the Secret's key as a password.
-    pub(crate) fn parse_password(&self, value: Option<&[u8]>) -> Result<Zeroizing<String>, UnusablePassword> {
+    pub(crate) fn parse_password(
+        &self,
+        value: Option<&[u8]>,
+    ) -> Result<Zeroizing<String>, UnusablePassword> {
         /// bcrypt's limit.
         const PASSWORD_BYTES_MAX: usize = 72;
 
@@ -55,7 +58,9 @@ impl PasswordRef {
         match str::from_utf8(value).map(without_line_end) {
             Err(_) => Err(UnusablePassword::NotUtf8(self.clone())),
             Ok("") => Err(UnusablePassword::Empty(self.clone())),
-            Ok(text) if text.len() > PASSWORD_BYTES_MAX => Err(UnusablePassword::TooLong(self.clone())),
+            Ok(text) if text.len() > PASSWORD_BYTES_MAX => {
+                Err(UnusablePassword::TooLong(self.clone()))
+            }
             Ok(text) => Ok(Zeroizing::new(text.to_owned())),
         }
     }
@@ -77,10 +82,12 @@ pub struct SecurityReport {
     /// Whether the cluster demands a user. `None` if the agent doesn't know, or needs none.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub authentication: Option<Authentication>,
-    /// With which voter a peer handshake has yet to succeed in both directions, since etcd has started with TLS for peers.
+    /// With which voter a peer handshake has yet to succeed in both directions, since etcd has
+    /// started with TLS for peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) handshake: Option<String>,
-    /// The fingerprints of the peer CAs that etcd has read at its start. Releases before 0.3.0 report none.
+    /// The fingerprints of the peer CAs that etcd has read at its start. Releases before 0.3.0
+    /// report none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) peer_cas: Vec<String>,
     /// `None` without the key that signs tokens, and from a release without declared users.
@@ -135,7 +142,8 @@ mod tests {
 
     #[test]
     fn password_loses_its_line_end_and_is_in_no_error() {
-        let read = |value: &[u8]| PasswordRef::new("main-root", PASSWORD).parse_password(Some(value));
+        let read =
+            |value: &[u8]| PasswordRef::new("main-root", PASSWORD).parse_password(Some(value));
         for saved in ["s3 cret", "s3 cret\n", "\u{feff}s3 cret\r\n"] {
             assert_eq!(read(saved.as_bytes()).unwrap().as_str(), "s3 cret");
         }

@@ -1,4 +1,5 @@
-//! Defines the part `stamp` of a member's report: when and where the agent has written the report, and further evidence.
+//! Defines the part `stamp` of a member's report: when and where the agent has written the report,
+//! and further evidence.
 
 use std::collections::BTreeMap;
 
@@ -11,14 +12,16 @@ use crate::member::id::MemberId;
 
 /// An agent writes its report at least this often.
 pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
-/// An older report doesn't count. An agent whose etcd keeps crashing may renew the report a minute late.
+/// An older report doesn't count. An agent whose etcd keeps crashing may renew the report a minute
+/// late.
 pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
 
 /// The part `stamp` of a report. Agents of 0.2.0 and earlier write no stamp.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Stamp {
-    /// How many pods the voters in the member's data need, if the member waits and the Etcd has another number.
+    /// How many pods the voters in the member's data need, if the member waits and the Etcd has
+    /// another number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stored_replicas: Option<u32>,
     /// When the report was written, in UTC (RFC 3339), by the clock of the member's node.
@@ -33,7 +36,8 @@ pub(crate) struct Stamp {
     /// The member's volume, if the volume was restored and etcd hasn't started since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) restored: Option<RestoredVolume>,
-    /// The UIDs of the restored PVCs whose data was older than this member's when this member started.
+    /// The UIDs of the restored PVCs whose data was older than this member's when this member
+    /// started.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) older_claims: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -67,7 +71,8 @@ pub(crate) struct Shortage {
     pub(crate) revisions_per_minute: u64,
 }
 
-/// A restored volume, with the last entry of the WAL. By raft's rule, the greater value is the newer volume.
+/// A restored volume, with the last entry of the WAL. By raft's rule, the greater value is the
+/// newer volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RestoredVolume {

@@ -1,4 +1,5 @@
-//! Defines what the controller has observed of each volume. A volume that holds less was rolled back to an older state.
+//! Defines what the controller has observed of each volume. A volume that holds less was rolled
+//! back to an older state.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::member::format;
 use crate::member::id::MemberId;
 
-/// What the controller has observed of each pod's member, by pod name. The controller stores this text in `<name>-config` next
-/// to the configuration. A change restarts no pod.
+/// What the controller has observed of each pod's member, by pod name. The controller stores this
+/// text in `<name>-config` next to the configuration. A change restarts no pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Starts {
@@ -58,7 +59,8 @@ impl Starts {
         self.members.insert(pod.to_owned(), seen);
     }
 
-    /// Reads the ConfigMap's text. The text of older releases has no format version, and is only the map of the members.
+    /// Reads the ConfigMap's text. The text of older releases has no format version, and is only
+    /// the map of the members.
     pub fn read(text: &str) -> Result<Self, String> {
         if let Ok(members) = serde_json::from_str(text) {
             return Ok(Self { members });
@@ -78,7 +80,8 @@ mod tests {
 
     #[test]
     fn note_keeps_highest_numbers_per_member() {
-        let seen = |member, starts, committed| SeenStarts { member: MemberId(member), starts, committed };
+        let seen =
+            |member, starts, committed| SeenStarts { member: MemberId(member), starts, committed };
         let mut starts = Starts::default();
         for (reported, kept) in [
             (seen(7, 3, 50), (3, 50)),
@@ -100,6 +103,9 @@ mod tests {
     #[test]
     fn text_without_a_version_is_read() {
         let starts = Starts::read(r#"{"main-0":{"member":"8","starts":3}}"#).unwrap();
-        assert_eq!(starts.of("main-0"), Some(SeenStarts { member: MemberId(8), starts: 3, committed: 0 }));
+        assert_eq!(
+            starts.of("main-0"),
+            Some(SeenStarts { member: MemberId(8), starts: 3, committed: 0 })
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Defines what the controller and the agents exchange when a new cluster succeeds an Etcd's cluster.
+//! Defines what the controller and the agents exchange when a new cluster succeeds an Etcd's
+//! cluster.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,7 +7,8 @@ use std::fmt;
 use crate::member::compat::{BEFORE_INDEX, BEFORE_TERM};
 use crate::member::id::ClusterId;
 
-/// Key in the cluster's record, with the ids of the clusters that the recorded cluster has succeeded. Members set the data of these clusters aside.
+/// Key in the cluster's record, with the ids of the clusters that the recorded cluster has
+/// succeeded. Members set the data of these clusters aside.
 pub const FORMER_CLUSTERS: &str = "former-cluster-ids";
 
 /// Returns the value for [`FORMER_CLUSTERS`].
@@ -20,7 +22,8 @@ pub(crate) fn read_former(data: Option<&BTreeMap<String, String>>) -> Vec<Cluste
     text.split_whitespace().filter_map(|id| id.parse().ok()).collect()
 }
 
-/// The last entry of a WAL. By raft's rule, the greater entry belongs to the newer WAL. The displayed text is the result of the task `inspect`.
+/// The last entry of a WAL. By raft's rule, the greater entry belongs to the newer WAL. The
+/// displayed text is the result of the task `inspect`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LastEntry {
     /// The term of the leader that has created the entry.

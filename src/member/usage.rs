@@ -17,7 +17,8 @@ pub struct Usage {
     pub cpu_millicores: u64,
     /// The most memory that the member used in the last hour.
     pub memory_bytes: u64,
-    /// The time within which 99 % of the last hour's writes to the WAL were on the disk, if that is slow.
+    /// The time within which 99 % of the last hour's writes to the WAL were on the disk, if that is
+    /// slow.
     pub slow_fsync_milliseconds: u64,
     /// Whether the volume has too little free space to join again next to the present data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -38,9 +39,11 @@ impl Usage {
         *self == Self::default()
     }
 
-    /// Whether the usage differs enough from the written usage to be written again. An idle member writes nothing.
+    /// Whether the usage differs enough from the written usage to be written again. An idle member
+    /// writes nothing.
     pub(crate) fn is_news(&self, written: &Self) -> bool {
-        let Self { database_bytes: database, cpu_millicores: cpu, memory_bytes: memory, .. } = *written;
+        let Self { database_bytes: database, cpu_millicores: cpu, memory_bytes: memory, .. } =
+            *written;
         has_moved(self.database_bytes, database, (database / 20).max(256 << 10))
             || has_moved(self.in_use_bytes, written.in_use_bytes, (database / 10).max(512 << 10))
             || has_moved(self.cpu_millicores, cpu, (cpu / 5).max(20))

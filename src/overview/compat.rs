@@ -41,7 +41,8 @@ pub struct Overview {
     pub errors: Vec<LastError>,
     /// What a person should do to prevent harm, one sentence each.
     pub advice: Vec<String>,
-    /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events can't be listed.
+    /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events
+    /// can't be listed.
     pub events: Option<Vec<Event>>,
 }
 
@@ -57,7 +58,8 @@ macro_rules! convert {
 impl Overview {
     /// Summarizes an Etcd, its pods and its events.
     pub fn of(etcd: &Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
-        let summary = Summary::new(etcd.clone(), &pods.iter().map(Pod::to_own).collect::<Vec<_>>(), events);
+        let summary =
+            Summary::new(etcd.clone(), &pods.iter().map(Pod::to_own).collect::<Vec<_>>(), events);
         convert!(summary => Self)
     }
 }

@@ -20,8 +20,9 @@ pub struct Member {
     pub id: Option<String>,
     /// The member's role in the cluster, if known.
     pub role: Option<Role>,
-    /// Whether the member votes and answers linearizable reads. For a member outside of this Etcd, only `Some(false)` is known:
-    /// a member of this Etcd finds that member unreachable or unhealthy. Also `None` if the member's report may be out of date.
+    /// Whether the member votes and answers linearizable reads. For a member outside of this Etcd,
+    /// only `Some(false)` is known: a member of this Etcd finds that member unreachable or
+    /// unhealthy. Also `None` if the member's report may be out of date.
     pub ready: Option<bool>,
     /// The member's version of etcd.
     pub etcd_version: Option<String>,
@@ -53,17 +54,19 @@ pub struct Votes {
     pub voters: usize,
     /// Number of votes that a quorum needs.
     pub needed: usize,
-    /// Number of this Etcd's voters that answer linearizable reads. One such voter proves that the cluster has quorum.
+    /// Number of this Etcd's voters that answer linearizable reads. One such voter proves that the
+    /// cluster has quorum.
     pub ready: usize,
-    /// Number of voters outside of this Etcd that this Etcd's members find unreachable or unhealthy.
+    /// Number of voters outside of this Etcd that this Etcd's members find unreachable or
+    /// unhealthy.
     pub down: usize,
     /// Number of the other voters outside of this Etcd. Their health isn't known.
     pub unseen: usize,
 }
 
 impl Votes {
-    /// Whether the members of this Etcd prove that the cluster has quorum: a member answered a linearizable read, and enough
-    /// voters can be available.
+    /// Whether the members of this Etcd prove that the cluster has quorum: a member answered a
+    /// linearizable read, and enough voters can be available.
     pub fn prove_quorum(&self) -> bool {
         self.ready > 0 && self.ready + self.unseen >= self.needed
     }
@@ -123,11 +126,15 @@ fn is_voter(member: &Member, listed_voters: &BTreeSet<String>) -> bool {
 
 /// Returns the member list that is most likely to be recent.
 fn newest_member_list(pods: &[Pod]) -> Vec<Listed> {
-    let listing = pods.iter().filter(|pod| pod.report().is_some_and(|report| !report.members.is_empty()));
-    // A list that lacks a ready member predates that member's join, and may still have the member's former id.
-    let ready: Vec<_> = pods.iter().filter(|pod| pod.is_ready).filter_map(|pod| pod.report()?.id).collect();
-    let best =
-        listing.max_by_key(|pod| (pod.is_ready, count_listed(pod, &ready), pod.role() == Some(Role::Leader)));
+    let listing =
+        pods.iter().filter(|pod| pod.report().is_some_and(|report| !report.members.is_empty()));
+    // A list that lacks a ready member predates that member's join, and may still have the member's
+    // former id.
+    let ready: Vec<_> =
+        pods.iter().filter(|pod| pod.is_ready).filter_map(|pod| pod.report()?.id).collect();
+    let best = listing.max_by_key(|pod| {
+        (pod.is_ready, count_listed(pod, &ready), pod.role() == Some(Role::Leader))
+    });
     best.and_then(Pod::report).map(|report| report.members.clone()).unwrap_or_default()
 }
 
@@ -137,7 +144,8 @@ fn count_listed(pod: &Pod, ids: &[MemberId]) -> usize {
     members.filter(|listed| ids.contains(&listed.id)).count()
 }
 
-/// Returns how many ordinals to show: the ordinals in the spec, and every ordinal whose pod or recorded member still exists.
+/// Returns how many ordinals to show: the ordinals in the spec, and every ordinal whose pod or
+/// recorded member still exists.
 fn ordinals(etcd: &Etcd, pods: &[Pod]) -> u32 {
     let existing = pods.iter().map(|pod| pod.ordinal.saturating_add(1)).max().unwrap_or(0);
     let recorded = u32::try_from(etcd.status.members.len()).unwrap_or(u32::MAX);
@@ -165,8 +173,9 @@ fn own_member(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     }
 }
 
-/// Says that a ready pod may be down. A pod whose node has lost power stays ready for most of a minute, with its last report. A
-/// running member notices within seconds that another member has no quorum.
+/// Says that a ready pod may be down. A pod whose node has lost power stays ready for most of a
+/// minute, with its last report. A running member notices within seconds that another member has no
+/// quorum.
 fn describe_doubt(pod: &Pod, pods: &[Pod]) -> Option<String> {
     if !pod.proves_quorum() {
         return None;
@@ -220,9 +229,11 @@ fn unseen_source_member(source: &str) -> Member {
     }
 }
 
-/// Returns the names of the existing cluster's members: as recorded when the join was complete, else from the spec.
+/// Returns the names of the existing cluster's members: as recorded when the join was complete,
+/// else from the spec.
 fn sources(etcd: &Etcd) -> impl Iterator<Item = &str> {
-    let recorded = etcd.status.bootstrap_with_existing_cluster.as_ref().map(|snapshot| &snapshot.members);
+    let recorded =
+        etcd.status.bootstrap_with_existing_cluster.as_ref().map(|snapshot| &snapshot.members);
     let members = recorded.or_else(|| Some(&etcd.spec.source()?.members));
     members.into_iter().flatten().map(|member| member.name.as_str())
 }

@@ -1,5 +1,5 @@
-//! Reads the facts that the stored status and the agents' reports have only in their messages. Controllers and agents of
-//! any release may have written these messages.
+//! Reads the facts that the stored status and the agents' reports have only in their messages.
+//! Controllers and agents of any release may have written these messages.
 //!
 //! This is no part of `compat`, whose adapters depend on the summary.
 
@@ -17,13 +17,15 @@ pub(super) fn without_hint(message: &str) -> &str {
     message.split(SEE_STATUS).next().unwrap_or(message).trim_end_matches([';', ' '])
 }
 
-/// Splits a message whose last sentence is `PURPOSE: COMMAND`. Agents of all releases write their remedies in this form.
+/// Splits a message whose last sentence is `PURPOSE: COMMAND`. Agents of all releases write their
+/// remedies in this form.
 pub(super) fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
     let (before, last) = message.rsplit_once(". ")?;
     let (purpose, command) = last.rsplit_once(": ")?;
     let command = command.split(" [").next()?;
 
-    let is_command = ["etcd-warden ", "kubectl "].iter().any(|program| command.starts_with(program));
+    let is_command =
+        ["etcd-warden ", "kubectl "].iter().any(|program| command.starts_with(program));
     if !is_command || command.contains([',', ';', '(']) {
         return None;
     }
@@ -45,7 +47,8 @@ pub(super) fn quotes_member(stall: &str, member: &Member) -> bool {
     member.trouble.as_ref().is_some_and(|trouble| stall.contains(trouble.trim_end_matches('.')))
 }
 
-/// Removes the pod's name from an agent's message, so that members with the same cause get the same text.
+/// Removes the pod's name from an agent's message, so that members with the same cause get the same
+/// text.
 pub(super) fn without_pod_name(message: &str, pod: &str) -> String {
     message.replace(&format!("the PVC of pod {pod} "), "its PVC ")
 }

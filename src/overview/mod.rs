@@ -1,5 +1,6 @@
-//! Summarizes the state of an Etcd for a person: the members and what they wait for, the votes, and the latest events.
-//! The functions are pure: they take an Etcd, its pods and its events from the API server.
+//! Summarizes the state of an Etcd for a person: the members and what they wait for, the votes, and
+//! the latest events. The functions are pure: they take an Etcd, its pods and its events from the
+//! API server.
 
 mod compat;
 mod members;

@@ -1,4 +1,5 @@
-//! Formats the summary of a cluster that is down or rejects writes for one screen: what is down, why, and the next command.
+//! Formats the summary of a cluster that is down or rejects writes for one screen: what is down,
+//! why, and the next command.
 
 use textwrap::{Options, WordSeparator, WordSplitter};
 
@@ -31,8 +32,10 @@ impl Summary {
         let Some(outage) = &self.outage else { return self.all_lines(ages) };
         let state = if outage.kind == "Ready" { "down" } else { "rejects writes" };
         let time = since(&outage.last_transition_time, ages);
-        let mut head =
-            vec![line(Mark::Title, format!("Etcd {}/{}: {state} since {time}", self.namespace, self.name))];
+        let mut head = vec![line(
+            Mark::Title,
+            format!("Etcd {}/{}: {state} since {time}", self.namespace, self.name),
+        )];
         head.extend(self.votes.map(votes));
 
         let causes = self.causes(outage);
@@ -50,12 +53,18 @@ impl Summary {
         );
         next.push(line(
             Mark::Plain,
-            format!("  all details: etcd-warden status {} -n {} -o yaml", self.name, self.namespace),
+            format!(
+                "  all details: etcd-warden status {} -n {} -o yaml",
+                self.name, self.namespace
+            ),
         ));
         join_parts([
             head,
             titled("why", errors.flat_map(|error| wrap(&error, 2)).chain(why)),
-            titled("operations", active.flat_map(|record| wrap(&operation(record, Ages::Without), 2))),
+            titled(
+                "operations",
+                active.flat_map(|record| wrap(&operation(record, Ages::Without), 2)),
+            ),
             titled("next step", next),
         ])
     }
@@ -103,7 +112,10 @@ impl Summary {
                 // Only an event says why a volume or a Secret can't be mounted.
                 let mut events = self.events.iter().flatten();
                 let mount = events.rfind(|event| is_failed_mount(event, name));
-                mount.map_or_else(|| trouble.to_owned(), |event| format!("{trouble}: {}", event.message))
+                mount.map_or_else(
+                    || trouble.to_owned(),
+                    |event| format!("{trouble}: {}", event.message),
+                )
             }
             (None, None) if member.ready == Some(false) => "doesn't answer".to_owned(),
             (None, None) if member.of != Of::Own && self.may_fail.is_none() => {
@@ -122,12 +134,14 @@ impl Summary {
     /// Returns what hinders the controller, apart from an alarm.
     fn obstacle(&self) -> Option<&str> {
         let stalled = self.conditions.iter().find(|condition| condition.kind == "Stalled")?;
-        (stalled.status != "False" && stalled.reason != "NotWritable").then(|| without_hint(&stalled.message))
+        (stalled.status != "False" && stalled.reason != "NotWritable")
+            .then(|| without_hint(&stalled.message))
     }
 
     fn next_step(&self, causes: &[OutageCause]) -> NextStep {
         let namespace = &self.namespace;
-        let mut messages = self.obstacle().into_iter().chain(causes.iter().map(|cause| cause.text.as_str()));
+        let mut messages =
+            self.obstacle().into_iter().chain(causes.iter().map(|cause| cause.text.as_str()));
         if let Some((_, step)) = messages.find_map(split_off_step) {
             return step;
         }
@@ -140,7 +154,10 @@ impl Summary {
         }
         if causes.iter().any(|cause| names_spec_field(&cause.text)) {
             let command = format!("kubectl edit etcd {} -n {namespace}", self.name);
-            return NextStep { purpose: "correct the field that is named above".to_owned(), command };
+            return NextStep {
+                purpose: "correct the field that is named above".to_owned(),
+                command,
+            };
         }
 
         let pods = format!("-n {namespace} -l app.kubernetes.io/part-of={}", self.name);
@@ -148,19 +165,26 @@ impl Summary {
             let command = format!("kubectl logs {pods} -c etcd --prefix --tail 30");
             return NextStep { purpose: "read the members' logs".to_owned(), command };
         }
-        NextStep { purpose: "check the pods".to_owned(), command: format!("kubectl describe pods {pods}") }
+        NextStep {
+            purpose: "check the pods".to_owned(),
+            command: format!("kubectl describe pods {pods}"),
+        }
     }
 
     /// Returns the section of the manual with all steps.
     fn page(&self, outage: &OwnedCondition) -> Option<String> {
-        let steps_for = |reason: &str| explanations().find(|explanation| explanation.id == reason)?.steps;
+        let steps_for =
+            |reason: &str| explanations().find(|explanation| explanation.id == reason)?.steps;
         // The steps for any other outage may end the pod that keeps the volume.
-        if let Some(deleted) = self.conditions.iter().find(|condition| condition.reason == "ClaimDeleted") {
+        if let Some(deleted) =
+            self.conditions.iter().find(|condition| condition.reason == "ClaimDeleted")
+        {
             return steps_for(&deleted.reason);
         }
 
-        let disaster =
-            DISASTERS.iter().find(|(kind, _)| self.recommendations.iter().any(|advice| advice.kind == *kind));
+        let disaster = DISASTERS
+            .iter()
+            .find(|(kind, _)| self.recommendations.iter().any(|advice| advice.kind == *kind));
         match disaster {
             Some((_, page)) => Some((*page).to_owned()),
             None => steps_for(&outage.reason),
@@ -188,7 +212,8 @@ impl OutageCause {
 }
 
 fn is_cause_of_outage(condition: &OwnedCondition) -> bool {
-    let can_stop_cluster = ["Writable", "TLSReady", MEMBERS_AGREE].contains(&condition.kind.as_str());
+    let can_stop_cluster =
+        ["Writable", "TLSReady", MEMBERS_AGREE].contains(&condition.kind.as_str());
     condition.reason == "ClaimDeleted" || (can_stop_cluster && condition.is_bad())
 }
 
@@ -197,7 +222,8 @@ fn is_failed_mount(event: &Event, pod: &str) -> bool {
         && ["FailedMount", "FailedAttachVolume"].contains(&event.reason.as_str())
 }
 
-/// Breaks a line at spaces. Of more than `most` lines, the middle lines are left out, since a remedy comes last.
+/// Breaks a line at spaces. Of more than `most` lines, the middle lines are left out, since a
+/// remedy comes last.
 fn wrap(long: &Line, most: usize) -> Vec<Line> {
     let options = Options::new(WIDTH - 2)
         .initial_indent("  ")

@@ -57,22 +57,29 @@ impl Row {
         let status = &etcd.status;
         let phase = status.phase.clone().unwrap_or_default();
         let is_bad = |condition: &&OwnedCondition| condition.is_bad();
-        let outage = ["Ready", "Writable"].into_iter().filter_map(|kind| status.condition(kind)).find(is_bad);
+        let outage = ["Ready", "Writable"]
+            .into_iter()
+            .filter_map(|kind| status.condition(kind))
+            .find(is_bad);
 
         // An error says more than that the controller is at work.
-        let is_telling =
-            |condition: &&OwnedCondition| condition.kind != "Reconciling" || status.last_errors.is_empty();
+        let is_telling = |condition: &&OwnedCondition| {
+            condition.kind != "Reconciling" || status.last_errors.is_empty()
+        };
         let bad = outage.or_else(|| status.conditions.iter().filter(is_telling).find(is_bad));
+        let problem = bad
+            .map(|condition| format!("{}: {}", condition.kind, without_hint(&condition.message)));
         let problem =
-            bad.map(|condition| format!("{}: {}", condition.kind, without_hint(&condition.message)));
-        let problem = problem.or_else(|| status.last_errors.first().map(|error| error.description.clone()));
+            problem.or_else(|| status.last_errors.first().map(|error| error.description.clone()));
 
         let is_current = status.observed_generation == Some(etcd.generation);
         let is_hindered = !status.last_errors.is_empty() || status.is_true("Stalled");
         let level = match phase.as_str() {
             "" | "Unmanaged" => Level::Unknown,
             "Hibernated" if is_current && status.last_errors.is_empty() => Level::Hibernated,
-            "Bootstrapping" | "Joining" | "Hibernating" | "Hibernated" | "Deleting" if !is_hindered => {
+            "Bootstrapping" | "Joining" | "Hibernating" | "Hibernated" | "Deleting"
+                if !is_hindered =>
+            {
                 Level::Changing
             }
             _ if outage.is_some() => Level::Down,
@@ -99,7 +106,8 @@ impl Row {
     }
 }
 
-/// Puts the troubled rows first. In a namespace without a controller, nothing counts as being in order.
+/// Puts the troubled rows first. In a namespace without a controller, nothing counts as being in
+/// order.
 pub(crate) fn ranked(
     rows: impl IntoIterator<Item = Row>,
     absence: impl Fn(&str) -> Option<LastError>,
@@ -120,7 +128,8 @@ pub(crate) fn ranked(
 
 /// Keeps the sentences and clauses that fit into a row.
 fn abridge(problem: &str) -> String {
-    let ends = [". ", "; "].into_iter().flat_map(|mark| problem.match_indices(mark)).map(|(at, _)| at);
+    let ends =
+        [". ", "; "].into_iter().flat_map(|mark| problem.match_indices(mark)).map(|(at, _)| at);
     let end = ends.chain([problem.len()]).filter(|end| *end <= PROBLEM_MAX).max();
     shortened(end.and_then(|end| problem.get(..end)).unwrap_or(problem), PROBLEM_MAX)
 }
@@ -129,16 +138,29 @@ fn abridge(problem: &str) -> String {
 pub(crate) fn table(rows: &[Row]) -> Vec<Line> {
     let headings = ["NAMESPACE", "NAME", "STATE", "PHASE", "READY", "PROBLEM"].map(str::to_owned);
     let cells = rows.iter().map(|row| {
-        [&row.namespace, &row.name, &format!("{:?}", row.level), &row.phase, &row.ready, &row.problem]
-            .map(|text| escaped(text))
+        [
+            &row.namespace,
+            &row.name,
+            &format!("{:?}", row.level),
+            &row.phase,
+            &row.ready,
+            &row.problem,
+        ]
+        .map(|text| escaped(text))
     });
-    let texts = aligned(&[headings].into_iter().chain(cells).map(Vec::from).collect::<Vec<_>>(), &[]);
+    let texts =
+        aligned(&[headings].into_iter().chain(cells).map(Vec::from).collect::<Vec<_>>(), &[]);
     let marks = rows.iter().map(|row| match row.level {
         Level::Down | Level::Degraded => Mark::Bad,
         Level::Unknown | Level::Changing => Mark::Waiting,
         Level::Healthy | Level::Hibernated => Mark::Plain,
     });
-    [Mark::Title].into_iter().chain(marks).zip(texts).map(|(mark, text)| Line { mark, text }).collect()
+    [Mark::Title]
+        .into_iter()
+        .chain(marks)
+        .zip(texts)
+        .map(|(mark, text)| Line { mark, text })
+        .collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,9 @@ use super::members::{self, Member, Votes};
 use super::message_compat::without_hint;
 use crate::controller::observe::Pod;
 use crate::controller::{self, Etcd};
-use crate::etcd::{Autoscaled, FormerCluster, LastError, Operation, OwnedCondition, Recommendation, Upgrade};
+use crate::etcd::{
+    Autoscaled, FormerCluster, LastError, Operation, OwnedCondition, Recommendation, Upgrade,
+};
 
 /// The condition that only repeats what the lines of the members show.
 const ALL_MEMBERS_READY: &str = "AllMembersReady";
@@ -46,9 +48,11 @@ pub(crate) struct Summary {
     pub(crate) errors: Vec<LastError>,
     /// What a person should do to prevent harm, one sentence each.
     pub(crate) advice: Vec<String>,
-    /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events can't be listed.
+    /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events
+    /// can't be listed.
     pub(crate) events: Option<Vec<Event>>,
-    /// How many more voters the cluster can lose, if all unseen voters are healthy. `None` unless the cluster has a quorum.
+    /// How many more voters the cluster can lose, if all unseen voters are healthy. `None` unless
+    /// the cluster has a quorum.
     pub(crate) may_fail: Option<usize>,
     /// The conditions that show a problem.
     pub(crate) problems: Vec<OwnedCondition>,
@@ -115,7 +119,11 @@ impl Summary {
                 .filter(Votes::prove_quorum)
                 .map(|votes| votes.ready + votes.unseen - votes.needed),
             operations: status.operations,
-            former_clusters: status.former_clusters.into_iter().filter(|former| !former.discarded).collect(),
+            former_clusters: status
+                .former_clusters
+                .into_iter()
+                .filter(|former| !former.discarded)
+                .collect(),
             recommendations,
             autoscaling: status.autoscaling,
             upgrade: status.upgrade,
@@ -131,13 +139,18 @@ fn find_outage<'e>(etcd: &'e Etcd, pods: &[Pod]) -> Option<&'e OwnedCondition> {
         "NotReported" => pods.iter().all(|pod| !pod.is_ready),
         _ => false,
     };
-    if is_down { Some(ready) } else { etcd.status.condition("Writable").filter(|writable| writable.is_bad()) }
+    if is_down {
+        Some(ready)
+    } else {
+        etcd.status.condition("Writable").filter(|writable| writable.is_bad())
+    }
 }
 
 /// Lists the conditions with a problem. What members wait for is shown with the members.
 pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = OwnedCondition> {
     let bad = conditions.iter().filter(|condition| {
-        condition.is_bad() && (condition.kind != ALL_MEMBERS_READY || condition.reason == PARTITIONED)
+        condition.is_bad()
+            && (condition.kind != ALL_MEMBERS_READY || condition.reason == PARTITIONED)
     });
     bad.map(|condition| OwnedCondition {
         message: without_hint(&condition.message).to_owned(),
@@ -145,7 +158,8 @@ pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = Ow
     })
 }
 
-/// Returns the recommendations in the status. A controller of an earlier release writes no recommendations, so the reports are the fallback.
+/// Returns the recommendations in the status. A controller of an earlier release writes no
+/// recommendations, so the reports are the fallback.
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod]) -> Vec<Recommendation> {
     if etcd.status.recommendations.is_empty() {
         return controller::recommendations(etcd, pods, Timestamp::now());

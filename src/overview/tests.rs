@@ -8,14 +8,27 @@ use serde_json::{Value, json};
 use super::*;
 use crate::controller::{Etcd, Pod};
 use crate::member::{
-    ClusterId, Expiring, Listed, MEMBER_REPORT, MemberId, Progress, Report, Role, WaitReason, Waiting,
+    ClusterId, Expiring, Listed, MEMBER_REPORT, MemberId, Progress, Report, Role, WaitReason,
+    Waiting,
 };
 
 const STARTED: &str = "2026-11-29T20:00:00Z";
 
 fn joining() -> Etcd {
-    let source = json!({"members": [{"name": "src-0", "peerURLs": ["http://src-0:2380"]}], "clientEndpoints": ["http://src-0:2379"]});
-    let condition = |kind: &str, status: &str, message: &str| json!({"type": kind, "status": status, "reason": "R", "message": message, "lastTransitionTime": STARTED, "lastUpdateTime": STARTED});
+    let source = json!({
+        "members": [{"name": "src-0", "peerURLs": ["http://src-0:2380"]}],
+        "clientEndpoints": ["http://src-0:2379"]
+    });
+    let condition = |kind: &str, status: &str, message: &str| {
+        json!({
+            "type": kind,
+            "status": status,
+            "reason": "R",
+            "message": message,
+            "lastTransitionTime": STARTED,
+            "lastUpdateTime": STARTED
+        })
+    };
     let object = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
         "metadata": {"name": "c2", "namespace": "shop", "uid": "uid-1", "generation": 3},
@@ -27,7 +40,11 @@ fn joining() -> Etcd {
                 condition("Ready", "True", "well"),
                 condition("BootstrappedWithExistingCluster", "False", "1/2 joined"),
             ],
-            "lastErrors": [{"code": "ERR_X", "description": "broken \u{1b}[31m", "observedAt": STARTED}],
+            "lastErrors": [{
+                "code": "ERR_X",
+                "description": "broken \u{1b}[31m",
+                "observedAt": STARTED
+            }],
         },
     });
     Etcd::read(&serde_json::from_value(object).unwrap()).unwrap()
@@ -56,12 +73,25 @@ fn report(ordinal: u64, role: Role) -> Report {
 }
 
 fn pod(ordinal: u64, report: &Report, ready: bool) -> Pod {
-    let running = json!({"name": "etcd", "ready": ready, "restartCount": 0, "image": "", "imageID": "", "state": {"running": {"startedAt": STARTED}}});
+    let running = json!({
+        "name": "etcd",
+        "ready": ready,
+        "restartCount": 0,
+        "image": "",
+        "imageID": "",
+        "state": {"running": {"startedAt": STARTED}}
+    });
     let pod: Value = json!({
         "metadata": {
             "name": format!("c2-{ordinal}"), "uid": "p", "resourceVersion": "1",
             "annotations": {MEMBER_REPORT: report.annotation().unwrap()},
-            "ownerReferences": [{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "c2", "uid": "set", "controller": true}],
+            "ownerReferences": [{
+                "apiVersion": "apps/v1",
+                "kind": "StatefulSet",
+                "name": "c2",
+                "uid": "set",
+                "controller": true
+            }],
         },
         "status": {
             "conditions": [{"type": "Ready", "status": if ready { "True" } else { "False" }}],
@@ -92,7 +122,17 @@ fn half_joined() -> Vec<Pod> {
 }
 
 fn events() -> Vec<KubernetesEvent> {
-    let event = |time: &str, reason: &str, series: Value| json!({"metadata": {"name": reason}, "eventTime": time, "reason": reason, "note": "told", "type": "Normal", "series": series, "regarding": {"kind": "Etcd", "name": "c2"}});
+    let event = |time: &str, reason: &str, series: Value| {
+        json!({
+            "metadata": {"name": reason},
+            "eventTime": time,
+            "reason": reason,
+            "note": "told",
+            "type": "Normal",
+            "series": series,
+            "regarding": {"kind": "Etcd", "name": "c2"}
+        })
+    };
     let all = json!([
         event("2026-11-29T20:00:09.000000Z", "Later", Value::Null),
         event(
@@ -103,8 +143,11 @@ fn events() -> Vec<KubernetesEvent> {
         event("2026-11-29T20:00:02.000000Z", "Earlier", Value::Null),
         // The kubelet sets the deprecated fields.
         {"metadata": {"name": "c2-1"}, "eventTime": null, "reason": "FailedMount", "note": "secret \"tls\" not found",
-            "type": "Warning", "deprecatedCount": 7, "deprecatedFirstTimestamp": "2026-11-29T20:00:00Z",
-            "deprecatedLastTimestamp": "2026-11-29T20:00:59Z", "regarding": {"kind": "Pod", "name": "c2-1"}},
+            "type": "Warning",
+            "deprecatedCount": 7,
+            "deprecatedFirstTimestamp": "2026-11-29T20:00:00Z",
+            "deprecatedLastTimestamp": "2026-11-29T20:00:59Z",
+            "regarding": {"kind": "Pod", "name": "c2-1"}},
     ]);
     serde_json::from_value(all).unwrap()
 }
@@ -137,7 +180,9 @@ fn unreported_members_have_no_role() {
 
     let names: Vec<&str> = overview.members.iter().map(|member| member.name.as_str()).collect();
     assert_eq!(names, ["c2-0", "c2-1", "src-0"]);
-    assert!(overview.members.iter().all(|member| member.role.is_none() && member.ready != Some(true)));
+    assert!(
+        overview.members.iter().all(|member| member.role.is_none() && member.ready != Some(true))
+    );
     assert!(shown(&overview, Ages::Without).contains("does the controller run"));
 }
 
@@ -156,13 +201,20 @@ fn votes_exclude_learners() {
 fn quorum_is_shown_only_if_proved() {
     let votes_line = |report: &Report| {
         let overview = Overview::of(&joining(), &[pod(0, report, true)], None);
-        lines(&overview, Ages::Without).into_iter().find(|line| line.text.starts_with("votes")).unwrap().text
+        lines(&overview, Ages::Without)
+            .into_iter()
+            .find(|line| line.text.starts_with("votes"))
+            .unwrap()
+            .text
     };
     let sound = report(0, Role::Leader);
     assert!(votes_line(&sound).ends_with("; there is quorum"));
 
-    let waiting =
-        Waiting { why: WaitReason::Unhealthy, message: "no leader".to_owned(), since: STARTED.to_owned() };
+    let waiting = Waiting {
+        why: WaitReason::Unhealthy,
+        message: "no leader".to_owned(),
+        since: STARTED.to_owned(),
+    };
     let without_leader = Report { waiting: Some(waiting), ..sound.clone() };
     assert!(votes_line(&without_leader).ends_with("no member here proves that there is quorum"));
 
@@ -174,13 +226,17 @@ fn quorum_is_shown_only_if_proved() {
 
 #[test]
 fn report_from_before_an_outage_proves_no_quorum() {
-    let waiting =
-        Waiting { why: WaitReason::Unhealthy, message: "no leader".to_owned(), since: STARTED.to_owned() };
+    let waiting = Waiting {
+        why: WaitReason::Unhealthy,
+        message: "no leader".to_owned(),
+        since: STARTED.to_owned(),
+    };
     let survivor = Report { waiting: Some(waiting), ..report(0, Role::Voter) };
     for has_noticed in [false, true] {
         let mut other = report(1, Role::Leader);
         other.members[0].unhealthy = has_noticed;
-        let overview = Overview::of(&joining(), &[pod(0, &survivor, true), pod(1, &other, true)], None);
+        let overview =
+            Overview::of(&joining(), &[pod(0, &survivor, true), pod(1, &other, true)], None);
         assert_eq!(overview.votes.unwrap().prove_quorum(), has_noticed);
         assert_eq!(shown(&overview, Ages::Without).contains("c2-1 may be down"), !has_noticed);
     }
@@ -190,12 +246,14 @@ fn report_from_before_an_outage_proves_no_quorum() {
 fn advice_names_what_will_do_harm() {
     let mut report = report(0, Role::Leader);
     report.quota_used = Some(85);
-    report.expiring = Some(Expiring { file: "/tls.crt".to_owned(), at: "2027-01-01T00:00:00Z".to_owned() });
+    report.expiring =
+        Some(Expiring { file: "/tls.crt".to_owned(), at: "2027-01-01T00:00:00Z".to_owned() });
     let mut etcd = joining();
     etcd.status.join = Some("joined".to_owned());
 
     let text = shown(&Overview::of(&etcd, &[pod(0, &report, true)], None), Ages::Without);
-    for expected in ["of c2-0 is valid until 2027-01-01T00:00:00Z (/tls.crt)", "c2-0 uses 85 % of its quota"]
+    for expected in
+        ["of c2-0 is valid until 2027-01-01T00:00:00Z (/tls.crt)", "c2-0 uses 85 % of its quota"]
     {
         assert!(text.contains(expected), "{expected}: {text}");
     }
@@ -222,7 +280,8 @@ fn advice_names_what_will_do_harm() {
 #[test]
 fn rejoined_member_counts_once_despite_a_stale_leader() {
     let (mut leader, mut rejoined) = (report(0, Role::Leader), report(1, Role::Voter));
-    leader.members[1] = Listed { id: MemberId(5), name: "c2-1".to_owned(), learner: false, unhealthy: true };
+    leader.members[1] =
+        Listed { id: MemberId(5), name: "c2-1".to_owned(), learner: false, unhealthy: true };
     rejoined.members[1].learner = false;
     let pods = [pod(0, &leader, true), pod(1, &rejoined, true)];
     let votes = Overview::of(&joining(), &pods, None).votes.unwrap();

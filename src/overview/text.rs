@@ -47,7 +47,8 @@ pub enum Mark {
     Waiting,
 }
 
-/// Whether ages are shown next to times. With ages, the text of an unchanged Etcd changes all the time.
+/// Whether ages are shown next to times. With ages, the text of an unchanged Etcd changes all the
+/// time.
 #[derive(Clone, Copy, Debug)]
 pub enum Ages {
     /// Only times.
@@ -83,7 +84,11 @@ fn former_cluster_line(former: &FormerCluster) -> Line {
 }
 
 pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line> {
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(&line(Mark::Plain, ""))
+    parts
+        .into_iter()
+        .filter(|part| !part.is_empty())
+        .collect::<Vec<_>>()
+        .join(&line(Mark::Plain, ""))
 }
 
 pub(super) fn line(mark: Mark, text: impl Into<String>) -> Line {
@@ -99,9 +104,13 @@ fn head(summary: &Summary) -> Vec<Line> {
     let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
     let join = summary.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
     let is_false = |kind: &str| {
-        summary.conditions.iter().any(|condition| condition.kind == kind && condition.status == "False")
+        summary
+            .conditions
+            .iter()
+            .any(|condition| condition.kind == kind && condition.status == "False")
     };
-    let has_reason = |reason: &str| summary.conditions.iter().any(|condition| condition.reason == reason);
+    let has_reason =
+        |reason: &str| summary.conditions.iter().any(|condition| condition.reason == reason);
     let outage = match phase.as_str() {
         "Running" if is_false("Ready") => ", but down",
         _ if has_reason("QuorumLost") && has_reason("DataLost") => ", but down",
@@ -118,7 +127,8 @@ fn head(summary: &Summary) -> Vec<Line> {
     if summary.phase.is_none() {
         lines.push(line(
             Mark::Bad,
-            "no status yet: does the controller run? See etcd-warden explain docs/no-progress.md#the-controller-does-nothing",
+            "no status yet: does the controller run? See etcd-warden explain \
+             docs/no-progress.md#the-controller-does-nothing",
         ));
     } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));
@@ -153,7 +163,10 @@ pub(super) fn votes(votes: Votes) -> Line {
     let down = if down > 0 { format!(", not answering: {down}") } else { String::new() };
     let unseen = if unseen > 0 { format!(", not seen from here: {unseen}") } else { String::new() };
     let all = counted(voters, "voter");
-    line(mark, format!("votes    {all}, {needed} needed; ready here: {ready}{down}{unseen}; {proof}"))
+    line(
+        mark,
+        format!("votes    {all}, {needed} needed; ready here: {ready}{down}{unseen}; {proof}"),
+    )
 }
 
 const HEADINGS: [&str; 6] = ["MEMBER", "OF", "ROLE", "READY", "ETCD", "ID"];
@@ -192,7 +205,8 @@ fn row(member: &Member) -> [String; 6] {
         Role::Leader => "leader",
     });
     let ready = member.ready.map(|ready| if ready { "yes" } else { "no" });
-    let name = if member.name.is_empty() { "(never started)".to_owned() } else { clean(&member.name) };
+    let name =
+        if member.name.is_empty() { "(never started)".to_owned() } else { clean(&member.name) };
 
     [
         name,
@@ -204,7 +218,8 @@ fn row(member: &Member) -> [String; 6] {
     ]
 }
 
-/// Returns the lines below a member's row. Each line has the member's name, because a new line may be shown alone.
+/// Returns the lines below a member's row. Each line has the member's name, because a new line may
+/// be shown alone.
 fn details(member: &Member, ages: Ages) -> Vec<Line> {
     let waiting = member.waiting.as_ref().map(|waiting| {
         let since = if waiting.since.is_empty() {
@@ -215,7 +230,8 @@ fn details(member: &Member, ages: Ages) -> Vec<Line> {
         format!("{} waits{since}: {} [{:?}]", member.name, clean(&waiting.message), waiting.why)
     });
 
-    let progress = member.progress.map(|behind| format!("{} is at {}", member.name, progress(behind)));
+    let progress =
+        member.progress.map(|behind| format!("{} is at {}", member.name, progress(behind)));
     let details = [member.trouble.as_deref().map(clean), waiting, progress];
     details.into_iter().flatten().map(|text| line(Mark::Waiting, format!("  {text}"))).collect()
 }
@@ -260,10 +276,16 @@ pub(super) fn operation(operation: &Operation, ages: Ages) -> Line {
         Some(State::Failed | State::Rejected) => Mark::Bad,
         Some(State::Succeeded | State::Cancelled) | None => Mark::Plain,
     };
-    let time =
-        operation.ended_at.as_ref().or(operation.started_at.as_ref()).unwrap_or(&operation.requested_at);
-    let deadline =
-        operation.deadline.as_ref().map(|time| format!(", deadline {}", clean(time))).unwrap_or_default();
+    let time = operation
+        .ended_at
+        .as_ref()
+        .or(operation.started_at.as_ref())
+        .unwrap_or(&operation.requested_at);
+    let deadline = operation
+        .deadline
+        .as_ref()
+        .map(|time| format!(", deadline {}", clean(time)))
+        .unwrap_or_default();
     let [title, state, message] =
         [&operation.title(), &operation.state, &operation.message].map(|text| clean(text));
     line(mark, format!("  {title} {state} since {}{deadline}: {message}", since(time, ages)))
@@ -273,25 +295,29 @@ fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
     let mut shown: Vec<OwnedCondition> = Vec::new();
     let bad = problems(&summary.conditions).map(|mut condition| {
         for earlier in shown.iter().filter(|earlier| earlier.message.len() > REPEATED_MAX) {
-            condition.message = condition.message.replace(&earlier.message, &format!("see {}", earlier.kind));
+            condition.message =
+                condition.message.replace(&earlier.message, &format!("see {}", earlier.kind));
         }
 
         shown.push(condition.clone());
         let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = &condition;
         let since = since(last_transition_time, ages);
-        let [kind, status, reason, message] = [kind, status, reason, message].map(|text| clean(text));
+        let [kind, status, reason, message] =
+            [kind, status, reason, message].map(|text| clean(text));
         line(Mark::Bad, format!("  {kind} is {status} since {since}, {reason}: {message}"))
     });
     titled("conditions that aren't as they should be", bad)
 }
 
-/// Names the section of the manual for each condition with a problem, the conditions of an outage first.
+/// Names the section of the manual for each condition with a problem, the conditions of an outage
+/// first.
 fn steps(summary: &Summary) -> Vec<Line> {
     let mut lines = Vec::new();
     for Explanation { id, conditions, steps, .. } in explanations() {
         let mut bad = summary.conditions.iter().filter(|condition| condition.is_bad());
-        let applies =
-            bad.any(|condition| condition.reason == id && conditions.contains(&condition.kind.as_str()));
+        let applies = bad.any(|condition| {
+            condition.reason == id && conditions.contains(&condition.kind.as_str())
+        });
         if applies && let Some(steps) = steps {
             lines.push(line(Mark::Plain, format!("  {id}: etcd-warden explain {steps}")));
         }
@@ -302,7 +328,10 @@ fn steps(summary: &Summary) -> Vec<Line> {
 pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
     let errors = summary.errors.iter().map(|error| {
         let since = since(&error.observed_at, ages);
-        line(Mark::Bad, format!("  {} since {since}: {}", clean(&error.code), clean(&error.description)))
+        line(
+            Mark::Bad,
+            format!("  {} since {since}: {}", clean(&error.code), clean(&error.description)),
+        )
     });
     titled("errors", errors)
 }
@@ -312,11 +341,13 @@ fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
     let mut lines = Vec::new();
     for (at, text) in summary.advice.iter().enumerate() {
         let parts = summary.recommendations.get(at);
-        let disaster = parts.and_then(|parts| DISASTERS.iter().find(|(kind, _)| *kind == parts.kind));
+        let disaster =
+            parts.and_then(|parts| DISASTERS.iter().find(|(kind, _)| *kind == parts.kind));
         if disaster.is_some() == about_disaster {
             lines.push(line(Mark::Waiting, format!("  {}", clean(text))));
             let command = parts.map(|parts| format!("    {}", escaped(&parts.command)));
-            let steps = disaster.map(|(_, page)| format!("  all steps: etcd-warden explain {page}"));
+            let steps =
+                disaster.map(|(_, page)| format!("  all steps: etcd-warden explain {page}"));
             lines.extend(command.into_iter().chain(steps).map(|text| line(Mark::Plain, text)));
         }
     }
@@ -335,7 +366,11 @@ fn event_line(event: &Event, ages: Ages) -> Line {
     let mark = if event.kind == "Warning" { Mark::Bad } else { Mark::Plain };
     let often = if event.count > 1 { format!(" ({} times)", event.count) } else { String::new() };
     // An event about the Etcd itself doesn't need the Etcd's name.
-    let name = if event.object.starts_with("etcd/") { "" } else { &format!(" of {}", clean(&event.object)) };
+    let name = if event.object.starts_with("etcd/") {
+        ""
+    } else {
+        &format!(" of {}", clean(&event.object))
+    };
     let reason = clean(&event.reason);
     let message = clean(&event.message);
     line(mark, format!("  {} {reason}{name}{often}: {message}", since(&event.time, ages)))
@@ -343,7 +378,11 @@ fn event_line(event: &Event, ages: Ages) -> Line {
 
 pub(super) fn titled(title: &str, lines: impl IntoIterator<Item = Line>) -> Vec<Line> {
     let lines: Vec<Line> = lines.into_iter().collect();
-    if lines.is_empty() { lines } else { [line(Mark::Title, title)].into_iter().chain(lines).collect() }
+    if lines.is_empty() {
+        lines
+    } else {
+        [line(Mark::Title, title)].into_iter().chain(lines).collect()
+    }
 }
 
 #[cfg(test)]
@@ -352,7 +391,9 @@ mod tests {
 
     #[test]
     fn spans_are_for_people() {
-        for (seconds, shown) in [(0, "0s"), (59, "59s"), (61, "1m1s"), (3600, "1h0m"), (90_000, "1d1h")] {
+        for (seconds, shown) in
+            [(0, "0s"), (59, "59s"), (61, "1m1s"), (3600, "1h0m"), (90_000, "1d1h")]
+        {
             assert_eq!(span(seconds), shown);
         }
     }

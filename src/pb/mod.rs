@@ -1,5 +1,5 @@
-//! Protobuf messages: etcd's API with the clients of its services, its log, and the log in backups. Generated from `proto/` by
-//! `cargo run --manifest-path proto/generator/Cargo.toml`.
+//! Protobuf messages: etcd's API with the clients of its services, its log, and the log in backups.
+//! Generated from `proto/` by `cargo run --manifest-path proto/generator/Cargo.toml`.
 
 /// etcd's API.
 #[allow(

@@ -1,6 +1,7 @@
 //! Checks a certificate, the private key and the trusted CAs before a member gets the certificate.
 //!
-//! Only what etcd would reject, too, counts as a fault: rustls is stricter about the form of certificates than Go.
+//! Only what etcd would reject, too, counts as a fault: rustls is stricter about the form of
+//! certificates than Go.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,9 +52,13 @@ impl Pair<'_> {
     pub(crate) fn check_client(self, now: Timestamp) -> Result<(), Flaw> {
         let (leaf, intermediates) = self.parse_chain(now)?;
         let verifier =
-            WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::new(default_provider())).build();
-        let checked =
-            verifier.map_err(|_| Flaw::Untrusted)?.verify_client_cert(&leaf, &intermediates, unix_time(now));
+            WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::new(default_provider()))
+                .build();
+        let checked = verifier.map_err(|_| Flaw::Untrusted)?.verify_client_cert(
+            &leaf,
+            &intermediates,
+            unix_time(now),
+        );
         classify_error(checked.err(), "clientAuth", "")
     }
 
@@ -61,13 +66,16 @@ impl Pair<'_> {
     pub(crate) fn check_server(self, hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
         let (leaf, intermediates) = self.parse_chain(now)?;
         let verifier =
-            WebPkiServerVerifier::builder_with_provider(self.roots(), Arc::new(default_provider())).build();
+            WebPkiServerVerifier::builder_with_provider(self.roots(), Arc::new(default_provider()))
+                .build();
         let verifier = verifier.map_err(|_| Flaw::Untrusted)?;
 
         let checked = hosts.iter().filter_map(|host| {
             let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok()?;
             Some(classify_error(
-                verifier.verify_server_cert(&leaf, &intermediates, &name, &[], unix_time(now)).err(),
+                verifier
+                    .verify_server_cert(&leaf, &intermediates, &name, &[], unix_time(now))
+                    .err(),
                 "serverAuth",
                 host,
             ))
@@ -78,10 +86,12 @@ impl Pair<'_> {
     /// Returns the certificate's subject alternative names.
     pub(crate) fn hosts(self) -> Vec<String> {
         let leaf = CertificateDer::from_pem_slice(self.certificate).ok();
-        leaf.and_then(|leaf| Some(inspect::alternative_names(&inspect::parse(&leaf)?))).unwrap_or_default()
+        leaf.and_then(|leaf| Some(inspect::alternative_names(&inspect::parse(&leaf)?)))
+            .unwrap_or_default()
     }
 
-    /// Returns the leaf certificate and the intermediates, if the leaf matches the key and is valid now.
+    /// Returns the leaf certificate and the intermediates, if the leaf matches the key and is valid
+    /// now.
     fn parse_chain(
         self,
         now: Timestamp,

@@ -1,7 +1,8 @@
 //! The CA of an etcd cluster's peers or clients, and the certificates that the CA issues.
 //!
-//! A CA cross-signs the next CA. Certificates carry that link in the chain, so a client that only trusts the former CA accepts
-//! the new certificates, and no order has to be kept between members and clients.
+//! A CA cross-signs the next CA. Certificates carry that link in the chain, so a client that only
+//! trusts the former CA accepts the new certificates, and no order has to be kept between members
+//! and clients.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -41,7 +42,8 @@ pub(crate) struct Subject {
 }
 
 impl Authority {
-    /// Creates a CA that also trusts `former`. A predecessor that hasn't expired cross-signs the new CA.
+    /// Creates a CA that also trusts `former`. A predecessor that hasn't expired cross-signs the
+    /// new CA.
     pub(crate) fn create(
         title: &str,
         former: &str,
@@ -78,7 +80,9 @@ impl Authority {
     /// Whether the CA's key matches the CA's certificate.
     pub(crate) fn is_usable(&self) -> bool {
         let key = KeyPair::from_pem(&self.key).map(Zeroizing::new);
-        key.is_ok_and(|key| parse_pem(&self.certificate).is_some_and(|der| inspect::has_key(&der, &key)))
+        key.is_ok_and(|key| {
+            parse_pem(&self.certificate).is_some_and(|der| inspect::has_key(&der, &key))
+        })
     }
 
     /// Returns the CA bundle: this CA and the former CAs.
@@ -100,7 +104,8 @@ impl Authority {
         read_period(&self.certificate).is_some_and(|(created, _)| created >= time.as_second())
     }
 
-    /// Whether the CA needs a successor: after two thirds of the actual or the wanted lifetime, whichever is shorter.
+    /// Whether the CA needs a successor: after two thirds of the actual or the wanted lifetime,
+    /// whichever is shorter.
     pub(crate) fn is_due(&self, now: Timestamp, life: Duration) -> bool {
         age_and_life(&self.certificate, now, life).is_none_or(|(age, life)| 3 * age >= 2 * life)
     }
@@ -110,7 +115,8 @@ impl Authority {
         issuer(self.certificate.as_bytes()) == issuer(certificate.as_bytes())
     }
 
-    /// Returns a new certificate chain and the private key. The certificate expires no later than this CA.
+    /// Returns a new certificate chain and the private key. The certificate expires no later than
+    /// this CA.
     pub(crate) fn issue(
         &self,
         subject: &Subject,
@@ -128,7 +134,8 @@ impl Authority {
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
 
-        // etcd also connects with a serving certificate: to the peers, and to itself for the JSON gateway.
+        // etcd also connects with a serving certificate: to the peers, and to itself for the JSON
+        // gateway.
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         if !subject.hosts.is_empty() {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
@@ -136,7 +143,11 @@ impl Authority {
         Ok((self.sign(&params, &key)? + &self.links, key.serialize_pem().into()))
     }
 
-    fn sign(&self, params: &rcgen::CertificateParams, key: &KeyPair) -> Result<String, rcgen::Error> {
+    fn sign(
+        &self,
+        params: &rcgen::CertificateParams,
+        key: &KeyPair,
+    ) -> Result<String, rcgen::Error> {
         let own = Zeroizing::new(KeyPair::from_pem(&self.key)?);
         Ok(params.signed_by(key, &Issuer::from_ca_cert_pem(&self.certificate, &*own)?)?.pem())
     }
@@ -148,13 +159,22 @@ impl Authority {
 }
 
 impl Subject {
-    /// Whether a certificate is valid for exactly this subject, and is in the first half of both the actual and the wanted lifetime.
+    /// Whether a certificate is valid for exactly this subject, and is in the first half of both
+    /// the actual and the wanted lifetime.
     pub(crate) fn is_served_by(&self, pair: Pair<'_>, now: Timestamp, life: Duration) -> bool {
         let certificate = String::from_utf8_lossy(pair.certificate);
-        let found: BTreeSet<String> =
-            parse_pem(&certificate).map(|der| names(&der)).unwrap_or_default().into_iter().collect();
-        let wanted: BTreeSet<String> =
-            self.hosts.iter().chain([&self.common_name]).filter(|name| !name.is_empty()).cloned().collect();
+        let found: BTreeSet<String> = parse_pem(&certificate)
+            .map(|der| names(&der))
+            .unwrap_or_default()
+            .into_iter()
+            .collect();
+        let wanted: BTreeSet<String> = self
+            .hosts
+            .iter()
+            .chain([&self.common_name])
+            .filter(|name| !name.is_empty())
+            .cloned()
+            .collect();
 
         found == wanted
             && age_and_life(&certificate, now, life).is_some_and(|(age, life)| 2 * age < life)
@@ -162,18 +182,22 @@ impl Subject {
     }
 }
 
-/// Lists the seconds since 1970 at which a certificate of a bundle becomes valid, is due with one of the wanted lives, has only
-/// `margin_seconds` left, or expires.
+/// Lists the seconds since 1970 at which a certificate of a bundle becomes valid, is due with one
+/// of the wanted lives, has only `margin_seconds` left, or expires.
 pub(crate) fn milestones(bundle: &[u8], lives: &[Duration], margin_seconds: i64) -> Vec<i64> {
     let mut all = Vec::new();
-    for valid in CertificateDer::pem_slice_iter(bundle).map_while(Result::ok).filter_map(|der| validity(&der))
+    for valid in CertificateDer::pem_slice_iter(bundle)
+        .map_while(Result::ok)
+        .filter_map(|der| validity(&der))
     {
         all.extend([valid.not_before, valid.not_after - margin_seconds, valid.not_after]);
         let created = valid.not_before.saturating_add_unsigned(BACKDATED.as_secs());
         for wanted in lives.iter().filter_map(|life| i64::try_from(life.as_secs()).ok()) {
             let life = wanted.min(valid.not_after - created);
             // A certificate, a CA, and a CA whose maintenance window hasn't opened.
-            all.extend([life / 2, 2 * life / 3, 2 * life / 3 + wanted / 6 + 1].map(|age| created + age));
+            all.extend(
+                [life / 2, 2 * life / 3, 2 * life / 3 + wanted / 6 + 1].map(|age| created + age),
+            );
         }
     }
 
@@ -190,7 +214,8 @@ fn read_period(pem: &str) -> Option<(i64, i64)> {
     Some((valid.not_before.saturating_add_unsigned(BACKDATED.as_secs()), valid.not_after))
 }
 
-/// Returns the age of a certificate, and the shorter of the actual and the wanted lifetime, in seconds.
+/// Returns the age of a certificate, and the shorter of the actual and the wanted lifetime, in
+/// seconds.
 fn age_and_life(pem: &str, now: Timestamp, life: Duration) -> Option<(i64, i64)> {
     let (created, end) = read_period(pem)?;
     Some((now.as_second() - created, (end - created).min(i64::try_from(life.as_secs()).ok()?)))
@@ -220,20 +245,33 @@ mod tests {
         }
     }
 
-    fn pair<'a>((certificate, key): &'a (String, Zeroizing<String>), authorities: &'a str) -> Pair<'a> {
-        Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: authorities.as_bytes() }
+    fn pair<'a>(
+        (certificate, key): &'a (String, Zeroizing<String>),
+        authorities: &'a str,
+    ) -> Pair<'a> {
+        Pair {
+            certificate: certificate.as_bytes(),
+            key: key.as_bytes(),
+            authorities: authorities.as_bytes(),
+        }
     }
 
     #[test]
     fn former_cas_accept_certificates_of_their_successors() {
         let first = Authority::create("CA", "", None, day(0), DAY * 30).unwrap();
-        let second = Authority::create("CA", &first.bundle(), Some(&first), day(20), DAY * 30).unwrap();
-        let third = Authority::create("CA", &second.bundle(), Some(&second), day(21), DAY * 30).unwrap();
+        let second =
+            Authority::create("CA", &first.bundle(), Some(&first), day(20), DAY * 30).unwrap();
+        let third =
+            Authority::create("CA", &second.bundle(), Some(&second), day(21), DAY * 30).unwrap();
         let issued = third.issue(&subject(&["a"]), day(21), DAY * 20).unwrap();
-        let check =
-            |ca: &Authority, now| pair(&issued, &ca.certificate).check_server(&["a".to_owned()], day(now));
+        let check = |ca: &Authority, now| {
+            pair(&issued, &ca.certificate).check_server(&["a".to_owned()], day(now))
+        };
         assert_eq!([&first, &second, &third].map(|ca| check(ca, 22)), [Ok(()), Ok(()), Ok(())]);
-        assert_eq!([&first, &second, &third].map(|ca| check(ca, 31)), [Err(Flaw::Untrusted), Ok(()), Ok(())]);
+        assert_eq!(
+            [&first, &second, &third].map(|ca| check(ca, 31)),
+            [Err(Flaw::Untrusted), Ok(()), Ok(())]
+        );
         assert_eq!(third.pruned(day(31)).former, second.certificate);
         assert!(third.has_signed(&issued.0));
         assert!(!second.has_signed(&issued.0));
@@ -241,7 +279,8 @@ mod tests {
 
     #[test]
     fn each_flaw_of_a_certificate_is_named() {
-        let [ca, other] = [(); 2].map(|()| Authority::create("CA", "", None, day(1), DAY * 30).unwrap());
+        let [ca, other] =
+            [(); 2].map(|()| Authority::create("CA", "", None, day(1), DAY * 30).unwrap());
         let [server, client] =
             [&["a"][..], &[]].map(|hosts| ca.issue(&subject(hosts), day(1), DAY * 9).unwrap());
         let good = pair(&server, &ca.certificate);

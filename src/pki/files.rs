@@ -28,7 +28,8 @@ pub enum Done {
     Made,
     /// The serving certificate had expired, and was renewed by the same CA.
     RenewedCertificate,
-    /// The CA had expired. The CA certificate and the serving certificate were renewed with the same keys.
+    /// The CA had expired. The CA certificate and the serving certificate were renewed with the
+    /// same keys.
     RenewedCa,
 }
 
@@ -36,7 +37,8 @@ pub enum Done {
 #[derive(Debug, thiserror::Error)]
 pub enum CertsError {
     /// A file or the directory can't be read, written or created.
-    #[error("can't {action} {path}: {cause}: fix its permissions, or give another directory with --certs-dir", path = .path.display())]
+    #[error("can't {action} {path}: {cause}: fix its permissions, or give another directory with \
+             --certs-dir", path = .path.display())]
     Unusable {
         /// `read` or `write`.
         action: &'static str,
@@ -46,13 +48,16 @@ pub enum CertsError {
         cause: io::Error,
     },
     /// This file is missing, but others of the four exist.
-    #[error("{path} is missing, the others of its set are there: put it back, or move ca.crt, ca.key, tls.crt and tls.key away to have all four made again", path = .path.display())]
+    #[error("{path} is missing, the others of its set are there: put it back, or move ca.crt, \
+             ca.key, tls.crt and tls.key away to have all four made again", path = .path.display())]
     Missing {
         /// The file.
         path: PathBuf,
     },
     /// The file doesn't belong to a set that etcd-warden made.
-    #[error("{path} {fault}: it is left as it is; serve it with --tls-cert and --tls-key, give another directory with --certs-dir, or move ca.crt, ca.key, tls.crt and tls.key away to have all four made again", path = .path.display())]
+    #[error("{path} {fault}: it is left as it is; serve it with --tls-cert and --tls-key, give \
+             another directory with --certs-dir, or move ca.crt, ca.key, tls.crt and tls.key away \
+             to have all four made again", path = .path.display())]
     Foreign {
         /// The file.
         path: PathBuf,
@@ -85,19 +90,22 @@ pub(super) fn read(path: &Path) -> Result<String, CertsError> {
     fs::read_to_string(path).map_err(|cause| unusable("read", path, cause))
 }
 
-/// Writes a new file next to `path`, with the given mode from the first byte on, and renames the complete file to `path`.
+/// Writes a new file next to `path`, with the given mode from the first byte on, and renames the
+/// complete file to `path`.
 pub(super) fn write(path: &Path, content: &str, mode: u32) -> Result<(), CertsError> {
     let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos();
     let new = path.with_extension(format!("new-{}-{nanos}", std::process::id()));
-    let written =
-        OpenOptions::new().write(true).create_new(true).mode(mode).open(&new).and_then(|mut file| {
+    let written = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new).and_then(
+        |mut file| {
             file.write_all(content.as_bytes())?;
             file.sync_all()?;
             fs::rename(&new, path)
-        });
+        },
+    );
 
     written.map_err(|cause| {
-        // An incomplete file is useless. If the removal fails, the first error is still the one to report.
+        // An incomplete file is useless. If the removal fails, the first error is still the one to
+        // report.
         let _ = fs::remove_file(&new);
         unusable("write", path, cause)
     })

@@ -1,4 +1,5 @@
-//! Checks existing files: whether etcd-warden made the files, and whether to renew the certificates.
+//! Checks existing files: whether etcd-warden made the files, and whether to renew the
+//! certificates.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -56,10 +57,15 @@ impl ExistingFiles {
     }
 }
 
-fn parse_certificate(path: &Path, pem: &str, name: &str) -> Result<CertificateDer<'static>, CertsError> {
+fn parse_certificate(
+    path: &Path,
+    pem: &str,
+    name: &str,
+) -> Result<CertificateDer<'static>, CertsError> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes());
     let der = der.map_err(|_| foreign(path, "holds no certificate"))?;
-    let parsed = inspect::parse(&der).ok_or_else(|| foreign(path, "holds no readable certificate"))?;
+    let parsed =
+        inspect::parse(&der).ok_or_else(|| foreign(path, "holds no readable certificate"))?;
     if !inspect::common_names(&parsed).iter().any(|found| found == name) {
         return Err(foreign(path, "was not made by etcd-warden"));
     }
@@ -71,11 +77,13 @@ fn read_key(
     certificate: &CertificateDer<'_>,
     fault: &'static str,
 ) -> Result<KeyPair, CertsError> {
-    let key = KeyPair::from_pem(&read(path)?).map_err(|_| foreign(path, "holds no readable private key"))?;
+    let key = KeyPair::from_pem(&read(path)?)
+        .map_err(|_| foreign(path, "holds no readable private key"))?;
     if inspect::has_key(certificate, &key) { Ok(key) } else { Err(foreign(path, fault)) }
 }
 
-/// Returns the validity of `leaf` after checking the signature by `ca`. Both certificates may have expired.
+/// Returns the validity of `leaf` after checking the signature by `ca`. Both certificates may have
+/// expired.
 fn check_chain(
     files: &Files,
     ca: &CertificateDer<'static>,
@@ -84,19 +92,29 @@ fn check_chain(
     let validity = validity_of(&files.certificate, leaf)?;
     let fault = || foreign(&files.certificate, "is not signed by ca.crt");
     let mut roots = RootCertStore::empty();
-    roots.add(ca.clone()).map_err(|_| foreign(&files.ca_certificate, "is no usable CA certificate"))?;
+    roots
+        .add(ca.clone())
+        .map_err(|_| foreign(&files.ca_certificate, "is no usable CA certificate"))?;
 
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
     let name = ServerName::try_from("localhost").map_err(|_| fault())?;
-    let signed =
-        verifier.map_err(|_| fault())?.verify_server_cert(leaf, &[], &name, &[], last_valid_time(validity));
+    let signed = verifier.map_err(|_| fault())?.verify_server_cert(
+        leaf,
+        &[],
+        &name,
+        &[],
+        last_valid_time(validity),
+    );
     signed.map(|_| validity).map_err(|_| fault())
 }
 
-// The check is about who signed the certificate, not about today's validity, and so uses the last valid second.
+// The check is about who signed the certificate, not about today's validity, and so uses the last
+// valid second.
 fn last_valid_time(validity: Validity) -> UnixTime {
-    UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(validity.not_after).unwrap_or_default()))
+    UnixTime::since_unix_epoch(Duration::from_secs(
+        u64::try_from(validity.not_after).unwrap_or_default(),
+    ))
 }
 
 fn validity_of(path: &Path, certificate: &CertificateDer<'_>) -> Result<Validity, CertsError> {

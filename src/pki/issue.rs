@@ -16,12 +16,14 @@ pub(super) const SERVER_NAME: &str = "etcd-warden local server";
 /// Common name that identifies a CA that etcd-warden stored in a Secret.
 pub(super) const MANAGED_CA_NAME: &str = "etcd-warden webhook CA";
 
-/// Certificates are valid from an hour before their creation, because the clients' clocks may be behind.
+/// Certificates are valid from an hour before their creation, because the clients' clocks may be
+/// behind.
 pub(super) const BACKDATED: Duration = Duration::from_hours(1);
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// The lifetime is long, because users who put the CA into a webhook configuration should not have to do so again soon.
+/// The lifetime is long, because users who put the CA into a webhook configuration should not have
+/// to do so again soon.
 const CA_LIFE: Duration = DAY.saturating_mul(3650);
 
 /// Clients reject serving certificates that are valid for much longer than a year.

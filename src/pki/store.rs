@@ -1,4 +1,5 @@
-//! Makes sure that a directory has four valid files. Overwrites only expired certificates made by etcd-warden.
+//! Makes sure that a directory has four valid files. Overwrites only expired certificates made by
+//! etcd-warden.
 
 use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
@@ -11,8 +12,8 @@ use super::files::{CertsError, Done, Files, unusable, write};
 use super::found::ExistingFiles;
 use super::issue;
 
-/// Makes sure that `directory` contains a CA and a serving certificate that are valid at `now`. Uses existing files
-/// again, and replaces only expired certificates made by etcd-warden.
+/// Makes sure that `directory` contains a CA and a serving certificate that are valid at `now`.
+/// Uses existing files again, and replaces only expired certificates made by etcd-warden.
 pub fn ensure(directory: &Path, now: SystemTime) -> Result<(Files, Done), CertsError> {
     make_directory(directory)?;
     // Two servers that start at the same time must not create two CAs.
@@ -53,7 +54,8 @@ fn create_files(files: &Files, now: SystemTime) -> Result<Done, CertsError> {
     let ca_key_pem = ca_key.serialize_pem();
     let key_pem = key.serialize_pem();
 
-    let certificate = issue::local_server_certificate(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?, now)?;
+    let certificate =
+        issue::local_server_certificate(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?, now)?;
 
     write(&files.ca_key, &ca_key_pem, 0o600)?;
     write(&files.ca_certificate, &ca, 0o644)?;
@@ -86,7 +88,8 @@ mod tests {
         files.all().iter().map(|path| fs::read_to_string(path).unwrap_or_default()).collect()
     }
 
-    /// Checks that `spoil` leads to an error that names `file`, and that no file changes. Returns the error.
+    /// Checks that `spoil` leads to an error that names `file`, and that no file changes. Returns
+    /// the error.
     fn rejects(file: &str, spoil: impl FnOnce(&Files)) -> String {
         let (directory, files) = made();
         spoil(&files);
@@ -107,7 +110,11 @@ mod tests {
 
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&files.ca_key), mode(&files.key)), (0o600, 0o600));
-        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 4, "nothing else is left behind");
+        assert_eq!(
+            fs::read_dir(directory.path()).unwrap().count(),
+            4,
+            "nothing else is left behind"
+        );
     }
 
     #[test]

@@ -25,24 +25,36 @@ impl ControllerLease {
     pub(crate) async fn find(client: &Client) -> Option<Self> {
         let leases = Api::<Lease>::all(client.clone());
         let named = ListParams::default().fields(&format!("metadata.name={LEASE}"));
-        let leases = Target::list("leases.coordination.k8s.io", None).call(leases.list(&named)).await.ok()?;
+        let leases = Target::list("leases.coordination.k8s.io", None)
+            .call(leases.list(&named))
+            .await
+            .ok()?;
         leases.items.into_iter().filter_map(Self::read).max_by_key(|lease| lease.renewed)
     }
 
     fn read(lease: Lease) -> Option<Self> {
         let listed = lease.annotations().get(Namespaces::ANNOTATION).map_or("", String::as_str);
         let managed = Namespaces::from_annotation(listed);
-        Some(Self { renewed: lease.spec?.renew_time?.0, namespace: lease.metadata.namespace?, managed })
+        Some(Self {
+            renewed: lease.spec?.renew_time?.0,
+            namespace: lease.metadata.namespace?,
+            managed,
+        })
     }
 
-    /// Says why no controller manages the Etcds of a namespace. Returns `None` if a controller does.
+    /// Says why no controller manages the Etcds of a namespace. Returns `None` if a controller
+    /// does.
     pub(crate) fn absence(&self, namespace: &str) -> Option<LastError> {
         let why = if !self.managed.contains(namespace) {
             format!(
-                "the controller's --namespaces doesn't list {namespace}: see etcd-warden explain no-controller"
+                "the controller's --namespaces doesn't list {namespace}: see etcd-warden explain \
+                 no-controller"
             )
         } else if Timestamp::now().duration_since(self.renewed) > RENEWAL_AGE_MAX {
-            format!("no controller renews the Lease {LEASE}: check kubectl get pods -n {}", self.namespace)
+            format!(
+                "no controller renews the Lease {LEASE}: check kubectl get pods -n {}",
+                self.namespace
+            )
         } else {
             return None;
         };

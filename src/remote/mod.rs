@@ -100,20 +100,27 @@ impl Named {
 
     /// Reads a pod of the Etcd's namespace, or returns `None` if there is none.
     pub(crate) async fn pod(&self, name: &str) -> Result<Option<Pod>, CallError> {
-        Target::in_namespace("get", "pods", &self.namespace, name).call(self.objects().get_opt(name)).await
+        Target::in_namespace("get", "pods", &self.namespace, name)
+            .call(self.objects().get_opt(name))
+            .await
     }
 
     /// Lists the Etcds in this Etcd's namespace, or in all namespaces.
     pub(crate) async fn list(&self, everywhere: bool) -> Result<Vec<DynamicObject>, RemoteError> {
-        let api = if everywhere { Api::all_with(self.cluster.client.clone(), &etcds()) } else { self.api() };
+        let api = if everywhere {
+            Api::all_with(self.cluster.client.clone(), &etcds())
+        } else {
+            self.api()
+        };
         let target = Target::list(DEFINITION, (!everywhere).then_some(&self.namespace));
         Ok(target.call(api.list(&ListParams::default())).await?.items)
     }
 
-    /// Opens the store that an Etcd is backed up to, with the credentials in the store's Secret. Returns `None` if the store is a
-    /// directory of the nodes.
+    /// Opens the store that an Etcd is backed up to, with the credentials in the store's Secret.
+    /// Returns `None` if the store is a directory of the nodes.
     pub(crate) async fn store(&self, etcd: &Etcd) -> Result<Option<Store>, RemoteError> {
-        let BackupStore { url, endpoint_url, secret } = backup_store(etcd).map_err(RemoteError::Store)?;
+        let BackupStore { url, endpoint_url, secret } =
+            backup_store(etcd).map_err(RemoteError::Store)?;
         let location: Location =
             url.parse().map_err(|error| RemoteError::Store(format!("{url}: {error}")))?;
         if location.provider == Provider::Directory {
@@ -127,8 +134,9 @@ impl Named {
         let location = Location { endpoint: endpoint_url, ..location };
         if credentials.exposes_own_identity(&location) {
             return Err(RemoteError::Store(format!(
-                "{} names a server of its own for {}, and no credentials: yours aren't sent there. If you trust that \
-                 server, give the URL of the store and --endpoint-url (to restore: --unchecked)",
+                "{} names a server of its own for {}, and no credentials: yours aren't sent there. \
+                 If you trust that server, give the URL of the store and --endpoint-url (to \
+                 restore: --unchecked)",
                 self.name,
                 escaped(&url)
             )));
@@ -152,7 +160,8 @@ impl Named {
 
     async fn credentials(&self, secret: &str) -> Result<Credentials, RemoteError> {
         let text = |value: ByteString| String::from_utf8_lossy(&value.0).into_owned();
-        let files = self.secret_data(secret).await?.into_iter().map(|(name, value)| (name, text(value)));
+        let files =
+            self.secret_data(secret).await?.into_iter().map(|(name, value)| (name, text(value)));
         let found = Credentials::of_files(&format!("the Secret {secret}"), files);
         found.map_err(|error| RemoteError::Store(error.to_string()))
     }

@@ -1,4 +1,5 @@
-//! Stores, finds and withdraws the requests for operations: `EtcdOpsTasks`, and annotations of the Etcd.
+//! Stores, finds and withdraws the requests for operations: `EtcdOpsTasks`, and annotations of the
+//! Etcd.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -64,7 +65,8 @@ pub(crate) async fn create_task(
     task.metadata.name = None;
     task.metadata.generate_name = Some(format!("{}-{}-", named.name, request.kind.to_lowercase()));
 
-    let target = Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
+    let target =
+        Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
     let params = PostParams { dry_run, ..PostParams::default() };
     Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
 }
@@ -87,7 +89,10 @@ pub(crate) async fn annotate(
 /// Sends a merge patch for the Etcd.
 pub(crate) async fn patch(named: &Named, change: &Value, dry_run: bool) -> Result<(), RemoteError> {
     let params = PatchParams { dry_run, ..PatchParams::default() };
-    named.request("patch").call(named.api().patch(&named.name, &params, &Patch::Merge(change))).await?;
+    named
+        .request("patch")
+        .call(named.api().patch(&named.name, &params, &Patch::Merge(change)))
+        .await?;
     Ok(())
 }
 
@@ -98,7 +103,8 @@ pub(crate) enum Earlier {
     Task(Box<OpsTask>),
 }
 
-/// Finds what an interrupted command has requested, for the kinds of operation that give data up each time.
+/// Finds what an interrupted command has requested, for the kinds of operation that give data up
+/// each time.
 pub(crate) async fn earlier_request(
     named: &Named,
     request: &Request,
@@ -109,8 +115,8 @@ pub(crate) async fn earlier_request(
 
     let (etcd, new) = with_all_operations(named).await?;
     let mut active = etcd.status.operations.iter().filter(|operation| operation.is_active());
-    if let Some(operation) =
-        active.find(|operation| !has_lost_quorum(&etcd, operation) && is_for_request(operation, request))
+    if let Some(operation) = active
+        .find(|operation| !has_lost_quorum(&etcd, operation) && is_for_request(operation, request))
     {
         return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
     }
@@ -119,9 +125,12 @@ pub(crate) async fn earlier_request(
     Ok(task.map(|task| Earlier::Task(Box::new(task))))
 }
 
-/// Whether the new cluster of an operation has lost its quorum again, and so needs another operation.
+/// Whether the new cluster of an operation has lost its quorum again, and so needs another
+/// operation.
 fn has_lost_quorum(etcd: &Etcd, operation: &Operation) -> bool {
-    operation.cluster_id.is_some() && operation.is_at(&[Stage::Join]) && !etcd.status.is_true("Ready")
+    operation.cluster_id.is_some()
+        && operation.is_at(&[Stage::Join])
+        && !etcd.status.is_true("Ready")
 }
 
 fn is_for_request(operation: &Operation, request: &Request) -> bool {
@@ -130,8 +139,11 @@ fn is_for_request(operation: &Operation, request: &Request) -> bool {
             .is_ok_and(|parameters| parameters == request.parameters)
 }
 
-/// Reads the Etcd once the status has all requested operations, or after a few seconds. Also returns the tasks that the status still lacks.
-pub(crate) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsTask>), RemoteError> {
+/// Reads the Etcd once the status has all requested operations, or after a few seconds. Also
+/// returns the tasks that the status still lacks.
+pub(crate) async fn with_all_operations(
+    named: &Named,
+) -> Result<(Etcd, Vec<OpsTask>), RemoteError> {
     const POLL_INTERVAL: Duration = Duration::from_millis(500);
     const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -139,7 +151,8 @@ pub(crate) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsT
     loop {
         let etcd = named.etcd().await?;
         // A user may have no permission to list tasks.
-        let tasks = Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
+        let tasks =
+            Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
         let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
 
         let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
@@ -151,7 +164,10 @@ pub(crate) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsT
 }
 
 /// Returns the end of an operation that the Etcd's status has forgotten already.
-pub(crate) async fn end_of_task(named: &Named, submitted: Option<&Submitted>) -> Option<(State, String)> {
+pub(crate) async fn end_of_task(
+    named: &Named,
+    submitted: Option<&Submitted>,
+) -> Option<(State, String)> {
     let Submitted::Task(task) = submitted? else { return None };
     let target = Target::in_namespace("get", TASKS, &named.namespace, &task.name);
     let task = OpsTask::read(&target.call(named.tasks().get(&task.name)).await.ok()?);
@@ -175,7 +191,8 @@ pub(crate) async fn withdraw_request(
     operation: &Operation,
 ) -> Result<Result<(), NotWithdrawable>, RemoteError> {
     if let Some(task) = &operation.task {
-        let preconditions = Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
+        let preconditions =
+            Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
         let params = DeleteParams { preconditions, ..DeleteParams::default() };
         let target = Target::in_namespace("delete", TASKS, &named.namespace, task);
         match target.call(named.tasks().delete(task, &params)).await {
@@ -185,7 +202,12 @@ pub(crate) async fn withdraw_request(
     } else if operation.is_from(Source::Annotation)
         && let Some(annotation) = annotation_of(&operation.kind)
     {
-        patch(named, &json!({"metadata": {"annotations": {annotation: null}}}), /* dry_run */ false).await?;
+        patch(
+            named,
+            &json!({"metadata": {"annotations": {annotation: null}}}),
+            /* dry_run */ false,
+        )
+        .await?;
     } else if operation.is_from(Source::Schedule) {
         return Ok(Err(NotWithdrawable::Scheduled));
     } else if operation.is_from(Source::Spec) {

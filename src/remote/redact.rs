@@ -1,11 +1,13 @@
-//! Removes from objects and container logs what may be a password, a token, or a key or value of etcd.
+//! Removes from objects and container logs what may be a password, a token, or a key or value of
+//! etcd.
 
 use serde_json::{Map, Value};
 
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
 use crate::util::credentials::REMOVED;
 
-/// The containers whose arguments and output are known: in the pods of an Etcd, and in the pods of the installation.
+/// The containers whose arguments and output are known: in the pods of an Etcd, and in the pods of
+/// the installation.
 pub(super) const ETCD_CONTAINERS: &[&str] = &[CONTAINER, COPY_AGENT, BACKUP_CONTAINER, "verify"];
 pub(super) const INSTALLATION_CONTAINERS: &[&str] = &["controller", "server"];
 
@@ -13,7 +15,8 @@ pub(super) const INSTALLATION_CONTAINERS: &[&str] = &["controller", "server"];
 const KNOWN_DOMAINS: [&str; 4] =
     ["etcd-warden.dev", "druid.gardener.cloud", "pv.kubernetes.io", "volume.kubernetes.io"];
 
-/// The last words of the fields in etcd's log that keep their text. Others, such as `request`, can quote keys and tokens.
+/// The last words of the fields in etcd's log that keep their text. Others, such as `request`, can
+/// quote keys and tokens.
 const KNOWN_FIELDS: [&str; 27] = [
     "addr",
     "address",
@@ -44,7 +47,8 @@ const KNOWN_FIELDS: [&str; 27] = [
     "version",
 ];
 
-/// Removes the free text that people and sidecars put into Kubernetes objects, at any depth. `own` are the known containers.
+/// Removes the free text that people and sidecars put into Kubernetes objects, at any depth. `own`
+/// are the known containers.
 pub(super) fn object(value: &mut Value, own: &[&str]) {
     match value {
         Value::String(text) => *text = until_request(text),
@@ -99,7 +103,9 @@ fn clean_field(name: &str, value: &mut Value, own: &[&str]) {
             for container in all.iter_mut().filter_map(Value::as_object_mut) {
                 let is_own = own.contains(&name_of(container));
                 keep_only(container, |key| {
-                    is_own || ["name", "image", "resources", "ports", "ready", "restartCount"].contains(&key)
+                    is_own
+                        || ["name", "image", "resources", "ports", "ready", "restartCount"]
+                            .contains(&key)
                 });
             }
         }
@@ -112,7 +118,10 @@ fn name_of(fields: &Map<String, Value>) -> &str {
 }
 
 fn keep_only(fields: &mut Map<String, Value>, is_kept: impl Fn(&str) -> bool) {
-    fields.iter_mut().filter(|(key, _)| !is_kept(key)).for_each(|(_, value)| *value = REMOVED.into());
+    fields
+        .iter_mut()
+        .filter(|(key, _)| !is_kept(key))
+        .for_each(|(_, value)| *value = REMOVED.into());
 }
 
 /// Cleans the log of a member's container, which has lines of both etcd-warden and etcd.
@@ -130,7 +139,8 @@ fn clean_member_line(line: &str) -> String {
 
 fn clean_etcd_line(mut fields: Map<String, Value>) -> String {
     for (key, value) in &mut fields {
-        let is_known = key.rsplit(['-', '_', ' ']).next().is_some_and(|word| KNOWN_FIELDS.contains(&word));
+        let is_known =
+            key.rsplit(['-', '_', ' ']).next().is_some_and(|word| KNOWN_FIELDS.contains(&word));
         match value {
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
             _ if !is_known => *value = REMOVED.into(),
@@ -152,7 +162,8 @@ fn clean_own_line(mut fields: Value) -> String {
     fields.to_string()
 }
 
-/// Cuts a message from etcd before a quoted request, as in `put:<key:"…"`. The quotation marks may be escaped.
+/// Cuts a message from etcd before a quoted request, as in `put:<key:"…"`. The quotation marks may
+/// be escaped.
 pub(super) fn until_request(text: &str) -> String {
     let mut colons = text.match_indices(':').map(|(at, _)| text.split_at(at));
     let field = colons.find(|(name, rest)| {
@@ -170,13 +181,18 @@ fn until_quoted_field(text: &str) -> String {
     first.map_or_else(|| text.to_owned(), |start| format!("{start} {REMOVED}"))
 }
 
-/// Removes the lines about other Etcds from the log of a controller or a server, and audit records, which contain manifests.
+/// Removes the lines about other Etcds from the log of a controller or a server, and audit records,
+/// which contain manifests.
 pub(super) fn shared_log(log: &str, namespace: &str, name: &str) -> String {
     let wanted = [("namespace", namespace), ("name", name)];
-    log.lines().filter_map(|line| clean_shared_line(line, &wanted)).map(|line| line + "\n").collect()
+    log.lines()
+        .filter_map(|line| clean_shared_line(line, &wanted))
+        .map(|line| line + "\n")
+        .collect()
 }
 
-/// Cleans a line, or returns `None` if the line must be dropped. `wanted` are the fields that identify the Etcd.
+/// Cleans a line, or returns `None` if the line must be dropped. `wanted` are the fields that
+/// identify the Etcd.
 fn clean_shared_line(line: &str, wanted: &[(&str, &str)]) -> Option<String> {
     let parsed = serde_json::from_str::<Value>(line);
     let is_kept = if let Ok(Value::Object(fields)) = &parsed {
@@ -184,8 +200,10 @@ fn clean_shared_line(line: &str, wanted: &[(&str, &str)]) -> Option<String> {
             && wanted.iter().all(|(key, own)| fields.get(*key).is_none_or(|value| value == own))
     } else {
         // Text, such as a panic. A piece of an audit record has quoted names.
-        let is_foreign = |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
-        !line.contains("\":") && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
+        let is_foreign =
+            |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
+        !line.contains("\":")
+            && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
     };
     if !is_kept {
         return None;
@@ -208,18 +226,36 @@ mod tests {
     #[test]
     fn free_text_of_objects_is_removed() {
         let mut pod = json!({
-            "metadata": {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": "PLANTED", "etcd-warden.dev/lead": "KEPT"}},
+            "metadata": {
+                "annotations": {
+                    "kubectl.kubernetes.io/last-applied-configuration": "PLANTED",
+                    "etcd-warden.dev/lead": "KEPT"
+                }
+            },
             "status": {
-                "containerStatuses": [{"name": "server", "state": {"terminated": {"message": "PLANTED"}}}],
+                "containerStatuses": [{
+                    "name": "server",
+                    "state": {"terminated": {"message": "PLANTED"}}
+                }],
                 "conditions": [{"message": r#"image "a": KEPT, put:<key:\"PLANTED\">"#}],
             },
-            "event": {"involvedObject": {"fieldPath": "spec.containers{server}"}, "message": "PLANTED"},
+            "event": {
+                "involvedObject": {"fieldPath": "spec.containers{server}"},
+                "message": "PLANTED"
+            },
             "spec": {
                 "containers": [
-                    {"name": "etcd", "args": ["KEPT"], "env": [{"name": "KEPT", "value": "PLANTED"}]},
+                    {
+                        "name": "etcd",
+                        "args": ["KEPT"],
+                        "env": [{"name": "KEPT", "value": "PLANTED"}]
+                    },
                     {"name": "server", "image": "KEPT", "args": ["PLANTED"]},
                 ],
-                "ephemeralContainers": [{"name": "debug", "command": ["etcdctl", "--user=root:PLANTED"]}],
+                "ephemeralContainers": [{
+                    "name": "debug",
+                    "command": ["etcdctl", "--user=root:PLANTED"]
+                }],
                 "volumes": [{"csi": {"volumeAttributes": {"token": "PLANTED"}}}],
             },
         });
@@ -239,7 +275,8 @@ mod tests {
 
     #[test]
     fn own_line_that_quotes_a_request_stays_json() {
-        let log = r#"{"timestamp":"1","level":"WARN","said":"KEPT put:<key:\"PLANTED\">","step":"KEPT"}"#;
+        let log =
+            r#"{"timestamp":"1","level":"WARN","said":"KEPT put:<key:\"PLANTED\">","step":"KEPT"}"#;
         for clean in [member_log(log), shared_log(log, "shop", "main")] {
             assert_clean(&serde_json::from_str::<Value>(&clean).unwrap().to_string(), 2);
         }

@@ -1,4 +1,5 @@
-//! Collects the files of a bug report. Whatever can't be read is named, and the rest is still collected.
+//! Collects the files of a bug report. Whatever can't be read is named, and the rest is still
+//! collected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -11,7 +12,9 @@ use k8s_openapi::api::admissionregistration::v1::{
 };
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::CronJob;
-use k8s_openapi::api::core::v1::{Event, LimitRange, Node, PersistentVolumeClaim, Pod, ResourceQuota};
+use k8s_openapi::api::core::v1::{
+    Event, LimitRange, Node, PersistentVolumeClaim, Pod, ResourceQuota,
+};
 use kube::api::{ListParams, LogParams};
 use kube::core::{ApiResource, DynamicObject};
 use kube::{Api, ResourceExt as _};
@@ -40,13 +43,22 @@ pub(crate) struct Report<'a> {
 
 impl<'a> Report<'a> {
     /// Fails only without the Etcd itself. `home` is the namespace of the controller.
-    pub(crate) async fn collect(named: &'a Named, home: &str, version: &str) -> Result<Self, RemoteError> {
-        let mut report =
-            Self { named, files: BTreeMap::new(), names: BTreeSet::new(), missing: BTreeSet::new() };
+    pub(crate) async fn collect(
+        named: &'a Named,
+        home: &str,
+        version: &str,
+    ) -> Result<Self, RemoteError> {
+        let mut report = Self {
+            named,
+            files: BTreeMap::new(),
+            names: BTreeSet::new(),
+            missing: BTreeSet::new(),
+        };
         report.add_objects("objects/etcd", &[named.read().await?], ETCD_CONTAINERS);
 
         let summary = report.note(named.summary().await);
-        let lines = summary.iter().flat_map(|summary| summary.all_lines(Ages::At(Timestamp::now())));
+        let lines =
+            summary.iter().flat_map(|summary| summary.all_lines(Ages::At(Timestamp::now())));
         report.add_text(
             "status.txt".to_owned(),
             &lines.map(|line| redact::until_request(&line.text) + "\n").collect::<String>(),
@@ -62,7 +74,8 @@ impl<'a> Report<'a> {
             })
             .await;
 
-        let server = Target::all("get", "version").call(named.cluster.client.apiserver_version()).await;
+        let server =
+            Target::all("get", "version").call(named.cluster.client.apiserver_version()).await;
         let members = summary.iter().flat_map(|summary| &summary.members);
         let images = pods
             .iter()
@@ -72,7 +85,8 @@ impl<'a> Report<'a> {
         let versions = json!({
             "command": version,
             "kubernetes": report.note(server).map(|server| server.git_version),
-            "etcd": members.map(|member| (&member.name, &member.etcd_version)).collect::<BTreeMap<_, _>>(),
+            "etcd": members.map(|member| (&member.name, &member.etcd_version)).collect::<BTreeMap<_,
+            _>>(),
             "images": images.collect::<BTreeSet<_>>(),
         });
         report.add_text("versions.json".to_owned(), &format!("{versions:#}\n"));
@@ -116,7 +130,8 @@ impl<'a> Report<'a> {
         let mut pods = self.list_pods(namespace, &own).await;
         if pods.is_empty() {
             self.missing.insert(format!(
-                "no pod has the labels {own}: the Etcd is hibernated, is etcd-druid's, or has no pods yet"
+                "no pod has the labels {own}: the Etcd is hibernated, is etcd-druid's, or has no \
+                 pods yet"
             ));
         }
 
@@ -125,7 +140,8 @@ impl<'a> Report<'a> {
         self.collect_claims(&pods).await;
         self.collect_nodes(&pods).await;
 
-        let mut events = self.list(Some(namespace), "events", &ApiResource::erase::<Event>(&()), "").await;
+        let mut events =
+            self.list(Some(namespace), "events", &ApiResource::erase::<Event>(&()), "").await;
         events.retain(|event| self.names.contains(text_at(event, "/involvedObject/name")));
         events.sort_by_key(DynamicObject::creation_timestamp);
         self.add_objects("events", &events, ETCD_CONTAINERS);
@@ -135,7 +151,8 @@ impl<'a> Report<'a> {
     /// Adds the Etcd's PVCs. PVCs that a person has created have no labels.
     async fn collect_claims(&mut self, pods: &[DynamicObject]) {
         let Named { namespace, name, .. } = self.named;
-        let volumes = pods.iter().filter_map(|pod| pod.data.pointer("/spec/volumes")?.as_array()).flatten();
+        let volumes =
+            pods.iter().filter_map(|pod| pod.data.pointer("/spec/volumes")?.as_array()).flatten();
         let mounted: BTreeSet<&str> = volumes
             .filter_map(|volume| volume.pointer("/persistentVolumeClaim/claimName")?.as_str())
             .collect();
@@ -144,7 +161,8 @@ impl<'a> Report<'a> {
         let mut claims = self.list(Some(namespace), "persistentvolumeclaims", &resource, "").await;
         claims.retain(|claim| {
             let label = |key: &str| claim.labels().get(key).map(String::as_str);
-            (label(PART_OF) == Some(name.as_str()) && matches!(label(MANAGED_BY), Some(MANAGER | DRUID)))
+            (label(PART_OF) == Some(name.as_str())
+                && matches!(label(MANAGED_BY), Some(MANAGER | DRUID)))
                 || mounted.contains(claim.name_any().as_str())
         });
         self.add_objects("objects/persistentvolumeclaims", &claims, ETCD_CONTAINERS);
@@ -170,8 +188,14 @@ impl<'a> Report<'a> {
     async fn collect_webhooks(&mut self) {
         let label = format!("{PART_OF}={MANAGER}");
         for (title, resource) in [
-            ("mutatingwebhookconfigurations", ApiResource::erase::<MutatingWebhookConfiguration>(&())),
-            ("validatingwebhookconfigurations", ApiResource::erase::<ValidatingWebhookConfiguration>(&())),
+            (
+                "mutatingwebhookconfigurations",
+                ApiResource::erase::<MutatingWebhookConfiguration>(&()),
+            ),
+            (
+                "validatingwebhookconfigurations",
+                ApiResource::erase::<ValidatingWebhookConfiguration>(&()),
+            ),
         ] {
             let objects = self.list(None, title, &resource, &label).await;
             self.add_objects(&format!("installation/{title}"), &objects, INSTALLATION_CONTAINERS);
@@ -182,27 +206,38 @@ impl<'a> Report<'a> {
     async fn collect_installation(&mut self, home: &str) -> Vec<DynamicObject> {
         const LABEL: &str = "app.kubernetes.io/name=etcd-warden";
 
-        let deployments =
-            self.list(Some(home), "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL).await;
+        let deployments = self
+            .list(Some(home), "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL)
+            .await;
         self.add_objects("installation/deployments", &deployments, INSTALLATION_CONTAINERS);
         let pods = self.list_pods(home, LABEL).await;
         self.add_objects("installation/pods", &pods, INSTALLATION_CONTAINERS);
 
         if pods.is_empty() {
             self.missing.insert(format!(
-                "no pod of etcd-warden was found in the namespace {home}: check --controller-namespace"
+                "no pod of etcd-warden was found in the namespace {home}: check \
+                 --controller-namespace"
             ));
         }
         pods
     }
 
-    /// Reads all container logs at once, since each request to a lost node runs into the timeout. Sidecars are left out, since a sidecar may log anything.
-    async fn collect_logs(&mut self, pods: &[DynamicObject], own: &[&str], clean: impl Fn(&str) -> String) {
+    /// Reads all container logs at once, since each request to a lost node runs into the timeout.
+    /// Sidecars are left out, since a sidecar may log anything.
+    async fn collect_logs(
+        &mut self,
+        pods: &[DynamicObject],
+        own: &[&str],
+        clean: impl Fn(&str) -> String,
+    ) {
         let named = self.named;
         let wanted = pods.iter().flat_map(|pod| {
-            container_runs(pod).filter(|(container, _)| own.contains(container)).map(move |run| (pod, run))
+            container_runs(pod)
+                .filter(|(container, _)| own.contains(container))
+                .map(move |run| (pod, run))
         });
-        let reads = wanted.map(|(pod, (container, previous))| read_log(named, pod, container, previous));
+        let reads =
+            wanted.map(|(pod, (container, previous))| read_log(named, pod, container, previous));
 
         for read in join_all(reads).await {
             if let Some((file, log)) = self.note(read) {
@@ -256,7 +291,8 @@ impl<'a> Report<'a> {
     }
 }
 
-/// Reads the log of a container's present or previous run. Returns the file name for the report, and the log.
+/// Reads the log of a container's present or previous run. Returns the file name for the report,
+/// and the log.
 async fn read_log(
     named: &Named,
     pod: &DynamicObject,
@@ -273,8 +309,9 @@ async fn read_log(
         tail_lines: Some(LOG_LINES),
         ..LogParams::default()
     };
-    let log =
-        Target::in_namespace("get", "pods/log", &namespace, &name).call(api.logs(&name, &params)).await?;
+    let log = Target::in_namespace("get", "pods/log", &namespace, &name)
+        .call(api.logs(&name, &params))
+        .await?;
 
     let run = if previous { ".previous" } else { "" };
     Ok((format!("logs/{name}/{container}{run}.log"), log))
@@ -290,7 +327,8 @@ fn container_statuses(pod: &DynamicObject) -> impl Iterator<Item = &Value> {
     lists.into_iter().filter_map(|list| pod.data.pointer(list)?.as_array()).flatten()
 }
 
-/// Lists the container logs that a pod has: each with the container's name, and whether the log is from the previous run.
+/// Lists the container logs that a pod has: each with the container's name, and whether the log is
+/// from the previous run.
 fn container_runs(pod: &DynamicObject) -> impl Iterator<Item = (&str, bool)> {
     container_statuses(pod).flat_map(|status| {
         let name = status.get("name").and_then(Value::as_str);

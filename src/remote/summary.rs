@@ -60,13 +60,16 @@ impl Named {
         Ok(pods)
     }
 
-    /// Lists events. Returns `None` if the user may not list events, because the rest of the summary is still useful.
+    /// Lists events. Returns `None` if the user may not list events, because the rest of the
+    /// summary is still useful.
     async fn events(&self, selectors: &[String]) -> Result<Option<Vec<Event>>, RemoteError> {
         let events = self.objects::<Event>();
         let mut all = Vec::new();
         for selector in selectors {
             let params = ListParams::default().fields(selector);
-            match Target::list("events.events.k8s.io", Some(&self.namespace)).call(events.list(&params)).await
+            match Target::list("events.events.k8s.io", Some(&self.namespace))
+                .call(events.list(&params))
+                .await
             {
                 Ok(listed) => all.extend(listed.items),
                 Err(error) if error.is_forbidden() => return Ok(None),
@@ -78,9 +81,9 @@ impl Named {
     }
 }
 
-/// Returns field selectors for the relevant events. These are the events of the Etcd, and warnings about its
-/// StatefulSet and pods while no agent runs that could report the problem: a pod that may not be created, or a missing
-/// Secret.
+/// Returns field selectors for the relevant events. These are the events of the Etcd, and warnings
+/// about its StatefulSet and pods while no agent runs that could report the problem: a pod that may
+/// not be created, or a missing Secret.
 fn event_selectors(etcd: &Etcd, set: Option<&str>, pods: &[Pod]) -> Vec<String> {
     let selector = |kind: &str, uid: &str| format!("regarding.kind={kind},regarding.uid={uid}");
     let warnings = |kind, uid| selector(kind, uid) + ",type=Warning";
@@ -90,6 +93,7 @@ fn event_selectors(etcd: &Etcd, set: Option<&str>, pods: &[Pod]) -> Vec<String> 
     if lacks_pods && let Some(uid) = set {
         selectors.push(warnings("StatefulSet", uid));
     }
-    selectors.extend(pods.iter().filter(|pod| !pod.is_running).map(|pod| warnings("Pod", &pod.uid)));
+    selectors
+        .extend(pods.iter().filter(|pod| !pod.is_running).map(|pod| warnings("Pod", &pod.uid)));
     selectors
 }

@@ -32,8 +32,9 @@ pub(crate) async fn survey(
     }
 
     let endpoints: Vec<_> = tunnels.iter().map(|tunnel| tunnel.endpoint.clone()).collect();
-    let survey =
-        Survey::collect(&endpoints, None).await.map_err(|error| RemoteError::Member(error.to_string()))?;
+    let survey = Survey::collect(&endpoints, None)
+        .await
+        .map_err(|error| RemoteError::Member(error.to_string()))?;
     match survey.members.iter().find(|member| !survey.statuses.contains_key(&member.id)) {
         Some(silent) => Err(RemoteError::Member(format!(
             "{:?} doesn't, or isn't in a pod of this Etcd: repair or remove it",
@@ -65,14 +66,28 @@ pub(crate) fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -
         ("they have the names and URLs of the spec", unlisted),
         (
             "the image has their minor, 3.5 or later",
-            other.map(|version| format!("a member runs {version}, and the image is {image}: give --image, or let etcd-druid update 3.4")),
+            other.map(|version| {
+                format!(
+                    "a member runs {version}, and the image is {image}: give --image, or let \
+                     etcd-druid update 3.4"
+                )
+            }),
         ),
-        ("authentication is off", survey.has_authentication.then(|| "run etcdctl auth disable, and enable it by the spec afterwards".to_owned())),
-        ("the database fits the quota", is_full.then(|| format!("it has {}: raise spec.etcd.quota", size(survey.size())))),
+        (
+            "authentication is off",
+            survey.has_authentication.then(|| {
+                "run etcdctl auth disable, and enable it by the spec afterwards".to_owned()
+            }),
+        ),
+        (
+            "the database fits the quota",
+            is_full.then(|| format!("it has {}: raise spec.etcd.quota", size(survey.size()))),
+        ),
     ]
 }
 
-/// Whether the cluster has a member with the name and exactly the peer URLs that the spec gives this ordinal.
+/// Whether the cluster has a member with the name and exactly the peer URLs that the spec gives
+/// this ordinal.
 fn lists_member(survey: &Survey, config: &Config, ordinal: u32) -> bool {
     let name = config.member(ordinal);
     let urls = config.peer_urls(ordinal);
@@ -81,7 +96,8 @@ fn lists_member(survey: &Survey, config: &Config, ordinal: u32) -> bool {
     })
 }
 
-/// Returns the command that deletes etcd-druid's webhook configuration, if there is one. Without etcd-druid's server, the webhook would reject every change of the objects.
+/// Returns the command that deletes etcd-druid's webhook configuration, if there is one. Without
+/// etcd-druid's server, the webhook would reject every change of the objects.
 pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError> {
     const NAME: &str = "etcd-druid";
     let api: Api<ValidatingWebhookConfiguration> = Api::all(named.cluster.client.clone());
@@ -91,7 +107,8 @@ pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError
     Ok(found?.map(|_| format!("kubectl delete validatingwebhookconfiguration {NAME}")))
 }
 
-/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller may only write its own Secrets.
+/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller may only write its own
+/// Secrets.
 pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), RemoteError> {
     let spec = json!(etcd.spec);
     let mut secrets = BTreeSet::new();
@@ -107,9 +124,9 @@ pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Re
         let others: Vec<&String> =
             secret.finalizers().iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
         if others.len() < secret.finalizers().len() {
-            let patch = Patch::Merge(
-                json!({"metadata": {"resourceVersion": secret.resource_version(), "finalizers": others}}),
-            );
+            let patch = Patch::Merge(json!({
+                "metadata": {"resourceVersion": secret.resource_version(), "finalizers": others}
+            }));
             target("patch").call(api.patch_metadata(name, &PatchParams::default(), &patch)).await?;
         }
     }

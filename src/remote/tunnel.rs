@@ -47,16 +47,25 @@ impl Tunnel {
             &format!("pod/{pod}"),
             &format!(":{port}"),
         ]);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true);
 
-        let mut kubectl = command.spawn().map_err(|error| failed(&format!("{error}; install kubectl")))?;
+        let mut kubectl =
+            command.spawn().map_err(|error| failed(&format!("{error}; install kubectl")))?;
         let mut lines =
-            BufReader::new(kubectl.stdout.take().ok_or_else(|| failed("it has no output"))?).lines();
-        let first =
-            timeout(Duration::from_secs(30), lines.next_line()).await.map_err(|_| failed("no answer"))?;
-        let Some(address) = first.ok().flatten().and_then(|line| Some(line.split(' ').nth(2)?.to_owned()))
+            BufReader::new(kubectl.stdout.take().ok_or_else(|| failed("it has no output"))?)
+                .lines();
+        let first = timeout(Duration::from_secs(30), lines.next_line())
+            .await
+            .map_err(|_| failed("no answer"))?;
+        let Some(address) =
+            first.ok().flatten().and_then(|line| Some(line.split(' ').nth(2)?.to_owned()))
         else {
-            let said = kubectl.wait_with_output().await.map(|output| output.stderr).unwrap_or_default();
+            let said =
+                kubectl.wait_with_output().await.map(|output| output.stderr).unwrap_or_default();
             return Err(failed(&String::from_utf8_lossy(&said)));
         };
 
@@ -79,7 +88,8 @@ impl Tunnel {
             None if etcd.spec.security.client_auto_tls => ("https", Trust::Anybody),
             None => ("http", Trust::Nobody),
         };
-        let endpoint = clients.connect(&format!("{scheme}://{address}"), trust, /* shares_key */ false);
+        let endpoint =
+            clients.connect(&format!("{scheme}://{address}"), trust, /* shares_key */ false);
 
         Ok(Self {
             endpoint: endpoint.map_err(|fault| RemoteError::Member(escaped(&fault.to_string())))?,
@@ -89,10 +99,14 @@ impl Tunnel {
 }
 
 fn port_forward_error(pod: &str, why: &str) -> RemoteError {
-    RemoteError::Member(escaped(&format!("can't reach {pod} by kubectl port-forward: {}", why.trim())))
+    RemoteError::Member(escaped(&format!(
+        "can't reach {pod} by kubectl port-forward: {}",
+        why.trim()
+    )))
 }
 
-/// Returns the factory of clients that are root at an Etcd. With the members' token key, the clients need no quorum to log in.
+/// Returns the factory of clients that are root at an Etcd. With the members' token key, the
+/// clients need no quorum to log in.
 pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, RemoteError> {
     let Some(place) = root_password(etcd) else { return Ok(Clients::default()) };
     let key = named
@@ -105,7 +119,8 @@ pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, Remot
         Err(failure) if key.is_none() => return Err(failure),
         secret => secret.ok().map(Zeroizing::new),
     };
-    let user =
-        secret.map(|secret| User::with_password(ROOT, without_line_end(&String::from_utf8_lossy(&secret))));
+    let user = secret.map(|secret| {
+        User::with_password(ROOT, without_line_end(&String::from_utf8_lossy(&secret)))
+    });
     Ok(Clients::new(None, user).signing_with(key.as_deref().map(Vec::as_slice)))
 }

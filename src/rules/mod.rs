@@ -1,6 +1,7 @@
 //! The catalogue of rules: pure functions from (old, new, settings) to findings.
 //!
-//! Each part imports only the parts above it in this table, and no rule imports another. `tests/project/layers.rs` checks both.
+//! Each part imports only the parts above it in this table, and no rule imports another.
+//! `tests/project/layers.rs` checks both.
 //!
 //! | part | contents |
 //! |---|---|
@@ -19,8 +20,8 @@ mod input;
 mod verdict;
 
 pub(crate) use catalogue::{
-    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, REVIEW_INCOMPLETE, REVIEW_TYPO, TYPE,
-    WITHOUT_LEVEL, bare_keys, no_controller, not_allowed, overlapping_prefix,
+    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, REVIEW_INCOMPLETE, REVIEW_TYPO,
+    TYPE, WITHOUT_LEVEL, bare_keys, no_controller, not_allowed, overlapping_prefix,
 };
 pub use catalogue::{Block, Entry, Kind, Page, Section, entries};
 pub use catalogue::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED};
@@ -32,5 +33,7 @@ pub use finding::{Cause, Report, WarningCollector};
 pub(crate) use finding::{Finding, Findings, Level, warning};
 pub(crate) use input::NAMESPACE;
 pub(crate) use input::replicas::{REPLICAS, hibernated_size};
-pub use input::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, Change, PEER_TLS, Settings, UrlAt, UrlPlace, View};
+pub use input::{
+    ADVERTISED, BOOTSTRAP, CLIENT_TLS, Change, PEER_TLS, Settings, UrlAt, UrlPlace, View,
+};
 pub use verdict::{Verdict, Violation, Warning, validate};

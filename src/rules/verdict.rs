@@ -17,8 +17,8 @@ pub struct Verdict {
     pub more_violations: usize,
     /// All warnings.
     pub warnings: Vec<Warning>,
-    /// Warnings about violations that the old object already had with the same value. These warnings are given only if the
-    /// request changes `spec`.
+    /// Warnings about violations that the old object already had with the same value. These
+    /// warnings are given only if the request changes `spec`.
     pub ratcheted: Vec<Warning>,
 }
 

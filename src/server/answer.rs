@@ -23,7 +23,8 @@ pub(super) enum Rejection {
     #[error("the body is a manifest, not an AdmissionReview: {WRAP_MANIFEST}")]
     Manifest,
     #[error(
-        "the body begins with a byte order mark, which JSON doesn't allow: save it as UTF-8 without a BOM"
+        "the body begins with a byte order mark, which JSON doesn't allow: save it as UTF-8 \
+         without a BOM"
     )]
     ByteOrderMark,
     #[error("the body ended early: {0}")]
@@ -33,20 +34,24 @@ pub(super) enum Rejection {
     #[error("only POST is answered here: post an AdmissionReview as JSON")]
     NotPost,
     #[error(
-        "the body did not arrive in time: send it faster. A long one may take {} s, regardless of ?timeout=",
+        "the body did not arrive in time: send it faster. A long one may take {} s, regardless of \
+         ?timeout=",
         LONG_BODY_TIME.as_secs()
     )]
     SlowBody,
     #[error(
-        "the body is longer than {BODY_BYTES} bytes, more than two objects and an envelope: no API server sends that"
+        "the body is longer than {BODY_BYTES} bytes, more than two objects and an envelope: no API \
+         server sends that"
     )]
     LongBody,
     #[error(
-        "the content type is not application/json: send the AdmissionReview as JSON, with that header. For a manifest, {WRAP_MANIFEST}"
+        "the content type is not application/json: send the AdmissionReview as JSON, with that \
+         header. For a manifest, {WRAP_MANIFEST}"
     )]
     NotJson,
     #[error(
-        "the review could not be validated because of a defect in etcd-warden: see its log, and report it"
+        "the review could not be validated because of a defect in etcd-warden: see its log, and \
+         report it"
     )]
     Panicked,
     #[error("too many reviews at once: try again in a second, or add replicas")]

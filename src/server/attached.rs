@@ -54,6 +54,6 @@ impl fmt::Debug for Attached {
 /// The work of an additional task.
 pub type Work = Pin<Box<dyn Future<Output = io::Result<()>> + Send>>;
 
-/// An additional task, with its name. The task ends soon after the shutdown signal. If the task ends earlier, the server drains and
-/// reports the name.
+/// An additional task, with its name. The task ends soon after the shutdown signal. If the task
+/// ends earlier, the server drains and reports the name.
 pub(super) type AttachedTask = (&'static str, Work);

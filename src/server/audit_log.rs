@@ -49,7 +49,8 @@ impl AuditLog {
         audit: &Audit,
     ) -> Result<(Self, oneshot::Receiver<()>), AuditLogError> {
         // A request that waits for the log blocks no other request, so every connection may wait.
-        let bounds = Bounds { queue_bytes: AUDIT_QUEUE_BYTES, waiters: config.limits.max_connections };
+        let bounds =
+            Bounds { queue_bytes: AUDIT_QUEUE_BYTES, waiters: config.limits.max_connections };
         let (sink, end) = Sink::start(audit.target.open()?, bounds)?;
         Ok((Self { sink, format: audit.format, seen: Mutex::default() }, end))
     }
@@ -58,11 +59,13 @@ impl AuditLog {
         self.sink.counters()
     }
 
-    /// Returns the record of a reply as a line. Returns `None` if there is no record, or if the log already has that object.
+    /// Returns the record of a reply as a line. Returns `None` if there is no record, or if the log
+    /// already has that object.
     pub(super) async fn line(&self, call: &WebhookCall, reply: &mut Reply) -> Option<AuditLine> {
         let mut record = reply.record.take()?;
         record.time = format!("{:.3}", jiff::Timestamp::now());
-        record.duration_micros = u64::try_from(call.started.elapsed().as_micros()).unwrap_or(u64::MAX);
+        record.duration_micros =
+            u64::try_from(call.started.elapsed().as_micros()).unwrap_or(u64::MAX);
 
         let mut dedup_key = None;
         if record.decision == Decision::Found {
@@ -82,7 +85,8 @@ impl AuditLog {
         Some(AuditLine { text, dedup_key })
     }
 
-    /// Writes the line of a review, and waits briefly for the write. If writing fails, the response is sent unchanged.
+    /// Writes the line of a review, and waits briefly for the write. If writing fails, the response
+    /// is sent unchanged.
     pub(super) async fn write(&self, line: AuditLine, deadline: tokio::time::Instant, uid: &str) {
         let left = deadline.saturating_duration_since(tokio::time::Instant::now());
         if let Err(reason) = self.sink.write(line.text, AUDIT_WAIT.min(left)).await {

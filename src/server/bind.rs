@@ -59,7 +59,8 @@ fn remedy(cause: &io::Error) -> &'static str {
     }
 }
 
-/// The addresses on which a server listens. If port 0 was configured, the address has the port that the system chose.
+/// The addresses on which a server listens. If port 0 was configured, the address has the port that
+/// the system chose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Addresses {
     /// The webhook port, over HTTPS.
@@ -89,13 +90,15 @@ pub struct Server {
 }
 
 impl Server {
-    /// Listens on both addresses, reads the certificates and opens the audit log. Needs a tokio runtime.
+    /// Listens on both addresses, reads the certificates and opens the audit log. Needs a tokio
+    /// runtime.
     pub fn bind(config: Config) -> Result<Self, StartError> {
         let reviewer = Reviewer::Other(Arc::clone(&config.validate));
         Self::bind_with(config, reviewer, &Levels::default())
     }
 
-    /// Binds like [`Self::bind`], and validates with the built-in rules instead of `config.validate`.
+    /// Binds like [`Self::bind`], and validates with the built-in rules instead of
+    /// `config.validate`.
     pub(crate) fn bind_with_rules(config: Config, rules: Arc<Rules>) -> Result<Self, StartError> {
         let levels = rules.settings.levels.clone();
         Self::bind_with(config, Reviewer::Rules(rules), &levels)
@@ -113,18 +116,22 @@ impl Server {
             audit_writer_exit = Some(writer_exit);
         }
 
-        let metrics =
-            Arc::new(Metrics::new(audit_log.as_deref().map(AuditLog::counters), &config.attached.metrics));
+        let metrics = Arc::new(Metrics::new(
+            audit_log.as_deref().map(AuditLog::counters),
+            &config.attached.metrics,
+        ));
         metrics.show_levels(levels);
 
         let shutdown = Shutdown::default();
         let readiness = Arc::new(create_readiness(&config, &shutdown, audit_log.as_deref()));
-        let reloader = Reloader::new(config.tls.clone(), Arc::clone(&readiness), Arc::clone(&metrics))?;
+        let reloader =
+            Reloader::new(config.tls.clone(), Arc::clone(&readiness), Arc::clone(&metrics))?;
 
         let closing = Closing::default();
         let https_limit = descriptors::connections_within(config.limits.max_connections);
         let https_connections = Arc::new(Connections::new(https_limit, metrics.displaced.clone()));
-        let probe_connections = Arc::new(Connections::new(PROBE_CONNECTIONS, metrics.displaced.clone()));
+        let probe_connections =
+            Arc::new(Connections::new(PROBE_CONNECTIONS, metrics.displaced.clone()));
         let connections = vec![Arc::clone(&https_connections), Arc::clone(&probe_connections)];
         let gauge = metrics.connections.clone();
 
@@ -153,8 +160,8 @@ impl Server {
         })
     }
 
-    /// Adds a task that the server runs and supervises. The task must end soon after the signal of [`Self::shutdown`].
-    /// If the task ends earlier, the server drains and returns an error.
+    /// Adds a task that the server runs and supervises. The task must end soon after the signal of
+    /// [`Self::shutdown`]. If the task ends earlier, the server drains and returns an error.
     pub fn attach(&mut self, name: &'static str, task: Work) {
         self.attached.push((name, task));
     }
@@ -180,7 +187,8 @@ pub(super) fn listen(
 /// Returns a listening socket, and the address with the port that the system chose.
 fn bind_socket(address: SocketAddr) -> io::Result<(TcpListener, SocketAddr)> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    // A restarted server need not wait until the system forgets the connections of the previous process.
+    // A restarted server need not wait until the system forgets the connections of the previous
+    // process.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
 
@@ -189,15 +197,20 @@ fn bind_socket(address: SocketAddr) -> io::Result<(TcpListener, SocketAddr)> {
     Ok((listener, bound))
 }
 
-fn create_readiness(config: &Config, shutdown: &Shutdown, audit_log: Option<&AuditLog>) -> Readiness {
+fn create_readiness(
+    config: &Config,
+    shutdown: &Shutdown,
+    audit_log: Option<&AuditLog>,
+) -> Readiness {
     let required = config.audit.as_ref().is_some_and(|audit| audit.required);
-    let audit =
-        audit_log.map(|audit_log| AuditCondition { counters: audit_log.counters().clone(), required });
+    let audit = audit_log
+        .map(|audit_log| AuditCondition { counters: audit_log.counters().clone(), required });
     Readiness::new(shutdown.draining(), audit, config.attached.conditions.clone())
 }
 
-/// Returns how many tasks of one kind may keep a thread busy at once: reviews get one half of the threads, handshakes
-/// the other. With more, the busiest clients would fill the runtime's own queue, which doesn't take turns.
+/// Returns how many tasks of one kind may keep a thread busy at once: reviews get one half of the
+/// threads, handshakes the other. With more, the busiest clients would fill the runtime's own
+/// queue, which doesn't take turns.
 fn half_of_the_workers() -> usize {
     (Handle::current().metrics().num_workers() / 2).clamp(1, SHORT_AT_ONCE)
 }

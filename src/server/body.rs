@@ -20,7 +20,11 @@ pub(super) fn check(headers: &HeaderMap, body: &Body) -> Result<(), Rejection> {
 fn check_type(headers: &HeaderMap) -> Result<(), Rejection> {
     let found = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let media_type = found.split(';').next().unwrap_or_default().trim();
-    if media_type.eq_ignore_ascii_case("application/json") { Ok(()) } else { Err(Rejection::NotJson) }
+    if media_type.eq_ignore_ascii_case("application/json") {
+        Ok(())
+    } else {
+        Err(Rejection::NotJson)
+    }
 }
 
 /// What has been read of a body.
@@ -42,7 +46,9 @@ pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<ReceivedB
             }
 
             if read.is_empty() {
-                read.reserve(announced_length(body).saturating_add(data.len()).min(SHORT_BODY_BYTES));
+                read.reserve(
+                    announced_length(body).saturating_add(data.len()).min(SHORT_BODY_BYTES),
+                );
             }
 
             read.extend_from_slice(&data);
@@ -97,7 +103,8 @@ fn announced_length(body: &Body) -> usize {
     usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX)
 }
 
-/// Reads and drops the rest of an unwanted body, for a limited time. Closing a connection with unread bytes would cause a TCP reset, and the client would lose the response.
+/// Reads and drops the rest of an unwanted body, for a limited time. Closing a connection with
+/// unread bytes would cause a TCP reset, and the client would lose the response.
 pub(super) async fn discard(body: &mut Body) {
     let rest = async {
         let mut bytes = 0;
@@ -124,10 +131,14 @@ mod tests {
 
     #[test]
     fn json_may_have_parameters() {
-        for accepted in ["application/json", "application/json; charset=utf-8", "Application/JSON ;v=1"] {
+        for accepted in
+            ["application/json", "application/json; charset=utf-8", "Application/JSON ;v=1"]
+        {
             assert!(is_json(accepted), "{accepted}");
         }
-        for rejected in ["", "text/plain", "application/jsonp", "application/yaml", "json", "text/json"] {
+        for rejected in
+            ["", "text/plain", "application/jsonp", "application/yaml", "json", "text/json"]
+        {
             assert!(!is_json(rejected), "{rejected}");
         }
         assert!(check_type(&HeaderMap::new()).is_err());

@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
-/// Holds the certificate that the server uses. The code that issues certificates calls [`Self::serve`]. All clones share one certificate.
+/// Holds the certificate that the server uses. The code that issues certificates calls
+/// [`Self::serve`]. All clones share one certificate.
 #[derive(Clone, Default)]
 pub struct CertificateHandle(Arc<CertificateSlot>);
 
@@ -27,7 +28,8 @@ impl CertificateHandle {
     /// Makes the server use this certificate chain and key for new connections. Both are in PEM.
     pub fn serve(&self, certificate: Vec<u8>, key: Zeroizing<Vec<u8>>) {
         // No code that can panic runs while the lock is held.
-        *self.0.pair.lock().unwrap_or_else(PoisonError::into_inner) = Some(PemPair { certificate, key });
+        *self.0.pair.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(PemPair { certificate, key });
         self.0.changed.notify_one();
     }
 

@@ -1,11 +1,12 @@
-//! Accepts only clients whose certificate a given CA has signed and, if names are configured, that have one of these
-//! names.
+//! Accepts only clients whose certificate a given CA has signed and, if names are configured, that
+//! have one of these names.
 
 use std::sync::Arc;
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature_with_raw_key,
+    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature,
+    verify_tls13_signature_with_raw_key,
 };
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
@@ -19,8 +20,8 @@ use super::direct_trust::verify_directly;
 use crate::pki;
 use crate::util::crypto::is_unsupported_certificate;
 
-/// Verifies the certificate chain with rustls, then the names. Both happen during the handshake, so a rejected client
-/// can't send a request.
+/// Verifies the certificate chain with rustls, then the names. Both happen during the handshake, so
+/// a rejected client can't send a request.
 #[derive(Debug)]
 pub(super) struct NamedClients {
     /// `None` if the CA file has only clients' own certificates.
@@ -32,8 +33,8 @@ pub(super) struct NamedClients {
 }
 
 impl NamedClients {
-    /// Accepts certificates that one of `roots` has signed and that contain one of `names`. Accepts any name if `names`
-    /// is empty.
+    /// Accepts certificates that one of `roots` has signed and that contain one of `names`. Accepts
+    /// any name if `names` is empty.
     pub(super) fn new(
         roots: RootCertStore,
         trusted: Vec<CertificateDer<'static>>,
@@ -50,7 +51,8 @@ impl NamedClients {
     }
 
     fn accepts(&self, certificate: &CertificateDer<'_>) -> bool {
-        self.names.is_empty() || pki::names(certificate).iter().any(|name| self.names.contains(name))
+        self.names.is_empty()
+            || pki::names(certificate).iter().any(|name| self.names.contains(name))
     }
 }
 
@@ -70,10 +72,13 @@ impl ClientCertVerifier for NamedClients {
             None => Err(CertificateError::UnknownIssuer.into()),
         };
 
-        // Clusters have certificates that Go accepts and rustls doesn't: of version 1, with a critical extension, of a CA,
-        // or listed in the CA file directly. Only such certificates get a second check, so that those clusters' API servers can connect.
+        // Clusters have certificates that Go accepts and rustls doesn't: of version 1, with a
+        // critical extension, of a CA, or listed in the CA file directly. Only such certificates
+        // get a second check, so that those clusters' API servers can connect.
         let verified = match chained {
-            Err(error) if is_unsupported_certificate(&error) || self.trusted.contains(end_entity) => {
+            Err(error)
+                if is_unsupported_certificate(&error) || self.trusted.contains(end_entity) =>
+            {
                 verify_directly(end_entity, &self.trusted, now)
                     .map_err(|distrust| CertificateError::Other(OtherError(Arc::new(distrust))))?;
                 ClientCertVerified::assertion()
@@ -93,7 +98,8 @@ impl ClientCertVerifier for NamedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        // rustls parses the certificate again for its key. If rustls doesn't support the certificate, the key is read here.
+        // rustls parses the certificate again for its key. If rustls doesn't support the
+        // certificate, the key is read here.
         match verify_tls12_signature(message, certificate, signature, &self.algorithms) {
             Err(error) if is_unsupported_certificate(&error) => {}
             verified => return verified,
@@ -101,10 +107,12 @@ impl ClientCertVerifier for NamedClients {
 
         let parsed = pki::parse(certificate).ok_or(CertificateError::BadEncoding)?;
         let key = &parsed.public_key().subject_public_key.data;
-        let of_scheme = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
+        let of_scheme =
+            self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
         let mut algorithms = of_scheme.flat_map(|(_, algorithms)| *algorithms);
-        if algorithms.any(|algorithm| algorithm.verify_signature(key, message, signature.signature()).is_ok())
-        {
+        if algorithms.any(|algorithm| {
+            algorithm.verify_signature(key, message, signature.signature()).is_ok()
+        }) {
             return Ok(HandshakeSignatureValid::assertion());
         }
 

@@ -18,9 +18,11 @@ pub struct Rules {
     pub audited: Audited,
     /// Whether violations reject a request or only cause warnings.
     pub enforcement: Enforcement,
-    /// Provides the stored Etcds, for Scales and for rules about several Etcds. `None` if there is no cluster.
+    /// Provides the stored Etcds, for Scales and for rules about several Etcds. `None` if there is
+    /// no cluster.
     pub stored: Option<Arc<dyn Stored>>,
-    /// Address of the documentation for people whose request is rejected, without a slash at the end.
+    /// Address of the documentation for people whose request is rejected, without a slash at the
+    /// end.
     pub docs_url: Option<String>,
 }
 

@@ -23,8 +23,8 @@ pub struct Config {
     pub audit: Option<Audit>,
     /// Limits for times and numbers.
     pub limits: Limits,
-    /// How long the server still accepts connections after the shutdown signal. Every response then closes its
-    /// connection.
+    /// How long the server still accepts connections after the shutdown signal. Every response then
+    /// closes its connection.
     pub drain_time: Duration,
     /// How long requests in flight may take after `drain_time`.
     pub shutdown_grace: Duration,
@@ -57,7 +57,8 @@ pub enum Source {
         /// The private key in PEM.
         key: PathBuf,
     },
-    /// This process. Until the handle has a certificate, handshakes fail and the server isn't ready.
+    /// This process. Until the handle has a certificate, handshakes fail and the server isn't
+    /// ready.
     CertificateHandle(CertificateHandle),
 }
 
@@ -80,8 +81,8 @@ impl Source {
 }
 
 impl Tls {
-    /// How often the server reads the files again. The kubelet takes a minute to update a Secret's files, so this is
-    /// soon enough. A read costs next to nothing.
+    /// How often the server reads the files again. The kubelet takes a minute to update a Secret's
+    /// files, so this is soon enough. A read costs next to nothing.
     pub const POLL: Duration = Duration::from_secs(2);
 }
 
@@ -90,7 +91,8 @@ impl Tls {
 pub struct Clients {
     /// File with the CA certificates, in PEM, that sign the client certificates.
     pub ca: PathBuf,
-    /// A client certificate must contain one of these names. If this is empty, any name is accepted.
+    /// A client certificate must contain one of these names. If this is empty, any name is
+    /// accepted.
     pub names: Vec<String>,
 }
 

@@ -1,5 +1,5 @@
-//! Limits the open connections of a port. An idle connection never makes a new one wait: the server closes the idle
-//! one.
+//! Limits the open connections of a port. An idle connection never makes a new one wait: the server
+//! closes the idle one.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -53,11 +53,14 @@ struct AddressCounts {
 #[derive(Debug)]
 struct ConnectionState {
     address: IpAddr,
-    /// Since when the server has been waiting for the client; `None` while the client waits for the server.
+    /// Since when the server has been waiting for the client; `None` while the client waits for the
+    /// server.
     waits_since: Option<Instant>,
-    /// Whether a review has been answered on the connection. If so, the client is most likely an API server.
+    /// Whether a review has been answered on the connection. If so, the client is most likely an
+    /// API server.
     proven: bool,
-    /// Whether a request is in progress. A request has a separate deadline, at which the client gets an answer.
+    /// Whether a request is in progress. A request has a separate deadline, at which the client
+    /// gets an answer.
     has_request: bool,
     closed: Arc<CloseSignal>,
 }
@@ -77,7 +80,8 @@ pub(super) struct CloseSignal {
 }
 
 impl CloseSignal {
-    /// Returns whether the connection is closed. If not, closing the connection wakes the current task.
+    /// Returns whether the connection is closed. If not, closing the connection wakes the current
+    /// task.
     pub(super) fn poll(&self, context: &Context<'_>) -> bool {
         self.task.register(context.waker());
         self.closed.load(Ordering::Acquire)
@@ -100,7 +104,8 @@ impl Connections {
         Self { limit, open: Mutex::default(), changed: Notify::new(), displaced }
     }
 
-    /// Waits until there is room for another connection, or until an idle connection can be closed to make room.
+    /// Waits until there is room for another connection, or until an idle connection can be closed
+    /// to make room.
     pub(super) async fn wait_for_room(&self) {
         loop {
             let changed = self.changed.notified();
@@ -116,7 +121,8 @@ impl Connections {
         }
     }
 
-    /// Adds a new connection. If the limit is reached, closes the one that the server has waited for longest.
+    /// Adds a new connection. If the limit is reached, closes the one that the server has waited
+    /// for longest.
     pub(super) fn add(&self, address: IpAddr) -> Registration {
         let mut open = self.open();
         if open.by_number.len() >= self.limit
@@ -128,7 +134,8 @@ impl Connections {
         open.add(address)
     }
 
-    /// Adds a connection that the kernel had accepted before the port closed. Such connections are few, so they displace no other.
+    /// Adds a connection that the kernel had accepted before the port closed. Such connections are
+    /// few, so they displace no other.
     pub(super) fn add_last(&self, address: IpAddr) -> Registration {
         self.open().add(address)
     }
@@ -233,8 +240,8 @@ impl ConnectionTable {
         }
     }
 
-    /// Returns the connection that the server has waited for longest. Connections without an answered review come
-    /// first, and within each group the connections of a crowded address.
+    /// Returns the connection that the server has waited for longest. Connections without an
+    /// answered review come first, and within each group the connections of a crowded address.
     fn longest_waiting(&self) -> Option<u64> {
         for proven in [false, true] {
             if let Some(address) = self.crowded_address(proven)
@@ -249,7 +256,8 @@ impl ConnectionTable {
         None
     }
 
-    /// Returns the connection that the server has waited for longest, among the proven or the unproven connections, of one address or of all.
+    /// Returns the connection that the server has waited for longest, among the proven or the
+    /// unproven connections, of one address or of all.
     fn longest_waiting_among(&self, proven: bool, address: Option<IpAddr>) -> Option<u64> {
         let (_, number) = self
             .by_number
@@ -261,9 +269,11 @@ impl ConnectionTable {
         Some(number)
     }
 
-    /// Returns the address with the most proven or unproven connections, if their number exceeds `USUAL_CONNECTIONS_PER_ADDRESS`.
+    /// Returns the address with the most proven or unproven connections, if their number exceeds
+    /// `USUAL_CONNECTIONS_PER_ADDRESS`.
     fn crowded_address(&self, proven: bool) -> Option<IpAddr> {
-        let counts = self.by_address.iter().map(|(address, counts)| (counts.count(proven), address));
+        let counts =
+            self.by_address.iter().map(|(address, counts)| (counts.count(proven), address));
         let (count, address) = counts.max()?;
         (count > USUAL_CONNECTIONS_PER_ADDRESS).then_some(*address)
     }
@@ -351,7 +361,10 @@ mod tests {
         assert!(!is_closed(&api_server));
 
         crowd.push(add_later(&connections, 2).await);
-        assert!(is_closed(&crowd[USUAL_CONNECTIONS_PER_ADDRESS + 2]), "no review was answered on it");
+        assert!(
+            is_closed(&crowd[USUAL_CONNECTIONS_PER_ADDRESS + 2]),
+            "no review was answered on it"
+        );
         assert!(!is_closed(&crowd[2]), "no review was answered on it");
     }
 
@@ -360,8 +373,9 @@ mod tests {
         let connections = Connections::new(1, Counter::default());
         let Registration { number, .. } = connections.add(address(1));
         connections.begins_serving(number);
-        let wait_for_room =
-            async || tokio::time::timeout(Duration::from_secs(1), connections.wait_for_room()).await.is_ok();
+        let wait_for_room = async || {
+            tokio::time::timeout(Duration::from_secs(1), connections.wait_for_room()).await.is_ok()
+        };
         assert!(!wait_for_room().await);
 
         connections.was_answered(number, false);

@@ -5,21 +5,31 @@ use std::time::Duration;
 use super::limits::{DEFAULT_TIMEOUT, LONGEST_TIMEOUT, TIMEOUT_MARGIN};
 
 /// Units of Go's `time.ParseDuration`, in nanoseconds.
-const UNITS: [(&str, f64); 8] =
-    [("ns", 1.0), ("us", 1e3), ("µs", 1e3), ("μs", 1e3), ("ms", 1e6), ("s", 1e9), ("m", 6e10), ("h", 3.6e12)];
+const UNITS: [(&str, f64); 8] = [
+    ("ns", 1.0),
+    ("us", 1e3),
+    ("µs", 1e3),
+    ("μs", 1e3),
+    ("ms", 1e6),
+    ("s", 1e9),
+    ("m", 6e10),
+    ("h", 3.6e12),
+];
 
-/// Returns the time for a request, from its query string (`timeout=10s`): a second less than the API server waits, but
-/// at least half of that. Without a valid time-out, assumes that the API server waits 10 s.
+/// Returns the time for a request, from its query string (`timeout=10s`): a second less than the
+/// API server waits, but at least half of that. Without a valid time-out, assumes that the API
+/// server waits 10 s.
 pub(super) fn time_for(query: Option<&str>) -> Duration {
     let timeouts = url::form_urlencoded::parse(query.unwrap_or_default().as_bytes());
-    let timeout = timeouts.filter(|(key, _)| key == "timeout").find_map(|(_, value)| go_duration(&value));
+    let timeout =
+        timeouts.filter(|(key, _)| key == "timeout").find_map(|(_, value)| go_duration(&value));
     let timeout = timeout.filter(|timeout| !timeout.is_zero()).unwrap_or(DEFAULT_TIMEOUT);
     let timeout = timeout.min(LONGEST_TIMEOUT);
     timeout.saturating_sub(TIMEOUT_MARGIN).max(timeout / 2)
 }
 
-/// Parses a duration in Go's format: `10s`, `500ms`, `1m30s`, `1.5s`. Returns `None` if the duration is negative, or longer than
-/// a hundred years.
+/// Parses a duration in Go's format: `10s`, `500ms`, `1m30s`, `1.5s`. Returns `None` if the
+/// duration is negative, or longer than a hundred years.
 pub fn go_duration(text: &str) -> Option<Duration> {
     if text == "0" {
         return Some(Duration::ZERO);

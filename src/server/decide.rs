@@ -1,4 +1,5 @@
-//! Validates a review without blocking other requests. Answers within the deadline, and survives a panic.
+//! Validates a review without blocking other requests. Answers within the deadline, and survives a
+//! panic.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -41,8 +42,8 @@ impl Validator for Rules {
     }
 }
 
-/// Who validates a server's reviews. An [`Outcome`] has no room for the fixes and the levels of an audit record, so the
-/// program's own rules don't answer through [`Validator`].
+/// Who validates a server's reviews. An [`Outcome`] has no room for the fixes and the levels of an
+/// audit record, so the program's own rules don't answer through [`Validator`].
 #[derive(Clone)]
 pub(super) enum Reviewer {
     Rules(Arc<Rules>),
@@ -52,14 +53,18 @@ pub(super) enum Reviewer {
 impl Reviewer {
     fn reply(&self, call: &WebhookCall) -> Result<Reply, NoReview> {
         match self {
-            Self::Rules(rules) => reply(call.stage, &call.body, &rules.settings, rules.stored.as_deref()),
+            Self::Rules(rules) => {
+                reply(call.stage, &call.body, &rules.settings, rules.stored.as_deref())
+            }
             Self::Other(other) => other.review(call.stage, &call.body).map(Outcome::into_reply),
         }
     }
 
     fn reply_too_late(&self, call: &WebhookCall) -> Result<Reply, NoReview> {
         match self {
-            Self::Rules(rules) => reply_too_late(call.stage, &call.body, call.limit, &rules.settings),
+            Self::Rules(rules) => {
+                reply_too_late(call.stage, &call.body, call.limit, &rules.settings)
+            }
             Self::Other(other) => {
                 other.timed_out(call.stage, &call.body, call.limit).map(Outcome::into_reply)
             }
@@ -75,7 +80,8 @@ pub(super) struct WebhookCall {
     pub(super) started: Instant,
     /// How long after `started` the server must send the response.
     pub(super) limit: Duration,
-    /// The request's permit among the short or the long reviews. Work that continues after the deadline keeps the permit.
+    /// The request's permit among the short or the long reviews. Work that continues after the
+    /// deadline keeps the permit.
     pub(super) permit: Arc<Permit>,
 }
 
@@ -116,8 +122,8 @@ impl WebhookCall {
         Ok(TimedReply { reply, late: true })
     }
 
-    /// Runs `work` on this thread, or on a thread for blocking work if the body is long. That thread can't be
-    /// cancelled: the work continues after the deadline, and keeps the permit.
+    /// Runs `work` on this thread, or on a thread for blocking work if the body is long. That
+    /// thread can't be cancelled: the work continues after the deadline, and keeps the permit.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

@@ -1,4 +1,5 @@
-//! Verifies the client certificates that Go accepts, and whose form rustls rejects: version 1, critical policies, or a CA.
+//! Verifies the client certificates that Go accepts, and whose form rustls rejects: version 1,
+//! critical policies, or a CA.
 //!
 //! No chain is built. The certificate, or its issuer, must be in the CA file.
 
@@ -16,15 +17,21 @@ pub(super) enum Distrust {
     Unreadable,
     #[error("the client's certificate has expired, or isn't valid yet: issue it again")]
     NotValidNow,
-    #[error("the client's certificate lacks the extended key usage clientAuth: issue it again with that")]
+    #[error(
+        "the client's certificate lacks the extended key usage clientAuth: issue it again with that"
+    )]
     OtherUsage,
-    #[error("the client's certificate has the unknown critical extension {0}: issue it again without that")]
+    #[error(
+        "the client's certificate has the unknown critical extension {0}: issue it again without \
+         that"
+    )]
     UnknownExtension(String),
     #[error("the client's certificate is signed with SHA-1: issue it again with SHA-256")]
     WeakSignature,
     #[error(
-        "the client's certificate has version 1, is a CA, or has a critical extension in its chain, and no valid CA \
-         without name constraints in --client-ca has signed it directly: add its issuer or the certificate itself to that file"
+        "the client's certificate has version 1, is a CA, or has a critical extension in its \
+         chain, and no valid CA without name constraints in --client-ca has signed it directly: \
+         add its issuer or the certificate itself to that file"
     )]
     UnknownIssuer,
 }
@@ -36,17 +43,21 @@ pub(super) fn verify_directly(
     now: UnixTime,
 ) -> Result<(), Distrust> {
     let certificate = pki::parse(der).ok_or(Distrust::Unreadable)?;
-    let now = ASN1Time::from_timestamp(now.as_secs().cast_signed()).map_err(|_| Distrust::NotValidNow)?;
+    let now =
+        ASN1Time::from_timestamp(now.as_secs().cast_signed()).map_err(|_| Distrust::NotValidNow)?;
     check_usable(&certificate, now)?;
     if trusted.contains(der) {
         return Ok(());
     }
-    if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&certificate.signature_algorithm.algorithm) {
+    if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA]
+        .contains(&certificate.signature_algorithm.algorithm)
+    {
         return Err(Distrust::WeakSignature);
     }
 
     let mut issuers = trusted.iter().filter_map(|der| pki::parse(der));
-    if issuers.any(|issuer| has_issued(&issuer, &certificate) && check_usable(&issuer, now).is_ok()) {
+    if issuers.any(|issuer| has_issued(&issuer, &certificate) && check_usable(&issuer, now).is_ok())
+    {
         return Ok(());
     }
     Err(Distrust::UnknownIssuer)
@@ -68,7 +79,9 @@ fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), 
             | ParsedExtension::ExtendedKeyUsage(_)
             | ParsedExtension::KeyUsage(_)
             | ParsedExtension::SubjectAlternativeName(_) => {}
-            _ if extension.critical => return Err(Distrust::UnknownExtension(extension.oid.to_id_string())),
+            _ if extension.critical => {
+                return Err(Distrust::UnknownExtension(extension.oid.to_id_string()));
+            }
             _ => {}
         }
     }
@@ -91,11 +104,13 @@ fn has_signed(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -
     let key = &issuer.public_key().subject_public_key.data;
     let signed = certificate.tbs_certificate.as_ref();
     let mut algorithms = default_provider().signature_verification_algorithms.all.iter();
-    algorithms
-        .any(|algorithm| algorithm.verify_signature(key, signed, &certificate.signature_value.data).is_ok())
+    algorithms.any(|algorithm| {
+        algorithm.verify_signature(key, signed, &certificate.signature_value.data).is_ok()
+    })
 }
 
-/// Whether a certificate in the CA file may act as a CA. Any other is trusted only as a client's own certificate.
+/// Whether a certificate in the CA file may act as a CA. Any other is trusted only as a client's
+/// own certificate.
 pub(super) fn may_issue(certificate: &X509Certificate<'_>) -> bool {
     match certificate.basic_constraints() {
         Ok(Some(constraints)) => constraints.value.ca,

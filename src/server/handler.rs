@@ -60,7 +60,8 @@ impl Webhooks {
         let limit = time_for(request.uri().query());
         let (head, mut body) = request.into_parts();
         let received = match body::check(&head.headers, &body) {
-            // A client that sends `Expect: 100-continue` has not sent its body yet, so there is nothing to discard.
+            // A client that sends `Expect: 100-continue` has not sent its body yet, so there is
+            // nothing to discard.
             Err(rejection) if head.headers.contains_key(EXPECT) => return Err(rejection),
             Err(rejection) => Err(rejection),
             Ok(()) => self.receive(peer, &mut body, started, limit).await,
@@ -75,8 +76,8 @@ impl Webhooks {
         self.validate(WebhookCall { stage, body, started, limit, permit: Arc::new(permit) }).await
     }
 
-    /// Reads the body, and waits for a permit to validate the review. A short body needs no permit while it arrives, so that
-    /// slow clients delay no other request.
+    /// Reads the body, and waits for a permit to validate the review. A short body needs no permit
+    /// while it arrives, so that slow clients delay no other request.
     async fn receive(
         &self,
         peer: &Peer,
@@ -103,8 +104,10 @@ impl Webhooks {
     }
 
     async fn validate(&self, call: WebhookCall) -> Result<Response, Rejection> {
-        let TimedReply { mut reply, late } =
-            call.decide(&self.reviewer).await.map_err(|rejection| rejection.explain_by(&call.body))?;
+        let TimedReply { mut reply, late } = call
+            .decide(&self.reviewer)
+            .await
+            .map_err(|rejection| rejection.explain_by(&call.body))?;
         self.metrics.count_decision(&reply, late);
 
         let started = call.started;

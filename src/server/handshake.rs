@@ -1,5 +1,5 @@
-//! Accepts TLS connections, and limits concurrent handshakes. A handshake costs as much as a review, and any client can start
-//! thousands per second.
+//! Accepts TLS connections, and limits concurrent handshakes. A handshake costs as much as a
+//! review, and any client can start thousands per second.
 
 use std::future::poll_fn;
 use std::io;
@@ -55,7 +55,10 @@ impl<S: Send + 'static> Accept<Stream, S> for Acceptor {
     }
 }
 
-/// Reads and drops what the client of a failed handshake still sends, until the client disconnects. With TLS 1.3, a client sends the first request before learning whether the server accepts the client certificate. Closing a connection with unread bytes would cause a TCP reset, and the client would report a broken pipe instead of the alert that says what is wrong.
+/// Reads and drops what the client of a failed handshake still sends, until the client disconnects.
+/// With TLS 1.3, a client sends the first request before learning whether the server accepts the
+/// client certificate. Closing a connection with unread bytes would cause a TCP reset, and the
+/// client would report a broken pipe instead of the alert that says what is wrong.
 async fn let_alert_arrive(mut stream: Stream) {
     let rest = async {
         stream.shutdown().await?;
@@ -66,7 +69,11 @@ async fn let_alert_arrive(mut stream: Stream) {
 }
 
 /// Runs `work`, and holds a permit during each poll, but not while `work` waits for the client.
-async fn poll_with_permit<F: Future>(semaphore: &Arc<FairSemaphore>, address: IpAddr, work: F) -> F::Output {
+async fn poll_with_permit<F: Future>(
+    semaphore: &Arc<FairSemaphore>,
+    address: IpAddr,
+    work: F,
+) -> F::Output {
     let mut work = pin!(work);
     loop {
         let permit = semaphore.acquire(address).await;
@@ -82,7 +89,8 @@ async fn poll_with_permit<F: Future>(semaphore: &Arc<FairSemaphore>, address: Ip
 /// Waits until this task is woken by a waker that was registered before.
 async fn woken() {
     let mut asleep = false;
-    poll_fn(|_| if std::mem::replace(&mut asleep, true) { Poll::Ready(()) } else { Poll::Pending }).await;
+    poll_fn(|_| if std::mem::replace(&mut asleep, true) { Poll::Ready(()) } else { Poll::Pending })
+        .await;
 }
 
 #[cfg(test)]

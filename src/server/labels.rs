@@ -34,7 +34,8 @@ pub(super) struct RuleLabels {
     pub(super) rule: &'static str,
 }
 
-/// The namespace is called `scope`, since Prometheus uses the label `namespace` for the server's pod.
+/// The namespace is called `scope`, since Prometheus uses the label `namespace` for the server's
+/// pod.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(super) struct RuleLevelLabels {
     pub(super) rule: &'static str,
@@ -53,7 +54,8 @@ pub(super) struct WarningLabels {
 pub(super) enum HandshakeFailure {
     /// The handshake took too long.
     timeout,
-    /// The client did not speak TLS, had no TLS version in common with the server, or had no accepted certificate.
+    /// The client did not speak TLS, had no TLS version in common with the server, or had no
+    /// accepted certificate.
     tls,
     /// The connection broke.
     io,

@@ -36,7 +36,8 @@ pub enum RunError {
     /// A task ended without a shutdown signal.
     #[error("the task {name:?} ended early: {cause}")]
     Ended {
-        /// The task: `https`, `probes`, `connections`, `certificates`, `audit`, or an additional one.
+        /// The task: `https`, `probes`, `connections`, `certificates`, `audit`, or an additional
+        /// one.
         name: &'static str,
         /// The task's error or panic.
         cause: String,
@@ -57,7 +58,8 @@ struct Drain {
 }
 
 impl Server {
-    /// Answers requests until the server is shut down and has drained, or until one of its tasks ends early.
+    /// Answers requests until the server is shut down and has drained, or until one of its tasks
+    /// ends early.
     pub async fn run(mut self) -> Result<(), RunError> {
         let handle = Handle::new();
         let shutdown = self.shutdown.clone();
@@ -88,8 +90,11 @@ impl Server {
         let shown = Arc::clone(&metrics);
         let render = Arc::new(move |ready| shown.render(ready));
         let probes = probes::router(Probes { readiness: self.readiness, metrics: render });
-        let acceptor =
-            Acceptor { tls: self.reloader.served(), semaphore: self.handshakes, time: limits.handshake };
+        let acceptor = Acceptor {
+            tls: self.reloader.served(),
+            semaphore: self.handshakes,
+            time: limits.handshake,
+        };
 
         let mut tasks = Tasks::default();
         tasks.spawn("https", serve_https(self.https, acceptor, app, handle, limits, metrics));
@@ -122,8 +127,9 @@ fn describe_exit(exit: &TaskExit) -> String {
     }
 }
 
-/// Waits until the task `https` ends after the shutdown signal. Returns an error if `https` ends earlier or fails, or if
-/// another task ends first. `drain` ends after the grace period, and returns the number of cut connections.
+/// Waits until the task `https` ends after the shutdown signal. Returns an error if `https` ends
+/// earlier or fails, or if another task ends first. `drain` ends after the grace period, and
+/// returns the number of cut connections.
 async fn supervise(
     tasks: &mut Tasks,
     draining: CancellationToken,
@@ -159,7 +165,8 @@ impl Drain {
         if !self.closing_time.is_zero() {
             let seconds = self.closing_time.as_secs_f64();
             tracing::info!(
-                "shutting down: accepts requests for another {seconds} s; a second signal ends the process at once"
+                "shutting down: accepts requests for another {seconds} s; a second signal ends the \
+                 process at once"
             );
         }
 
@@ -174,8 +181,9 @@ impl Drain {
         cut
     }
 
-    /// Stops accepting connections, and waits for the first request of the new ones. Without that, axum-server's
-    /// graceful shutdown would drop connections during their handshake, and close new ones before their first request.
+    /// Stops accepting connections, and waits for the first request of the new ones. Without that,
+    /// axum-server's graceful shutdown would drop connections during their handshake, and close new
+    /// ones before their first request.
     async fn stop_accepting(&self) {
         self.closing.stop.cancel();
         let first_requests = async {
@@ -205,8 +213,8 @@ pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) ->
     AbortOnDropHandle::new(tokio::spawn(watch(tasks, shutdown)))
 }
 
-/// Waits until all additional tasks have ended. If one ends without a shutdown signal, the server drains, so that
-/// requests in flight are still answered.
+/// Waits until all additional tasks have ended. If one ends without a shutdown signal, the server
+/// drains, so that requests in flight are still answered.
 async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> {
     let mut early = Ok(());
     let draining = shutdown.draining();
@@ -225,7 +233,8 @@ async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> 
     early
 }
 
-/// Waits briefly for the additional tasks. The shutdown signal was long ago, so a task that still runs won't end.
+/// Waits briefly for the additional tasks. The shutdown signal was long ago, so a task that still
+/// runs won't end.
 pub(super) async fn finish_attached(watched: AttachedWatcher) -> Result<(), RunError> {
     match timeout(ATTACHED_EXIT_TIME, watched).await {
         Ok(Ok(ended)) => ended,
@@ -258,7 +267,11 @@ async fn serve_https(
     server.serve(app.into_make_service_with_connect_info::<Peer>()).await
 }
 
-pub(super) async fn serve_probes(listener: Listener, app: Router, limits: Limits) -> io::Result<()> {
+pub(super) async fn serve_probes(
+    listener: Listener,
+    app: Router,
+    limits: Limits,
+) -> io::Result<()> {
     http_server(listener, limits).serve(app.into_make_service_with_connect_info::<Peer>()).await
 }
 
@@ -318,7 +331,11 @@ mod tests {
 
     use super::*;
 
-    async fn ended(name: &'static str, draining: bool, task: fn() -> io::Result<()>) -> Result<(), RunError> {
+    async fn ended(
+        name: &'static str,
+        draining: bool,
+        task: fn() -> io::Result<()>,
+    ) -> Result<(), RunError> {
         let (mut tasks, token) = (Tasks::default(), CancellationToken::new());
         tasks.spawn("endless", pending());
         tasks.spawn(name, async move { task() });
@@ -332,7 +349,10 @@ mod tests {
     async fn run_fails_with_the_name_of_a_task_that_ends_early() {
         for name in ["https", "probes", "connections", "certificates", "audit"] {
             let error = ended(name, false, || Ok(())).await.unwrap_err();
-            assert_eq!(error.to_string(), format!("the task {name:?} ended early: without an error"));
+            assert_eq!(
+                error.to_string(),
+                format!("the task {name:?} ended early: without an error")
+            );
         }
 
         let error = ended("audit", true, || panic!("a defect")).await.unwrap_err();

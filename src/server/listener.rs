@@ -1,5 +1,5 @@
-//! Accepts connections, and tracks each one until its first request is answered. Before closing, a listener accepts all
-//! connections that the kernel has queued.
+//! Accepts connections, and tracks each one until its first request is answered. Before closing, a
+//! listener accepts all connections that the kernel has queued.
 
 use std::io;
 use std::net::IpAddr;
@@ -16,8 +16,9 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use super::connections::{Connections, Registration};
 use super::stream::Stream;
 
-/// The client at the other end of a connection. axum-server keeps a clone for as long as the connection's task exists.
-/// So the connection's resources are released when that task ends, whatever the reason.
+/// The client at the other end of a connection. axum-server keeps a clone for as long as the
+/// connection's task exists. So the connection's resources are released when that task ends,
+/// whatever the reason.
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
     connection: Arc<ConnectionGuard>,
@@ -49,7 +50,8 @@ impl Peer {
         self.connection.connections.begins_serving(self.connection.number);
     }
 
-    /// Records that a request is answered. After a connection's first response, axum-server's graceful shutdown loses no request on that connection.
+    /// Records that a request is answered. After a connection's first response, axum-server's
+    /// graceful shutdown loses no request on that connection.
     pub(super) fn has_been_answered(&self, with_review: bool) {
         self.connection.connections.was_answered(self.connection.number, with_review);
         drop(self.connection.fresh.lock().unwrap_or_else(PoisonError::into_inner).take());
@@ -114,7 +116,8 @@ impl Listener {
         Self { phase, connections, gauge, closing }
     }
 
-    /// Accepts a connection. Waits for room first, since an accepted connection can't be returned to the kernel.
+    /// Accepts a connection. Waits for room first, since an accepted connection can't be returned
+    /// to the kernel.
     async fn accept(&self) -> io::Result<(Stream, Peer)> {
         let Some(listener) = self.open() else { return std::future::pending().await };
         self.connections.wait_for_room().await;
@@ -129,9 +132,9 @@ impl Listener {
         }
     }
 
-    /// Accepts the next connection of the kernel's backlog, whose length is limited. If the backlog is empty, closes
-    /// the socket and returns `None`. Asks the socket itself: the runtime may not have been notified of the last
-    /// connections yet.
+    /// Accepts the next connection of the kernel's backlog, whose length is limited. If the backlog
+    /// is empty, closes the socket and returns `None`. Asks the socket itself: the runtime may not
+    /// have been notified of the last connections yet.
     fn next_queued(&self) -> io::Result<Option<(TcpStream, IpAddr)>> {
         let mut phase = self.phase();
         *phase = std::mem::replace(&mut *phase, ListenerPhase::Closed).stop_waiting()?;
@@ -158,15 +161,16 @@ impl Listener {
         Registration { number, closed }: Registration,
     ) -> (Stream, Peer) {
         self.gauge.inc();
-        // A response is one small write, which would be delayed until a packet is full. If the client has already
-        // disconnected, the handshake fails.
+        // A response is one small write, which would be delayed until a packet is full. If the
+        // client has already disconnected, the handshake fails.
         let _ = socket.set_nodelay(true);
 
         let fresh = Mutex::new(Some(self.closing.fresh.token()));
         let gauge = self.gauge.clone();
         let connections = Arc::clone(&self.connections);
-        let peer =
-            Peer { connection: Arc::new(ConnectionGuard { fresh, gauge, address, number, connections }) };
+        let peer = Peer {
+            connection: Arc::new(ConnectionGuard { fresh, gauge, address, number, connections }),
+        };
         (Stream::new(socket, address, closed), peer)
     }
 
@@ -200,7 +204,9 @@ impl AddrListener<Stream, Peer> for Listener {
             () = self.closing.stop.cancelled() => {}
             accepted = self.accept() => return accepted,
         }
-        let Some((socket, address)) = self.next_queued()? else { return std::future::pending().await };
+        let Some((socket, address)) = self.next_queued()? else {
+            return std::future::pending().await;
+        };
         Ok(self.connection(socket, address, self.connections.add_last(address)))
     }
 
@@ -236,7 +242,8 @@ mod tests {
         closing.stop.cancel();
         let mut accepted_connections = Vec::new();
         for _ in 0..8 {
-            accepted_connections.push(timeout(SOON, listener.accept_stream()).await.unwrap().unwrap());
+            accepted_connections
+                .push(timeout(SOON, listener.accept_stream()).await.unwrap().unwrap());
         }
 
         assert!(timeout(Duration::from_millis(200), listener.accept_stream()).await.is_err());

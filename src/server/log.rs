@@ -1,5 +1,5 @@
-//! Logs one line per decision: at info level if the request was rejected or would have been, otherwise at debug level.
-//! Never logs a whole object.
+//! Logs one line per decision: at info level if the request was rejected or would have been,
+//! otherwise at debug level. Never logs a whole object.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
-//! The metrics of the server. A metric that controller-runtime has as well uses controller-runtime's name. Every label value is from a
-//! closed set. Every series that is known in advance exists from the start, at zero.
+//! The metrics of the server. A metric that controller-runtime has as well uses
+//! controller-runtime's name. Every label value is from a closed set. Every series that is known in
+//! advance exists from the start, at zero.
 
 use std::time::Duration;
 
@@ -19,13 +20,15 @@ use crate::rules::{self, Level, Levels};
 use super::answer::Rejection;
 use super::attached::Measured;
 use super::labels::{
-    CODES, DecisionLabels, HandshakeFailure, HandshakeLabels, ResponseLabels, RuleLabels, RuleLevelLabels,
-    STAGES, WarningLabels, WebhookLabels, all_decisions, decision_labels, path,
+    CODES, DecisionLabels, HandshakeFailure, HandshakeLabels, ResponseLabels, RuleLabels,
+    RuleLevelLabels, STAGES, WarningLabels, WebhookLabels, all_decisions, decision_labels, path,
 };
 
 /// In seconds: from a small review, validated in memory, to the API server's default time-out.
-const LATENCY_BUCKETS: [f64; 16] =
-    [50e-6, 100e-6, 250e-6, 500e-6, 1e-3, 2.5e-3, 5e-3, 10e-3, 25e-3, 50e-3, 0.1, 0.25, 0.5, 1.0, 5.0, 10.0];
+const LATENCY_BUCKETS: [f64; 16] = [
+    50e-6, 100e-6, 250e-6, 500e-6, 1e-3, 2.5e-3, 5e-3, 10e-3, 25e-3, 50e-3, 0.1, 0.25, 0.5, 1.0,
+    5.0, 10.0,
+];
 
 /// In bytes: from a status update to the longest body.
 const BODY_BUCKETS: [f64; 8] =
@@ -206,7 +209,8 @@ impl Metrics {
         );
         registry.register(
             "etcd_warden_rule_violations",
-            "Requests that violated a rule, by rule. Those that the CRD rejects count only with --audit-after-mutation",
+            "Requests that violated a rule, by rule. Those that the CRD rejects count only with \
+             --audit-after-mutation",
             self.violations.clone(),
         );
         registry.register(
@@ -264,7 +268,9 @@ impl Metrics {
         for setting in levels.settings() {
             let rule = setting.rule();
             let scope = setting.namespace.clone().unwrap_or_default();
-            self.levels.get_or_create(&RuleLevelLabels { rule, scope, level: setting.level.word() }).set(1);
+            self.levels
+                .get_or_create(&RuleLevelLabels { rule, scope, level: setting.level.word() })
+                .set(1);
         }
         for (rule, _) in levels.in_use().filter(|(_, level)| *level == Level::Reject) {
             drop(self.violations.get_or_create(&RuleLabels { rule }));

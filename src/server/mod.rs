@@ -1,4 +1,5 @@
-//! The webhook server: HTTPS with certificate reload, limits, probes, metrics and graceful shutdown.
+//! The webhook server: HTTPS with certificate reload, limits, probes, metrics and graceful
+//! shutdown.
 
 mod answer;
 mod attached;

@@ -34,9 +34,11 @@ impl ProbeServer {
     pub fn bind(address: SocketAddr, attached: &Attached) -> Result<Self, StartError> {
         let (socket, address) = listen(address, "--probes-listen")?;
         let connections = Arc::new(Connections::new(PROBE_CONNECTIONS, Counter::default()));
-        let listener = Listener::new(socket, Arc::clone(&connections), Gauge::default(), Closing::default());
+        let listener =
+            Listener::new(socket, Arc::clone(&connections), Gauge::default(), Closing::default());
         let shutdown = Shutdown::default();
-        let readiness = Readiness::without_certificate(shutdown.draining(), attached.conditions.clone());
+        let readiness =
+            Readiness::without_certificate(shutdown.draining(), attached.conditions.clone());
 
         let mut registry = Registry::default();
         register_build(&mut registry);
@@ -44,12 +46,15 @@ impl ProbeServer {
             register(&mut registry);
         }
 
-        let probes = Probes { readiness: Arc::new(readiness), metrics: Arc::new(move |_| encode(&registry)) };
+        let probes = Probes {
+            readiness: Arc::new(readiness),
+            metrics: Arc::new(move |_| encode(&registry)),
+        };
         Ok(Self { address, listener, connections, shutdown, probes, attached: Vec::new() })
     }
 
-    /// Returns the address on which the server listens. If port 0 was configured, the address has the port that the system
-    /// chose.
+    /// Returns the address on which the server listens. If port 0 was configured, the address has
+    /// the port that the system chose.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -59,13 +64,14 @@ impl ProbeServer {
         self.shutdown.clone()
     }
 
-    /// Adds a task that the server runs and supervises. The task must end soon after the signal of [`Self::shutdown`].
-    /// If the task ends earlier, the server shuts down and returns an error.
+    /// Adds a task that the server runs and supervises. The task must end soon after the signal of
+    /// [`Self::shutdown`]. If the task ends earlier, the server shuts down and returns an error.
     pub fn attach(&mut self, name: &'static str, task: Work) {
         self.attached.push((name, task));
     }
 
-    /// Answers requests until the server is shut down and the tasks have ended, or until a task ends early.
+    /// Answers requests until the server is shut down and the tasks have ended, or until a task
+    /// ends early.
     pub async fn run(self) -> Result<(), RunError> {
         let draining = self.shutdown.draining();
         let limits = Limits::default();
@@ -73,7 +79,8 @@ impl ProbeServer {
 
         // The probe port stays open until the tasks have ended, so that no probe fails earlier.
         let mut server_tasks = Tasks::default();
-        server_tasks.spawn("probes", serve_probes(self.listener, probes::router(self.probes), limits));
+        server_tasks
+            .spawn("probes", serve_probes(self.listener, probes::router(self.probes), limits));
         server_tasks.spawn("connections", close_late(vec![self.connections], limits));
 
         let ended = tokio::select! {

@@ -38,7 +38,8 @@ pub(super) fn router(probes: Probes) -> Router {
         .layer(from_fn(close_after_response))
 }
 
-// Closes the connection after each response: an idle connection would take a place that the kubelet needs.
+// Closes the connection after each response: an idle connection would take a place that the kubelet
+// needs.
 async fn close_after_response(
     ConnectInfo(peer): ConnectInfo<Peer>,
     request: Request,
@@ -50,7 +51,8 @@ async fn close_after_response(
     response
 }
 
-// Checks nothing else: restarting a server because its disk is full would only leave one server less.
+// Checks nothing else: restarting a server because its disk is full would only leave one server
+// less.
 async fn livez() -> Response {
     text(StatusCode::OK, "alive\n".to_owned())
 }
@@ -74,7 +76,8 @@ async fn metrics(State(probes): State<Probes>) -> Response {
 
 async fn not_get() -> Response {
     let allow = [("allow", "GET, HEAD")];
-    (allow, text(StatusCode::METHOD_NOT_ALLOWED, "only GET is answered here\n".to_owned())).into_response()
+    (allow, text(StatusCode::METHOD_NOT_ALLOWED, "only GET is answered here\n".to_owned()))
+        .into_response()
 }
 
 async fn no_such_path() -> Response {

@@ -14,7 +14,8 @@ use super::attached::{Condition, State};
 
 /// The readiness conditions of a server.
 pub(super) struct Readiness {
-    /// `None` if the process needs no certificate. Otherwise empty until the server uses the first one.
+    /// `None` if the process needs no certificate. Otherwise empty until the server uses the first
+    /// one.
     certificate: Option<ArcSwapOption<Validity>>,
     /// Cancelled by the shutdown signal.
     draining: CancellationToken,
@@ -65,7 +66,8 @@ impl Readiness {
 
         conditions.push(("serving", self.serving()));
         conditions.extend(self.audit.as_ref().map(|audit| ("audit", audit.state())));
-        conditions.extend(self.attached.iter().map(|condition| (condition.name(), condition.state(now))));
+        conditions
+            .extend(self.attached.iter().map(|condition| (condition.name(), condition.state(now))));
         ReadinessReport(conditions)
     }
 
@@ -81,12 +83,14 @@ fn check_certificate(validity: Option<&Validity>, now: SystemTime) -> State {
     };
     if validity.has_expired(now) {
         State::Failed(
-            "the served certificate has expired: replace its files, restart where the server made them, or see the log \
-             where it renews them itself"
+            "the served certificate has expired: replace its files, restart where the server made \
+             them, or see the log where it renews them itself"
                 .into(),
         )
     } else if validity.has_not_begun(now) {
-        State::Failed("the served certificate is not valid yet: check the clock, or renew it".into())
+        State::Failed(
+            "the served certificate is not valid yet: check the clock, or renew it".into(),
+        )
     } else {
         State::Good
     }
@@ -108,8 +112,8 @@ impl ReadinessReport {
         !self.0.iter().any(|(_, state)| matches!(state, State::Failed(_)))
     }
 
-    /// Returns a line for each condition that isn't met, or with `verbose` for every condition, and a line for the
-    /// result.
+    /// Returns a line for each condition that isn't met, or with `verbose` for every condition, and
+    /// a line for the result.
     pub(super) fn text(&self, verbose: bool) -> String {
         let mut text = String::new();
         for (name, state) in &self.0 {
@@ -164,7 +168,10 @@ mod tests {
         let readiness = Readiness::new(CancellationToken::new(), None, Vec::new());
         let report = readiness.report(unix_time(150));
         assert!(!report.is_ready());
-        assert!(report.text(false).contains("[-] certificate: no certificate is served yet"), "{report:?}");
+        assert!(
+            report.text(false).contains("[-] certificate: no certificate is served yet"),
+            "{report:?}"
+        );
     }
 
     struct Attached(State);
@@ -186,7 +193,8 @@ mod tests {
             (State::Degraded("late".into()), true, "[!] etcds: degraded: late\n"),
             (State::Failed("away".into()), false, "[-] etcds: away\n"),
         ] {
-            let readiness = Readiness::new(CancellationToken::new(), None, vec![Arc::new(Attached(state))]);
+            let readiness =
+                Readiness::new(CancellationToken::new(), None, vec![Arc::new(Attached(state))]);
             readiness.set_certificate(Validity { not_before: 100, not_after: 200 });
             let report = readiness.report(unix_time(150));
             assert_eq!(report.is_ready(), ready);
@@ -212,7 +220,8 @@ mod tests {
     fn failing_audit_log_is_not_ready_only_if_required() {
         for required in [false, true] {
             let counters = Counters::new();
-            let (readiness, _) = readiness(Some(AuditCondition { counters: counters.clone(), required }));
+            let (readiness, _) =
+                readiness(Some(AuditCondition { counters: counters.clone(), required }));
             assert!(readiness.report(unix_time(150)).text(true).contains("[+] audit: ok"));
 
             counters.mark_late(1);

@@ -1,5 +1,5 @@
-//! Reads the certificate files again, and serves the new certificate if the files have changed. Never replaces a valid pair by an invalid
-//! one.
+//! Reads the certificate files again, and serves the new certificate if the files have changed.
+//! Never replaces a valid pair by an invalid one.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -58,14 +58,23 @@ enum ReadOutcome {
 
 impl Reloader {
     /// Reads the files for the first time. A failure is returned, not logged.
-    pub(super) fn new(tls: Tls, readiness: Arc<Readiness>, metrics: Arc<Metrics>) -> Result<Self, TlsError> {
+    pub(super) fn new(
+        tls: Tls,
+        readiness: Arc<Readiness>,
+        metrics: Arc<Metrics>,
+    ) -> Result<Self, TlsError> {
         metrics.certificate_reads.inc();
         let good = PemFiles::read(&tls)?;
         let loaded = good.check(&tls)?;
 
         let served = RustlsConfig::from_config(Arc::clone(&loaded.config));
-        let reloader =
-            Self { tls: Arc::new(tls), served, known: KnownFiles { good, bad: None }, readiness, metrics };
+        let reloader = Self {
+            tls: Arc::new(tls),
+            served,
+            known: KnownFiles { good, bad: None },
+            readiness,
+            metrics,
+        };
         reloader.publish_validity(&loaded);
         Ok(reloader)
     }
@@ -75,7 +84,8 @@ impl Reloader {
         self.served.clone()
     }
 
-    /// Reads the certificate again at intervals, and whenever this process provides a new one. Never returns.
+    /// Reads the certificate again at intervals, and whenever this process provides a new one.
+    /// Never returns.
     pub(super) async fn run(mut self) {
         loop {
             let handed_over = async {

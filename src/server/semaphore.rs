@@ -1,6 +1,7 @@
-//! A fair semaphore that limits how much work runs at once, and gives its permits to client addresses in turn. An address
-//! that asks for a thousand permits delays another one only by the time of one permit. The number of permits per address
-//! isn't limited, since an API server may share an address with other clients, behind NAT.
+//! A fair semaphore that limits how much work runs at once, and gives its permits to client
+//! addresses in turn. An address that asks for a thousand permits delays another one only by the
+//! time of one permit. The number of permits per address isn't limited, since an API server may
+//! share an address with other clients, behind NAT.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -18,7 +19,8 @@ pub(super) struct FairSemaphore {
 struct WaitQueue {
     /// The number of free permits: 0 while any request waits.
     free: usize,
-    /// The waiting requests of each address, the next address first. Every address here has at least one.
+    /// The waiting requests of each address, the next address first. Every address here has at
+    /// least one.
     waiting: VecDeque<(IpAddr, VecDeque<oneshot::Sender<Permit>>)>,
 }
 
@@ -54,7 +56,8 @@ impl FairSemaphore {
             let Some(next) = self.queue().next_or_free() else { return };
             match next.send(Permit(Some(Arc::clone(self)))) {
                 Ok(()) => return,
-                // The receiver has given up. The returned permit must not pass itself on when it is dropped here.
+                // The receiver has given up. The returned permit must not pass itself on when it is
+                // dropped here.
                 Err(mut permit) => permit.0 = None,
             }
         }
@@ -76,7 +79,8 @@ impl WaitQueue {
         receiver
     }
 
-    /// Takes the next request from the queue, and moves its address to the end. If none waits, frees the permit.
+    /// Takes the next request from the queue, and moves its address to the end. If none waits,
+    /// frees the permit.
     fn next_or_free(&mut self) -> Option<oneshot::Sender<Permit>> {
         let Some((address, mut waiting)) = self.waiting.pop_front() else {
             self.free += 1;

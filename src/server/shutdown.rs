@@ -2,8 +2,8 @@
 
 use tokio_util::sync::CancellationToken;
 
-/// Shuts a server down: the server drains, then [`Server::run`](super::Server::run) returns. To stop the server at once, drop the
-/// future of `run`.
+/// Shuts a server down: the server drains, then [`Server::run`](super::Server::run) returns. To
+/// stop the server at once, drop the future of `run`.
 #[derive(Clone, Debug, Default)]
 pub struct Shutdown(CancellationToken);
 

@@ -26,7 +26,11 @@ impl Stream {
     }
 
     fn check(&self, context: &Context<'_>) -> io::Result<()> {
-        if self.closed.poll(context) { Err(io::ErrorKind::ConnectionAborted.into()) } else { Ok(()) }
+        if self.closed.poll(context) {
+            Err(io::ErrorKind::ConnectionAborted.into())
+        } else {
+            Ok(())
+        }
     }
 }
 

@@ -10,7 +10,9 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert, WantsServerCert};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
-use rustls::{ConfigBuilder, InconsistentKeys, RootCertStore, ServerConfig, SupportedProtocolVersion};
+use rustls::{
+    ConfigBuilder, InconsistentKeys, RootCertStore, ServerConfig, SupportedProtocolVersion,
+};
 
 use zeroize::Zeroizing;
 
@@ -44,7 +46,8 @@ pub enum TlsError {
         remedy: &'static str,
     },
     /// The key doesn't belong to the certificate.
-    #[error("{certificate} and {key} can't be served together: {cause}: give the key that belongs to the first certificate", certificate = .certificate.display(), key = .key.display())]
+    #[error("{certificate} and {key} can't be served together: {cause}: give the key that belongs \
+             to the first certificate", certificate = .certificate.display(), key = .key.display())]
     Mismatch {
         /// The certificate's file.
         certificate: PathBuf,
@@ -123,8 +126,10 @@ impl PemFiles {
 
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
         let chain = chain.map_err(|_| no_certificate(tls))?;
-        let validity =
-            chain.first().and_then(|leaf| pki::validity(leaf)).ok_or_else(|| no_certificate(tls))?;
+        let validity = chain
+            .first()
+            .and_then(|leaf| pki::validity(leaf))
+            .ok_or_else(|| no_certificate(tls))?;
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| TlsError::Empty {
             path: tls.source.key_name(),
             wanted: "private key",
@@ -132,7 +137,8 @@ impl PemFiles {
         })?;
 
         let certified = certify(tls, chain, &key)?;
-        let config = self.builder(tls)?.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
+        let config =
+            self.builder(tls)?.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
         Ok(LoadedConfig { config: harden(config), validity: Some(validity) })
     }
 
@@ -171,7 +177,8 @@ impl PemFiles {
     }
 }
 
-/// Pairs a chain with its key. rustls' own comparison of the two fails for certificates that rustls can't parse.
+/// Pairs a chain with its key. rustls' own comparison of the two fails for certificates that rustls
+/// can't parse.
 fn certify(
     tls: &Tls,
     chain: Vec<CertificateDer<'static>>,
@@ -180,9 +187,11 @@ fn certify(
     let key = crypto::load_key(key).map_err(|_| TlsError::Empty {
         path: tls.source.key_name(),
         wanted: "usable private key",
-        remedy: "give a key that is not encrypted: RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519",
+        remedy: "give a key that is not encrypted: RSA with 2048 to 8192 bits, ECDSA with P-256, \
+                 P-384 or P-521, or Ed25519",
     })?;
-    let leaf = chain.first().and_then(|leaf| pki::parse(leaf)).ok_or_else(|| no_certificate(tls))?;
+    let leaf =
+        chain.first().and_then(|leaf| pki::parse(leaf)).ok_or_else(|| no_certificate(tls))?;
     if key.public_key().as_deref() != Some(leaf.public_key().raw) {
         return Err(mismatch(tls, InconsistentKeys::KeyMismatch.into()));
     }
@@ -194,7 +203,8 @@ fn harden(mut config: ServerConfig) -> Arc<ServerConfig> {
     // The API server uses HTTP/1.1 for webhooks. HTTP/2 would only increase the attack surface.
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
 
-    // A resumed session would skip checking the client's certificate against the current CA and names. The API server keeps connections open, and wouldn't gain from resumption anyway.
+    // A resumed session would skip checking the client's certificate against the current CA and
+    // names. The API server keeps connections open, and wouldn't gain from resumption anyway.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Arc::new(config)
@@ -231,8 +241,9 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     fs::read(path).map_err(|cause| TlsError::Unreadable { path: path.to_owned(), cause })
 }
 
-/// Resolves both paths to the same version of a Secret's volume, or returns `None` if they aren't in such a volume. The kubelet replaces all files of a Secret at once by
-/// pointing the link `..data` to another directory. An update between the two reads therefore can't mix two pairs.
+/// Resolves both paths to the same version of a Secret's volume, or returns `None` if they aren't
+/// in such a volume. The kubelet replaces all files of a Secret at once by pointing the link
+/// `..data` to another directory. An update between the two reads therefore can't mix two pairs.
 fn resolve_in_secret_volume(certificate: &Path, key: &Path) -> Option<(PathBuf, PathBuf)> {
     let directory = certificate.parent()?;
     if key.parent()? != directory {

@@ -2,8 +2,9 @@
 //!
 //! An ordinary Etcd takes 1 to 3 KB here: only the fields that rules read, as compact JSON.
 //!
-//! The limits exist because anybody who may create Etcds decides how much there is to keep. The controller has a watch of
-//! its own, since the controller needs whole objects, and runs in another Deployment with another account.
+//! The limits exist because anybody who may create Etcds decides how much there is to keep. The
+//! controller has a watch of its own, since the controller needs whole objects, and runs in another
+//! Deployment with another account.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -28,13 +29,16 @@ struct Bounds {
     objects: usize,
     /// The most bytes of JSON in total.
     bytes: usize,
-    /// The most bytes of JSON per Etcd. An Etcd with a source cluster of ten members, with five long URLs each, has 100 KB.
+    /// The most bytes of JSON per Etcd. An Etcd with a source cluster of ten members, with five
+    /// long URLs each, has 100 KB.
     object_bytes: usize,
 }
 
-const BOUNDS: Bounds = Bounds { objects: 10_000, bytes: 64 * 1024 * 1024, object_bytes: 256 * 1024 };
+const BOUNDS: Bounds =
+    Bounds { objects: 10_000, bytes: 64 * 1024 * 1024, object_bytes: 256 * 1024 };
 
-/// The most values of an Etcd that is checked against the rules. Checking such an Etcd takes up to 3 MiB for a moment.
+/// The most values of an Etcd that is checked against the rules. Checking such an Etcd takes up to
+/// 3 MiB for a moment.
 const CHECKED_VALUES_MAX: usize = 10_000;
 
 /// The rules that an Etcd breaks and the warnings that it gets, each once.
@@ -57,7 +61,11 @@ impl Metrics {
             "Whether the server has listed all Etcds of the cluster",
             self.synced.clone(),
         );
-        registry.register("etcd_warden_cache_objects", "Etcds in the watch cache", self.objects.clone());
+        registry.register(
+            "etcd_warden_cache_objects",
+            "Etcds in the watch cache",
+            self.objects.clone(),
+        );
         registry.register(
             "etcd_warden_cache_bytes",
             "Size of the Etcds in the watch cache",
@@ -124,7 +132,8 @@ struct CachedEtcd {
     json: Option<Arc<str>>,
     /// Where the Etcd's backups are.
     backups: Option<BackupPlace>,
-    /// The rules that the Etcd breaks regardless of other Etcds, or `None` if the Etcd wasn't checked.
+    /// The rules that the Etcd breaks regardless of other Etcds, or `None` if the Etcd wasn't
+    /// checked.
     broken: Option<BrokenRules>,
 }
 
@@ -181,7 +190,8 @@ impl Etcds {
         let (namespace, _) = watched.key()?;
         let findings = scanner.scan(json, namespace, Neighbours::default(), CHECKED_VALUES_MAX)?;
 
-        let broken: BTreeSet<_> = findings.iter().map(|finding| (finding.rule, finding.level)).collect();
+        let broken: BTreeSet<_> =
+            findings.iter().map(|finding| (finding.rule, finding.level)).collect();
         Some(broken.into_iter().collect())
     }
 
@@ -201,7 +211,9 @@ impl Etcds {
 
         let entries = &state.kept.entries;
         let mut places = BackupPlaces::default();
-        places.extend(entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))));
+        places.extend(
+            entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))),
+        );
         places.compare();
 
         for (key, entry) in entries {
@@ -268,12 +280,14 @@ impl Etcds {
         let state = self.read();
         match (&state.fault, state.synced) {
             // Without the CRD there are no Etcds to wait for.
-            (Some(WatchFault { message, is_crd_missing: true }), _) => {
-                Health::Degraded(format!("there are no Etcds in this cluster, install the CRD: {message}"))
-            }
+            (Some(WatchFault { message, is_crd_missing: true }), _) => Health::Degraded(format!(
+                "there are no Etcds in this cluster, install the CRD: {message}"
+            )),
             (Some(fault), false) => Health::Waiting(fault.message.clone()),
             (None, false) => Health::Waiting("the first list of all Etcds is under way".to_owned()),
-            (Some(fault), true) => Health::Degraded(format!("the watch is interrupted: {}", fault.message)),
+            (Some(fault), true) => {
+                Health::Degraded(format!("the watch is interrupted: {}", fault.message))
+            }
             (None, true) if !state.kept.left_out.is_empty() => {
                 Health::Degraded(self.describe_full(&state.kept))
             }
@@ -289,11 +303,10 @@ impl Etcds {
     ) -> Option<String> {
         let state = self.read();
         let own = key(namespace, name);
-        let others = state
-            .kept
-            .entries
-            .iter()
-            .filter(|(key, entry)| entry.backups.as_ref().is_some_and(&matches) && **key != own);
+        let others =
+            state.kept.entries.iter().filter(|(key, entry)| {
+                entry.backups.as_ref().is_some_and(&matches) && **key != own
+            });
         others.map(|(key, _)| key).min().cloned()
     }
 
@@ -370,7 +383,9 @@ impl Stored for Etcds {
     fn etcd(&self, asked: &Asked<'_>) -> Lookup {
         let state = self.read();
         if !state.synced {
-            return Lookup::NotYet("this server has not listed the Etcds of the cluster yet".to_owned());
+            return Lookup::NotYet(
+                "this server has not listed the Etcds of the cluster yet".to_owned(),
+            );
         }
         let Some(entry) = state.kept.entries.get(&key(asked.namespace, asked.name)) else {
             return Lookup::NotYet(if state.kept.left_out.is_empty() {
@@ -428,7 +443,8 @@ mod tests {
     }
 
     fn look_up(etcds: &Etcds, name: &str, uid: &str, version: &str) -> Result<Arc<str>, String> {
-        let asked = Asked { namespace: "shop", name, uid: Some(uid), resource_version: Some(version) };
+        let asked =
+            Asked { namespace: "shop", name, uid: Some(uid), resource_version: Some(version) };
         match etcds.etcd(&asked) {
             Lookup::Found(json) => Ok(json),
             Lookup::NotYet(why) => Err(why),
@@ -484,8 +500,10 @@ mod tests {
                 r#"{{"metadata":{{"name":"{name}","namespace":"shop"}},"spec":{{"backup":{{"store":{{"provider":"S3","container":"b","prefix":"{prefix}"}}}}}}}}"#
             )
         };
-        let etcds =
-            cache(&[Watched::from_json(&backed_up("old", "x")), Watched::from_json(&backed_up("new", "y"))]);
+        let etcds = cache(&[
+            Watched::from_json(&backed_up("old", "x")),
+            Watched::from_json(&backed_up("new", "y")),
+        ]);
         let other = |prefix: &str, name: &str| {
             let place = Watched::from_json(&backed_up(name, prefix)).backup_place().unwrap();
             etcds.with_backups_at(&place, ("shop", name))
@@ -508,14 +526,23 @@ mod tests {
 
     #[test]
     fn full_cache_leaves_out_new_etcds() {
-        let etcds = cache(&[etcd("a", "u", "1", ""), etcd("b", "u", "1", ""), etcd("c", "u", "1", "")]);
+        let etcds =
+            cache(&[etcd("a", "u", "1", ""), etcd("b", "u", "1", ""), etcd("c", "u", "1", "")]);
         assert!(look_up(&etcds, "b", "u", "1").is_ok());
-        assert!(look_up(&etcds, "c", "u", "1").unwrap_err().contains("spec.replicas of the Etcd itself"));
-        assert!(matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept")));
+        assert!(
+            look_up(&etcds, "c", "u", "1")
+                .unwrap_err()
+                .contains("spec.replicas of the Etcd itself")
+        );
+        assert!(
+            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
+        );
 
         // An update of an Etcd without room doesn't make it two.
         etcds.apply_event(Event::Apply(etcd("c", "u", "2", "")));
-        assert!(matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept")));
+        assert!(
+            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
+        );
 
         // An Etcd that is already in the cache is updated, not left out.
         etcds.apply_event(Event::Apply(etcd("a", "u", "2", "changed")));

@@ -1,4 +1,5 @@
-//! The gauges of the stored Etcds that break each rule. The Etcds are counted from the cache when Prometheus asks.
+//! The gauges of the stored Etcds that break each rule. The Etcds are counted from the cache when
+//! Prometheus asks.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,24 +11,34 @@ use prometheus_client::metrics::gauge::ConstGauge;
 
 use super::cache::Etcds;
 
-/// Exports the counts. There are no series before the Etcds are listed, since a zero would say that all is well.
+/// Exports the counts. There are no series before the Etcds are listed, since a zero would say that
+/// all is well.
 #[derive(Debug)]
 pub(crate) struct StoredFindings(pub(crate) Arc<Etcds>);
 
 impl Collector for StoredFindings {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let Some(counts) = self.0.count_findings() else { return Ok(()) };
-        let help = "Stored Etcds that break a rule or get a warning, by the rule's level in their namespace.";
-        let mut family =
-            encoder.encode_descriptor("etcd_warden_stored_findings", help, None, MetricType::Gauge)?;
+        let help = "Stored Etcds that break a rule or get a warning, by the rule's level in their \
+                    namespace.";
+        let mut family = encoder.encode_descriptor(
+            "etcd_warden_stored_findings",
+            help,
+            None,
+            MetricType::Gauge,
+        )?;
         for ((rule, level), count) in counts.by_rule {
             ConstGauge::new(count)
                 .encode(family.encode_family(&[("rule", rule), ("level", level.word())])?)?;
         }
 
         let help = "Stored Etcds that the server has no room to check.";
-        let unchecked =
-            encoder.encode_descriptor("etcd_warden_stored_unchecked", help, None, MetricType::Gauge)?;
+        let unchecked = encoder.encode_descriptor(
+            "etcd_warden_stored_unchecked",
+            help,
+            None,
+            MetricType::Gauge,
+        )?;
         ConstGauge::new(counts.unchecked).encode(unchecked)
     }
 }

@@ -8,7 +8,10 @@ use crate::etcd::{DEFINITION, GROUP, RESOURCE, VERSION};
 use crate::kubernetes::{CallError, PAGE_SIZE, Target};
 
 /// Lists the Etcds of a namespace, or of all namespaces.
-pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec<Watched>, CallError> {
+pub(crate) async fn list(
+    client: &Client,
+    namespace: Option<&str>,
+) -> Result<Vec<Watched>, CallError> {
     let api: Api<Watched> = match namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
@@ -26,10 +29,14 @@ pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec
     }
 }
 
-/// Whether the installed CRD is etcd-warden's, and not etcd-druid's. Asks API discovery, which needs no permission.
+/// Whether the installed CRD is etcd-warden's, and not etcd-druid's. Asks API discovery, which
+/// needs no permission.
 pub(crate) async fn has_own_crd(client: &Client) -> Result<bool, CallError> {
     let version = format!("{GROUP}/{VERSION}");
-    let found = Target::all("get", DEFINITION).call(client.list_api_group_resources(&version)).await?;
+    let found =
+        Target::all("get", DEFINITION).call(client.list_api_group_resources(&version)).await?;
     let etcds = found.resources.into_iter().filter(|resource| resource.name == RESOURCE);
-    Ok(etcds.flat_map(|resource| resource.categories.unwrap_or_default()).any(|name| name == "etcd-warden"))
+    Ok(etcds
+        .flat_map(|resource| resource.categories.unwrap_or_default())
+        .any(|name| name == "etcd-warden"))
 }

@@ -1,4 +1,5 @@
-//! The Etcds that a cluster has stored, as the rules read them: in the webhook's watch cache, or listed once for `scan`.
+//! The Etcds that a cluster has stored, as the rules read them: in the webhook's watch cache, or
+//! listed once for `scan`.
 
 mod cache;
 mod findings;

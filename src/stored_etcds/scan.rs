@@ -35,16 +35,20 @@ impl Scan {
         let operator = settings.rules.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
 
-        let named: Vec<_> = etcds.iter().map(|etcd| (etcd.backup_place(), qualified_name(etcd))).collect();
+        let named: Vec<_> =
+            etcds.iter().map(|etcd| (etcd.backup_place(), qualified_name(etcd))).collect();
         let mut places = BackupPlaces::default();
-        places.extend(named.iter().filter_map(|(place, key)| Some((place.as_ref()?, key.clone()?))));
+        places
+            .extend(named.iter().filter_map(|(place, key)| Some((place.as_ref()?, key.clone()?))));
         places.compare();
 
         for (etcd, (place, key)) in etcds.iter().zip(&named) {
             let (namespace, name) = etcd.key().unwrap_or_default();
             let key = key.clone().unwrap_or_default();
-            let neighbours =
-                place.as_ref().map(|place| settings.neighbours(place, &key, &places)).unwrap_or_default();
+            let neighbours = place
+                .as_ref()
+                .map(|place| settings.neighbours(place, &key, &places))
+                .unwrap_or_default();
             let Some(found) = settings.scan(etcd.json(), namespace, neighbours, VALUES_MAX) else {
                 scan.unchecked.push(key);
                 continue;
@@ -56,7 +60,8 @@ impl Scan {
                 Some(Level::Off) | None => {}
             }
 
-            let finding = |found| Finding { namespace: namespace.to_owned(), name: name.to_owned(), found };
+            let finding =
+                |found| Finding { namespace: namespace.to_owned(), name: name.to_owned(), found };
             scan.findings.extend(found.into_iter().map(finding));
         }
 

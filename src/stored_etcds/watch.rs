@@ -17,7 +17,8 @@ use crate::kubernetes::{PAGE_SIZE, WatchStream, watch_failed};
 pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -> io::Result<()> {
     let api = Api::<Watched>::all(client);
     let config = Config::default().page_size(PAGE_SIZE);
-    let mut events = WatchStream::new(move || watcher(api.clone(), config.clone()).default_backoff());
+    let mut events =
+        WatchStream::new(move || watcher(api.clone(), config.clone()).default_backoff());
 
     while let Some(event) = stop.run_until_cancelled(events.next()).await {
         match event {

@@ -1,7 +1,7 @@
 //! An Etcd from a watch, reduced to what the rules read.
 //!
-//! No content of an object can end the watch: objects are parsed level by level, and fields that no rule reads are
-//! never parsed.
+//! No content of an object can end the watch: objects are parsed level by level, and fields that no
+//! rule reads are never parsed.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -27,7 +27,8 @@ impl Watched {
     pub(crate) fn from_json(json: &str) -> Self {
         let object = raw_fields(json);
         let metadata = object.get("metadata").map(|raw| raw_fields(raw.get())).unwrap_or_default();
-        let text = |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
+        let text =
+            |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
         Self {
             metadata: ObjectMeta {
                 name: text("name"),
@@ -88,9 +89,10 @@ enum ReducedPart<'a> {
 }
 
 fn reduce(object: &Fields<'_>, metadata: Fields<'_>) -> String {
-    // Of other programs' labels and annotations, rules only check the form, which the API server has done for a stored object.
-    let maps =
-        ["labels", "annotations"].map(|name| (name, metadata.get(name).and_then(|map| own_entries(map))));
+    // Of other programs' labels and annotations, rules only check the form, which the API server
+    // has done for a stored object.
+    let maps = ["labels", "annotations"]
+        .map(|name| (name, metadata.get(name).and_then(|map| own_entries(map))));
     let mut metadata = keep_known(metadata, Metadata::FIELDS);
     for (name, map) in &maps {
         metadata.remove(*name);
@@ -193,8 +195,12 @@ mod tests {
     #[test]
     fn watched_reads_a_malformed_object_where_possible() {
         let deep = format!("{}1{}", r#"{"a":"#.repeat(500), "}".repeat(500));
-        for (spec, kept) in [("3", "3"), ("[1]", "[1]"), (r#"{"replicas":"x"}"#, r#"{"replicas":"x"}"#)] {
-            let json = format!(r#"{{"metadata":{{"name":"m","namespace":"n","labels":3}},"spec":{spec}}}"#);
+        for (spec, kept) in
+            [("3", "3"), ("[1]", "[1]"), (r#"{"replicas":"x"}"#, r#"{"replicas":"x"}"#)]
+        {
+            let json = format!(
+                r#"{{"metadata":{{"name":"m","namespace":"n","labels":3}},"spec":{spec}}}"#
+            );
             let watched = Watched::from_json(&json);
             assert_eq!(watched.key(), Some(("n", "m")));
             assert!(watched.json().ends_with(&format!(r#""spec":{kept}}}"#)), "{}", watched.json());

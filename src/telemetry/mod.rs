@@ -1,4 +1,5 @@
-//! Logs to standard error: as text on a terminal, otherwise as JSON. Standard output may be the audit log.
+//! Logs to standard error: as text on a terminal, otherwise as JSON. Standard output may be the
+//! audit log.
 
 mod queue;
 
@@ -37,15 +38,15 @@ pub enum Format {
 #[error("not a filter for the log")]
 pub struct InvalidFilter;
 
-/// Whether each part of a filter is a level, or names a target or a span. The library takes any other word for the name of a
-/// module, so that `loud` would log nothing.
+/// Whether each part of a filter is a level, or names a target or a span. The library takes any
+/// other word for the name of a module, so that `loud` would log nothing.
 fn names_levels(filter: &str) -> bool {
     let mut parts = filter.split(',').map(str::trim).filter(|part| !part.is_empty());
     parts.all(|part| part.contains(['=', '[', ':']) || part.parse::<LevelFilter>().is_ok())
 }
 
-/// Installs the process's logger, which also logs panics. `level` is an env filter such as `info` or
-/// `info,etcd_warden::server=debug`. A second call changes nothing.
+/// Installs the process's logger, which also logs panics. `level` is an env filter such as `info`
+/// or `info,etcd_warden::server=debug`. A second call changes nothing.
 pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
     if !names_levels(level) {
         return Err(InvalidFilter);
@@ -65,8 +66,10 @@ pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
     }
 
     let terminal = io::stderr().is_terminal();
-    // By default, tracing-subscriber prints its own errors to standard error, and panics if printing fails.
-    let builder = fmt().with_env_filter(filter).with_writer(|| LogWriter).log_internal_errors(false);
+    // By default, tracing-subscriber prints its own errors to standard error, and panics if
+    // printing fails.
+    let builder =
+        fmt().with_env_filter(filter).with_writer(|| LogWriter).log_internal_errors(false);
 
     // An error means that a logger is already installed, for example by a test.
     let _ = match format {
@@ -78,8 +81,8 @@ pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
     Ok(())
 }
 
-/// Writes text to standard error. After [`init`], this never blocks or fails: text that can't be written is dropped and
-/// counted.
+/// Writes text to standard error. After [`init`], this never blocks or fails: text that can't be
+/// written is dropped and counted.
 pub fn write(text: &[u8]) {
     match STANDARD_ERROR.get() {
         Some(queue) => queue.push(text),
@@ -106,7 +109,8 @@ pub fn register(registry: &mut Registry) {
 }
 
 fn start_queue() -> io::Result<Queue> {
-    // A separate file descriptor: the lock of `io::stderr` would block every other thread that writes there.
+    // A separate file descriptor: the lock of `io::stderr` would block every other thread that
+    // writes there.
     let standard_error = File::from(io::stderr().as_fd().try_clone_to_owned()?);
     Queue::start(standard_error, |lines| tracing::warn!("{lines} log lines were dropped"))
 }
@@ -125,12 +129,14 @@ impl Write for LogWriter {
     }
 }
 
-/// Whether the user wants colours on a terminal. `NO_COLOR` counts if set and not empty: <https://no-color.org>.
+/// Whether the user wants colours on a terminal. `NO_COLOR` counts if set and not empty:
+/// <https://no-color.org>.
 pub fn colours() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
-/// Logs each panic. A panic in the hook would abort the process, so the hook doesn't write to standard error itself.
+/// Logs each panic. A panic in the hook would abort the process, so the hook doesn't write to
+/// standard error itself.
 fn log_panics() {
     panic::set_hook(Box::new(|panicked| {
         let place = panicked.location().map(ToString::to_string).unwrap_or_default();

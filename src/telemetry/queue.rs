@@ -1,7 +1,9 @@
-//! Queues log lines for a writer thread. Logging never blocks or fails, even if the file is full or nothing
-//! reads the pipe.
+//! Queues log lines for a writer thread. Logging never blocks or fails, even if the file is full or
+//! nothing reads the pipe.
 //!
-//! The crate tracing-appender has such a queue, but limits the queue by lines instead of bytes. That crate also prints to standard output if a flush times out, and standard output may be the audit log.
+//! The crate tracing-appender has such a queue, but limits the queue by lines instead of bytes.
+//! That crate also prints to standard output if a flush times out, and standard output may be the
+//! audit log.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -15,7 +17,8 @@ use prometheus_client::metrics::counter::Counter;
 /// The longest queue: some 10,000 lines of ordinary length, or seconds of the densest log.
 const QUEUE_BYTES: usize = 4 * 1024 * 1024;
 
-/// How long the writer sleeps once the queue is empty. Lines that arrive meanwhile wake no thread, and share a write.
+/// How long the writer sleeps once the queue is empty. Lines that arrive meanwhile wake no thread,
+/// and share a write.
 const PAUSE_WHEN_EMPTY: Duration = Duration::from_millis(5);
 /// Up to this size, a write to a pipe doesn't mix with the writes of the audit log.
 const BATCH_BYTES: usize = 4096;
@@ -48,7 +51,8 @@ struct Writer<W> {
 }
 
 impl Queue {
-    /// Starts the writer thread. When writing works again after lines were dropped, the thread calls `report` with the number of dropped lines.
+    /// Starts the writer thread. When writing works again after lines were dropped, the thread
+    /// calls `report` with the number of dropped lines.
     pub(super) fn start(
         file: impl Write + Send + 'static,
         report: impl Fn(u64) + Send + 'static,
@@ -92,7 +96,8 @@ impl<W: Write> Writer<W> {
         let mut batch = Vec::new();
         for first in entries {
             for entry in std::iter::once(first).chain(entries.try_iter()) {
-                if !matches!(&entry, QueueItem::Text(text) if batch.len() + text.len() <= BATCH_BYTES) {
+                if !matches!(&entry, QueueItem::Text(text) if batch.len() + text.len() <= BATCH_BYTES)
+                {
                     self.write_batch(&mut batch, &report);
                 }
                 match entry {
@@ -124,7 +129,8 @@ impl<W: Write> Writer<W> {
         batch.clear();
     }
 
-    /// Reports dropped lines. The report is a line as well, and an empty queue has room for that line.
+    /// Reports dropped lines. The report is a line as well, and an empty queue has room for that
+    /// line.
     fn report(&mut self, report: impl Fn(u64)) {
         let dropped = self.dropped.get();
         if dropped > self.reported {
@@ -260,7 +266,8 @@ mod tests {
         let (gate, closed) = channel();
         let disk = Disk::with_room(usize::MAX);
         let (report, reported) = channel();
-        let queue = Queue::start(Stalled(closed, disk.clone()), move |lines| report.send(lines).unwrap());
+        let queue =
+            Queue::start(Stalled(closed, disk.clone()), move |lines| report.send(lines).unwrap());
         let (queue, line) = (queue.unwrap(), [b"x".repeat(1023), b"\n".to_vec()].concat());
 
         for _ in 0..QUEUE_BYTES / 1024 + 7 {

@@ -1,4 +1,5 @@
-//! The field names that a schema allows, as a tree in which unknown and misplaced fields are looked up.
+//! The field names that a schema allows, as a tree in which unknown and misplaced fields are looked
+//! up.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,9 @@ impl KnownFields {
 
         let properties = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
         Self {
-            fields: properties.map(|(name, field)| (name.clone(), Self::from_schema(field))).collect(),
+            fields: properties
+                .map(|(name, field)| (name.clone(), Self::from_schema(field)))
+                .collect(),
             is_list: false,
         }
     }

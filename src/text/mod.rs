@@ -9,8 +9,8 @@ use std::fmt::{Display, Write as _};
 
 use aws_lc_rs::digest::{SHA256, digest};
 
-/// Maximum length of a value in a message, in characters. Longer values are cut in the middle, where the text matters
-/// least.
+/// Maximum length of a value in a message, in characters. Longer values are cut in the middle,
+/// where the text matters least.
 pub const VALUE_MAX: usize = 160;
 
 /// Begins the warning about a violation while the whole server only warns.
@@ -75,8 +75,8 @@ pub(crate) fn printable(bytes: &[u8]) -> String {
     text
 }
 
-/// Replaces each character that [`escaped`] escapes by a single one, so that columns stay the same. Keeps tabs and line
-/// breaks, and turns `\r\n` into `\n`.
+/// Replaces each character that [`escaped`] escapes by a single one, so that columns stay the same.
+/// Keeps tabs and line breaks, and turns `\r\n` into `\n`.
 pub fn replaced(text: &str) -> String {
     let keep = |character| matches!(character, '\n' | '\t') || !is_unsafe(character);
     let text = text.replace("\r\n", "\n");
@@ -85,7 +85,8 @@ pub fn replaced(text: &str) -> String {
         .collect()
 }
 
-/// Whether a terminal, a log or an HTTP header would interpret a character as a command or as formatting.
+/// Whether a terminal, a log or an HTTP header would interpret a character as a command or as
+/// formatting.
 pub(crate) fn is_unsafe(character: char) -> bool {
     character.is_control()
         || matches!(character,
@@ -131,7 +132,8 @@ pub fn shortened(text: &str, max: usize) -> String {
     let tail = kept / 2;
     let head = kept - tail;
 
-    let tail_start = text.char_indices().rev().nth(tail.saturating_sub(1)).map_or(text.len(), |(at, _)| at);
+    let tail_start =
+        text.char_indices().rev().nth(tail.saturating_sub(1)).map_or(text.len(), |(at, _)| at);
     let start: String = text.chars().take(head).collect();
     let end = if tail == 0 { "" } else { text.get(tail_start..).unwrap_or_default() };
     format!("{start}…{end}")

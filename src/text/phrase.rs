@@ -1,7 +1,9 @@
-//! Builds the parts of a message. Each part records which words quote a manifest, and which name a value to write.
+//! Builds the parts of a message. Each part records which words quote a manifest, and which name a
+//! value to write.
 //!
-//! The audit log looks for credentials only in the quotes, and a test writes each value into the manifest. Text that is
-//! borrowed from a manifest isn't `'static`, and so gets into a phrase only through a function such as [`quote`].
+//! The audit log looks for credentials only in the quotes, and a test writes each value into the
+//! manifest. Text that is borrowed from a manifest isn't `'static`, and so gets into a phrase only
+//! through a function such as [`quote`].
 
 use std::borrow::Cow;
 use std::fmt::{self, Display};
@@ -59,7 +61,8 @@ pub(crate) struct Suggestion {
 pub(crate) enum Action {
     /// Writes a value.
     Write,
-    /// Writes one of all values that the field allows. Most of these values need other fields to match.
+    /// Writes one of all values that the field allows. Most of these values need other fields to
+    /// match.
     Choose,
     /// Gives the field another key.
     Rename,
@@ -152,7 +155,8 @@ impl Phrase {
         self.quotes().filter_map(|range| self.text.get(range.clone())).collect()
     }
 
-    /// Replaces each quote for which `replace` returns another text. The result is only for printing.
+    /// Replaces each quote for which `replace` returns another text. The result is only for
+    /// printing.
     pub(crate) fn replace_quotes<'r>(&self, replace: impl Fn(&str) -> Option<&'r str>) -> Self {
         let mut text = self.text.to_string();
         for range in self.quotes().rev() {

@@ -1,7 +1,8 @@
-//! Compares a typed name with known ones, to recognize a typo and to suggest the name that was meant.
+//! Compares a typed name with known ones, to recognize a typo and to suggest the name that was
+//! meant.
 //!
-//! The metrics differ for some names, and some callers reject or warn by a threshold. For those callers, another metric is
-//! another verdict.
+//! The metrics differ for some names, and some callers reject or warn by a threshold. For those
+//! callers, another metric is another verdict.
 
 use super::{VALUE_MAX, shortened};
 
@@ -10,7 +11,8 @@ const SIMILARITY_MIN: f64 = 0.7;
 /// The Jaro-Winkler similarity from which [`nearest`] suggests a name.
 const NEARNESS_MIN: f64 = 0.8;
 
-/// Counts the characters that are missing, extra or wrong, and the pairs that are swapped (optimal string alignment).
+/// Counts the characters that are missing, extra or wrong, and the pairs that are swapped (optimal
+/// string alignment).
 pub(crate) fn count_typos(typed: &str, known: &str) -> usize {
     strsim::osa_distance(typed, known)
 }
@@ -20,7 +22,8 @@ pub(crate) fn count_edits(typed: &str, known: &str) -> usize {
     strsim::levenshtein(typed, known)
 }
 
-/// Returns the share of the longer name that needs no edit, from 0 to 1 (normalized Damerau-Levenshtein distance).
+/// Returns the share of the longer name that needs no edit, from 0 to 1 (normalized
+/// Damerau-Levenshtein distance).
 pub(crate) fn similarity(typed: &str, known: &str) -> f64 {
     strsim::normalized_damerau_levenshtein(typed, known)
 }
@@ -30,27 +33,37 @@ pub(crate) fn is_similar(typed: &str, known: &str) -> bool {
     similarity(typed, known) >= SIMILARITY_MIN
 }
 
-/// Returns the known names for which [`is_similar`] holds, the most similar first. Ties keep their order.
-pub(crate) fn rank_similar<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Vec<&'k str> {
-    let mut similar: Vec<&str> = known.into_iter().filter(|known| is_similar(typed, known)).collect();
+/// Returns the known names for which [`is_similar`] holds, the most similar first. Ties keep their
+/// order.
+pub(crate) fn rank_similar<'k>(
+    typed: &str,
+    known: impl IntoIterator<Item = &'k str>,
+) -> Vec<&'k str> {
+    let mut similar: Vec<&str> =
+        known.into_iter().filter(|known| is_similar(typed, known)).collect();
     similar.sort_by(|one, other| similarity(typed, other).total_cmp(&similarity(typed, one)));
     similar
 }
 
-/// Returns the known name that was probably meant. Ignores letter case, and favours a common prefix, so an abbreviation
-/// is found too.
-pub(crate) fn nearest<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
+/// Returns the known name that was probably meant. Ignores letter case, and favours a common
+/// prefix, so an abbreviation is found too.
+pub(crate) fn nearest<'k>(
+    typed: &str,
+    known: impl IntoIterator<Item = &'k str>,
+) -> Option<&'k str> {
     let (name, nearness) = nearest_with_score(typed, known)?;
     (nearness >= NEARNESS_MIN).then_some(name)
 }
 
-/// Searches like [`nearest`], but returns the best name however far it is, with its Jaro-Winkler similarity.
+/// Searches like [`nearest`], but returns the best name however far it is, with its Jaro-Winkler
+/// similarity.
 pub(crate) fn nearest_with_score<'k>(
     typed: &str,
     known: impl IntoIterator<Item = &'k str>,
 ) -> Option<(&'k str, f64)> {
     let typed = shortened(typed, VALUE_MAX).to_lowercase();
-    let scored = known.into_iter().map(|name| (name, strsim::jaro_winkler(&typed, &name.to_lowercase())));
+    let scored =
+        known.into_iter().map(|name| (name, strsim::jaro_winkler(&typed, &name.to_lowercase())));
     scored.max_by(|(_, one), (_, other)| one.total_cmp(other))
 }
 

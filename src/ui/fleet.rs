@@ -49,10 +49,12 @@ impl Fleet {
         self.rows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Watches the Etcds, and never returns. Lists again after a failure, since only a list shows that the rows are current.
+    /// Watches the Etcds, and never returns. Lists again after a failure, since only a list shows
+    /// that the rows are current.
     pub(super) async fn watch(&self) {
         let api = self.api.clone();
-        let mut events = WatchStream::new(move || watcher::watcher(api.clone(), watcher::Config::default()));
+        let mut events =
+            WatchStream::new(move || watcher::watcher(api.clone(), watcher::Config::default()));
         let mut listed = Rows::new();
 
         loop {
@@ -99,7 +101,9 @@ impl Fleet {
         match &*self.rows() {
             FleetRows::Pending => Ok(Value::Null),
             FleetRows::Current(rows) => {
-                Ok(json!(ranked(rows.values().cloned(), |namespace| lease.as_ref()?.absence(namespace))))
+                Ok(json!(ranked(rows.values().cloned(), |namespace| lease
+                    .as_ref()?
+                    .absence(namespace))))
             }
             FleetRows::Failed(error) => Err(Arc::clone(error).into()),
         }

@@ -11,7 +11,8 @@ use crate::backup::plan::describe_losses;
 use crate::backup::store::Store;
 use crate::text::in_shell;
 
-/// Number of columns of the chart. Each column spans at least a second, since the WAL has no finer times.
+/// Number of columns of the chart. Each column spans at least a second, since the WAL has no finer
+/// times.
 const COLUMNS: u64 = 120;
 
 /// The time that the chart shows.
@@ -31,7 +32,8 @@ impl Window {
         Some(Self { until: (until != 0).then_some(until), length: (length != 0).then_some(length) })
     }
 
-    /// Steps begin at multiples of their length, so that the steps stay the same while the backup grows.
+    /// Steps begin at multiples of their length, so that the steps stay the same while the backup
+    /// grows.
     fn steps(self, start: Timestamp, end: Timestamp) -> Steps {
         let end = self.until.unwrap_or(i64::MAX).min(end.as_second()).max(start.as_second());
         let whole = (end - start.as_second()).min(self.length.unwrap_or(i64::MAX));
@@ -85,19 +87,27 @@ impl Backups {
         let start = periods.iter().map(|period| period.from).min();
         let end = periods.iter().map(|period| period.until).max();
         let (Some(start), Some(end)) = (start, end) else {
-            return Ok(
-                json!({"none": format!("{} has no backup with a WAL. etcd-warden backup list says more.", store.location())}),
-            );
+            return Ok(json!({
+                "none": format!(
+                    "{} has no backup with a WAL. etcd-warden backup list says more.",
+                    store.location()
+                )
+            }));
         };
 
         let steps = window.steps(start, end);
         let activity = self.0.lock().await.count(store, &histories, steps).await?;
         let columns = activity.steps.iter().map(|(step, (count, timeline))| {
             let is_only =
-                histories.iter().filter(|history| history.id.cluster == timeline.cluster).count() == 1;
-            let flags = if is_only { format!("--cluster {}", timeline.cluster) } else { timeline.flags() };
+                histories.iter().filter(|history| history.id.cluster == timeline.cluster).count()
+                    == 1;
+            let flags =
+                if is_only { format!("--cluster {}", timeline.cluster) } else { timeline.flags() };
             json!({
-                "step": step, "writes": count.writes, "deletions": count.deletions, "ranges": count.ranges,
+                "step": step,
+                "writes": count.writes,
+                "deletions": count.deletions,
+                "ranges": count.ranges,
                 "commands": count.first.map(|index| commands.before(index, &flags)),
             })
         });
@@ -112,7 +122,9 @@ impl Backups {
             "now": Timestamp::now().as_millisecond(),
             "start": start.as_millisecond(),
             "end": end.as_millisecond(),
-            "periods": periods.iter().map(|period| [period.from.as_millisecond(), period.until.as_millisecond()]).collect::<Vec<_>>(),
+            "periods": periods.iter().map(|period| [
+                period.from.as_millisecond(), period.until.as_millisecond()
+            ]).collect::<Vec<_>>(),
             "snapshots": snapshots.collect::<Vec<_>>(),
             "verified": histories.last().and_then(|history| history.timeline.verified()).map(Timestamp::as_millisecond),
             "warnings": histories.iter().flat_map(|history| describe_losses(history)).chain(activity.damaged.clone()).collect::<Vec<_>>(),

@@ -45,8 +45,12 @@ impl Rejected {
     /// Starts a thread for each log, and a collector thread. The threads exit with the process.
     pub(crate) fn follow(paths: &[PathBuf]) -> Result<Self, FollowError> {
         let watched = paths.iter().map(|path| log_name(path)).collect();
-        let collected =
-            CollectedRejections { groups: Groups::new(ENTRIES_MAX), watched, skipped: 0, notes: Vec::new() };
+        let collected = CollectedRejections {
+            groups: Groups::new(ENTRIES_MAX),
+            watched,
+            skipped: 0,
+            notes: Vec::new(),
+        };
         let rejected = Self(Arc::new(Mutex::new(collected)));
         let (sender, receiver) = sync_channel(WAITING_MAX);
         let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
@@ -68,7 +72,8 @@ impl Rejected {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Forwards the records of a log to the collector, and finally notes why no more records follow.
+    /// Forwards the records of a log to the collector, and finally notes why no more records
+    /// follow.
     fn read_log(&self, log: Log, name: &str, sender: &SyncSender<Item>) {
         let why = forward_records(log, sender);
 
@@ -93,7 +98,9 @@ impl Rejected {
             let is_quiet = next.is_err() || quiet_since.elapsed() >= PARTNER_TIMEOUT;
             let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
             match next {
-                Ok(Ok(recorded)) => pairs.add(recorded).iter().for_each(|recorded| self.add(recorded)),
+                Ok(Ok(recorded)) => {
+                    pairs.add(recorded).iter().for_each(|recorded| self.add(recorded))
+                }
                 Ok(Err(_)) => self.lock().skipped += 1,
                 Err(_) => {}
             }
@@ -118,22 +125,39 @@ impl Rejected {
     /// Returns the newest record of each entry, without its manifest.
     pub(super) fn to_json(&self) -> Value {
         let collected = self.lock();
-        let records: Vec<_> =
-            collected.groups.newest_first().map(|(_, group)| group.newest.to_json(group.times)).collect();
-        json!({"records": records, "count": collected.groups.added(), "skipped": collected.skipped, "notes": collected.notes})
+        let records: Vec<_> = collected
+            .groups
+            .newest_first()
+            .map(|(_, group)| group.newest.to_json(group.times))
+            .collect();
+        json!({
+            "records": records,
+            "count": collected.groups.added(),
+            "skipped": collected.skipped,
+            "notes": collected.notes
+        })
     }
 
-    /// Returns all entries for a page that has seen `count` records. Only the entries that have changed since have HTML.
+    /// Returns all entries for a page that has seen `count` records. Only the entries that have
+    /// changed since have HTML.
     pub(super) fn entries_after(&self, count: u64) -> Value {
         let collected = self.lock();
         let entries = collected.groups.newest_first().map(|((time, number), group)| {
             let html = (group.last > count).then(|| group.newest.to_html(group.times));
-            json!({"id": group.first, "rank": [time.as_millisecond(), number], "times": group.times, "html": html})
+            json!({
+                "id": group.first,
+                "rank": [time.as_millisecond(), number],
+                "times": group.times,
+                "html": html
+            })
         });
         let entries: Vec<_> = entries.collect();
 
         json!({
-            "entries": entries, "count": collected.groups.added(), "skipped": collected.skipped, "notes": collected.notes,
+            "entries": entries,
+            "count": collected.groups.added(),
+            "skipped": collected.skipped,
+            "notes": collected.notes,
             "watched": collected.watched,
         })
     }
@@ -143,7 +167,8 @@ fn log_name(log: &Path) -> String {
     if log.as_os_str() == "-" { "standard input".to_owned() } else { log.display().to_string() }
 }
 
-/// Sends the records of a log until the log ends or fails. Returns the reason, as a note for the page.
+/// Sends the records of a log until the log ends or fails. Returns the reason, as a note for the
+/// page.
 fn forward_records(mut log: Log, sender: &SyncSender<Item>) -> String {
     loop {
         match log.next_item() {
@@ -167,7 +192,8 @@ mod tests {
     fn record(stage: &str, decision: &str) -> Value {
         let sample = include_str!("../../tests/compat/580a9374/audit.log");
         let mut record: Value = serde_json::from_str(sample.lines().next().unwrap()).unwrap();
-        let changes = json!({"stage": stage, "decision": decision, "code": null, "provisional": null});
+        let changes =
+            json!({"stage": stage, "decision": decision, "code": null, "provisional": null});
         json_patch::merge(&mut record, &changes);
         record["time"] = json!(format!("{:.3}", Timestamp::now()));
         record

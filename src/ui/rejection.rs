@@ -11,11 +11,13 @@ use crate::text::shortened;
 const WHOLE_BYTES_MAX: usize = 32 * 1024;
 /// Number of violations in the JSON of a record.
 const VIOLATIONS_MAX: usize = 20;
-/// Maximum length of a text in that JSON, in characters. The server records no longer names or messages.
+/// Maximum length of a text in that JSON, in characters. The server records no longer names or
+/// messages.
 const TEXT_MAX: usize = 1024;
 
 pub(super) enum Rejection {
-    /// Rendered only when a page asks: most records of a long log are displaced before any page asks.
+    /// Rendered only when a page asks: most records of a long log are displaced before any page
+    /// asks.
     Whole(Box<Recorded>),
     /// A record that is too long to keep.
     Shortened { rendered: Rendered, json: Value },
@@ -64,13 +66,21 @@ fn describe(recorded: &Recorded) -> Value {
     let entry = &recorded.without_credentials().entry;
     let short = |text: &str| shortened(text, TEXT_MAX);
     let violations = entry.violations.iter().take(VIOLATIONS_MAX).map(|violation| {
-        json!({"rule": short(&violation.rule), "field": short(&violation.field), "message": short(&violation.message), "about": about_rule(&violation.rule)})
+        json!({
+            "rule": short(&violation.rule),
+            "field": short(&violation.field),
+            "message": short(&violation.message),
+            "about": about_rule(&violation.rule)
+        })
     });
 
-    let message = if entry.violations.is_empty() { entry.message.as_deref().map(short) } else { None };
+    let message =
+        if entry.violations.is_empty() { entry.message.as_deref().map(short) } else { None };
 
     json!({
-        "time": entry.time.at.as_millisecond(), "decision": entry.decision.word(), "operation": short(&entry.operation()),
+        "time": entry.time.at.as_millisecond(),
+        "decision": entry.decision.word(),
+        "operation": short(&entry.operation()),
         "object": short(&entry.object()), "user": short(&entry.user.name), "dryRun": entry.dry_run,
         "message": message,
         "violations": violations.collect::<Vec<_>>(),

@@ -30,8 +30,9 @@ const STATIC_FILES: [(&str, &str, &str); 9] = [
 const SECURITY_HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
-        "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; \
-         form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types entry",
+        "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src \
+         data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+         require-trusted-types-for 'script'; trusted-types entry",
     ),
     ("referrer-policy", "no-referrer"),
     ("x-content-type-options", "nosniff"),
@@ -45,7 +46,8 @@ pub(super) fn router(sources: Sources) -> Router {
 
 async fn handle(State(sources): State<Arc<Sources>>, request: Request) -> Response {
     let (head, _) = request.into_parts();
-    let host = head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let host =
+        head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let mut response = match admit(&head.method, host, head.uri.path(), &sources.token) {
         Err(refusal) => refusal.into_response(),
         Ok(path) => respond(&sources, path).await,
@@ -63,7 +65,9 @@ async fn respond(sources: &Sources, path: &str) -> Response {
     }
 
     match Box::pin(sources.answer(path)).await {
-        Ok(Some(json)) => ([(header::CONTENT_TYPE, "application/json")], json.to_string()).into_response(),
+        Ok(Some(json)) => {
+            ([(header::CONTENT_TYPE, "application/json")], json.to_string()).into_response()
+        }
         Ok(None) => (StatusCode::NOT_FOUND, "there is no such page").into_response(),
         Err(failure) => (StatusCode::BAD_GATEWAY, failure.to_string()).into_response(),
     }
@@ -77,19 +81,29 @@ fn admit<'p>(
     token: &str,
 ) -> Result<&'p str, (StatusCode, &'static str)> {
     // Another site can let its own name resolve to this address. The port differs behind a tunnel.
-    let name =
-        host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
+    let name = host
+        .rsplit_once(':')
+        .filter(|(_, port)| port.parse::<u16>().is_ok())
+        .map_or(host, |(name, _)| name);
     if !["127.0.0.1", "localhost", "[::1]"].contains(&name) {
-        return Err((StatusCode::MISDIRECTED_REQUEST, "open this page at 127.0.0.1 or localhost\n"));
+        return Err((
+            StatusCode::MISDIRECTED_REQUEST,
+            "open this page at 127.0.0.1 or localhost\n",
+        ));
     }
 
     let parts = path.strip_prefix('/').and_then(|path| path.split_once('/'));
-    match parts.filter(|(given, _)| verify_slices_are_equal(given.as_bytes(), token.as_bytes()).is_ok()) {
+    match parts
+        .filter(|(given, _)| verify_slices_are_equal(given.as_bytes(), token.as_bytes()).is_ok())
+    {
         None => Err((
             StatusCode::FORBIDDEN,
-            "open the whole URL that etcd-warden ui has printed, with its last slash; each start has a new one\n",
+            "open the whole URL that etcd-warden ui has printed, with its last slash; each start \
+             has a new one\n",
         )),
-        Some(_) if method != Method::GET => Err((StatusCode::METHOD_NOT_ALLOWED, "this page only reads\n")),
+        Some(_) if method != Method::GET => {
+            Err((StatusCode::METHOD_NOT_ALLOWED, "this page only reads\n"))
+        }
         Some((_, rest)) => Ok(rest),
     }
 }
@@ -99,16 +113,24 @@ impl Sources {
         let segments: Vec<&str> = path.split('/').collect();
         Ok(Some(match (segments.as_slice(), &self.cluster, &self.store, &self.rejected) {
             (["api", "sources"], ..) => {
-                json!({"etcds": self.cluster.is_some(), "store": self.store.is_some(), "rejected": self.rejected.is_some()})
+                json!({
+                    "etcds": self.cluster.is_some(),
+                    "store": self.store.is_some(),
+                    "rejected": self.rejected.is_some()
+                })
             }
             (["api", "rejected"], .., Some(rejected)) => rejected.to_json(),
-            (["api", "rejected", "after", count], .., Some(rejected)) if let Ok(count) = count.parse() => {
+            (["api", "rejected", "after", count], .., Some(rejected))
+                if let Ok(count) = count.parse() =>
+            {
                 rejected.entries_after(count)
             }
             (["api", "etcds"], Some((_, fleet)), ..) => fleet.to_json().await?,
             (["api", "store", until, length], _, Some((store, words)), _) => {
                 let Some(window) = Window::parse(until, length) else { return Ok(None) };
-                self.backups.describe(store, window, Commands { store: words, is_etcd: false }).await?
+                self.backups
+                    .describe(store, window, Commands { store: words, is_etcd: false })
+                    .await?
             }
             (["api", "etcds", namespace, name, rest @ ..], Some((any, _)), ..)
                 if is_object_name(namespace) && is_object_name(name) =>
@@ -136,14 +158,17 @@ impl Sources {
             return Ok(json!({"none": "This Etcd has no backups. Set spec.backup.store."}));
         }
         let Some(store) = named.store(&etcd).await? else {
-            return Ok(
-                json!({"none": "Its backups are in a directory of the nodes. Run etcd-warden ui --store there."}),
-            );
+            return Ok(json!({
+                "none": "Its backups are in a directory of the nodes. Run etcd-warden ui \
+                         --store there."
+            }));
         };
 
-        let words =
-            [&[named.name.clone(), "-n".to_owned(), named.namespace.clone()], self.cluster_flags.as_slice()]
-                .concat();
+        let words = [
+            &[named.name.clone(), "-n".to_owned(), named.namespace.clone()],
+            self.cluster_flags.as_slice(),
+        ]
+        .concat();
         self.backups.describe(&store, window, Commands { store: &words, is_etcd: true }).await
     }
 }

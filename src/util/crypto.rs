@@ -1,7 +1,8 @@
 //! Lets rustls present the certificates and keys that Go's TLS accepts.
 //!
-//! rustls parses the local certificate only for a comparison with the key, and can parse neither X.509 version 1 nor critical policies.
-//! OpenSSL writes that version for a request without extensions. rustls omits the comparison if a key has no public part.
+//! rustls parses the local certificate only for a comparison with the key, and can parse neither
+//! X.509 version 1 nor critical policies. OpenSSL writes that version for a request without
+//! extensions. rustls omits the comparison if a key has no public part.
 
 use std::cell::Cell;
 use std::error::Error;
@@ -22,7 +23,8 @@ thread_local! {
 
 /// Installs the default provider of this process, unless one is installed.
 pub(crate) fn install() {
-    let _ = CryptoProvider { key_provider: &LenientKeyProvider, ..default_provider() }.install_default();
+    let _ = CryptoProvider { key_provider: &LenientKeyProvider, ..default_provider() }
+        .install_default();
 }
 
 /// Loads a key in any encoding, whatever the PEM label says.
@@ -33,7 +35,8 @@ pub(crate) fn load_key(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>, r
         .or_else(|_| any_supported_type(&PrivateKeyDer::Sec1(der.into())))
 }
 
-/// Whether rustls rejects a certificate only for the form: version 1, a critical extension, or being a CA.
+/// Whether rustls rejects a certificate only for the form: version 1, a critical extension, or
+/// being a CA.
 pub(crate) fn is_unsupported_certificate(error: &impl Error) -> bool {
     // rustls passes these errors of webpki on without a type.
     let causes = causes(error);
@@ -59,7 +62,10 @@ pub(crate) fn with_any_version<T, E: Error>(configure: impl Fn() -> Result<T, E>
 struct LenientKeyProvider;
 
 impl KeyProvider for LenientKeyProvider {
-    fn load_private_key(&self, key: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, rustls::Error> {
+    fn load_private_key(
+        &self,
+        key: PrivateKeyDer<'static>,
+    ) -> Result<Arc<dyn SigningKey>, rustls::Error> {
         let key = load_key(&key)?;
         Ok(if HIDES_PUBLIC_KEYS.get() { Arc::new(PrivateOnlyKey(key)) } else { key })
     }

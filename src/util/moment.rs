@@ -1,6 +1,7 @@
 //! A moment to recover, as text: `latest`, a time, a revision, or the point just before a request.
 //!
-//! The text must mean the same later. So a request and a revision are always named with their cluster, since a recovered cluster has other indexes and revisions.
+//! The text must mean the same later. So a request and a revision are always named with their
+//! cluster, since a recovered cluster has other indexes and revisions.
 
 use std::fmt;
 use std::str::FromStr;
@@ -35,8 +36,9 @@ pub struct Moment {
 /// Text that names no moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "write latest, a time such as 2026-11-29T14:05:00Z, \"revision NUMBER of CLUSTER\", or \"before INDEX of CLUSTER\" with the \
-     index of a request: etcd-warden backup log shows cluster and index"
+    "write latest, a time such as 2026-11-29T14:05:00Z, \"revision NUMBER of CLUSTER\", or \
+     \"before INDEX of CLUSTER\" with the index of a request: etcd-warden backup log shows cluster \
+     and index"
 )]
 pub struct NoMoment;
 
@@ -44,15 +46,20 @@ impl FromStr for Moment {
     type Err = NoMoment;
 
     fn from_str(text: &str) -> Result<Self, NoMoment> {
-        let Self { target, cluster } = Self::parse_with(text, parse_date_and_time).ok_or(NoMoment)?;
-        let is_lasting = cluster.is_some() || !matches!(target, Target::Before(_) | Target::Revision(_));
+        let Self { target, cluster } =
+            Self::parse_with(text, parse_date_and_time).ok_or(NoMoment)?;
+        let is_lasting =
+            cluster.is_some() || !matches!(target, Target::Before(_) | Target::Revision(_));
         is_lasting.then_some(Self { target, cluster }).ok_or(NoMoment)
     }
 }
 
 impl Moment {
     /// Parses each spelling of a moment, with any function for times. The cluster is optional.
-    pub(crate) fn parse_with(text: &str, time: impl FnOnce(&str) -> Option<Timestamp>) -> Option<Self> {
+    pub(crate) fn parse_with(
+        text: &str,
+        time: impl FnOnce(&str) -> Option<Timestamp>,
+    ) -> Option<Self> {
         let (moment, cluster) = match text.split_once(" of ") {
             Some((moment, cluster)) => (moment.trim(), Some(parse_cluster(cluster)?)),
             None => (text.trim(), None),
@@ -71,9 +78,12 @@ impl Moment {
 
 /// Parses `CLUSTER`, or `CLUSTER, timeline NUMBER` as in the output of the commands.
 fn parse_cluster(text: &str) -> Option<ClusterId> {
-    let Some((cluster, number)) = text.split_once(" timeline ") else { return text.trim().parse().ok() };
+    let Some((cluster, number)) = text.split_once(" timeline ") else {
+        return text.trim().parse().ok();
+    };
     let cluster = cluster.trim().trim_end_matches(',').parse().ok()?;
-    let number = number.trim().parse().ok().filter(|number| (1..=TIMELINES_MAX).contains(number))?;
+    let number =
+        number.trim().parse().ok().filter(|number| (1..=TIMELINES_MAX).contains(number))?;
     Some(TimelineId { cluster, number }.selector())
 }
 

@@ -1,4 +1,5 @@
-//! The names that earlier releases had for flags, variables, JSON keys, metrics and annotations. Each former name still works. `docs/upgrade-steps.md` lists the names.
+//! The names that earlier releases had for flags, variables, JSON keys, metrics and annotations.
+//! Each former name still works. `docs/upgrade-steps.md` lists the names.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use crate::member::{BOOTSTRAP_PERMIT, MEMBER_REPORT, REMOVAL_REQUEST};
 /// Pairs of a present name and a former one.
 type RenamedNames = [(&'static str, &'static str)];
 
-const FLAGS: &RenamedNames = &[("controller-user", "loop-user"), ("controller-lease", "loop-lease")];
+const FLAGS: &RenamedNames =
+    &[("controller-user", "loop-user"), ("controller-lease", "loop-lease")];
 const VARIABLES: &RenamedNames = &[
     ("ETCD_WARDEN_CONTROLLER_USER", "ETCD_WARDEN_LOOP_USER"),
     ("ETCD_WARDEN_CONTROLLER_LEASE", "ETCD_WARDEN_LOOP_LEASE"),
@@ -33,8 +35,10 @@ const METRICS: &RenamedNames = &[
     ("etcd_warden_controller_lease_errors", "etcd_warden_loop_lease_errors"),
 ];
 /// Labels of the former metrics.
-const LABELS: &RenamedNames =
-    &[("phase=\"Bootstrapping\"", "phase=\"Forming\""), ("phase=\"Deleting\"", "phase=\"Leaving\"")];
+const LABELS: &RenamedNames = &[
+    ("phase=\"Bootstrapping\"", "phase=\"Forming\""),
+    ("phase=\"Deleting\"", "phase=\"Leaving\""),
+];
 /// Annotations of a member's pod. Under the former names, their JSON has no `format`.
 const ANNOTATIONS: &RenamedNames = &[
     (MEMBER_REPORT, "etcd-warden.dev/member"),
@@ -46,11 +50,13 @@ fn former_name(names: &RenamedNames, present: &str) -> Option<&'static str> {
     names.iter().find(|(name, _)| *name == present).map(|(_, former)| *former)
 }
 
-/// Adds a flag's former name as a hidden alias. Uses the former environment variable if only that variable is set.
+/// Adds a flag's former name as a hidden alias. Uses the former environment variable if only that
+/// variable is set.
 pub(crate) fn with_former_names(flag: clap::Arg) -> clap::Arg {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let variable = flag.get_env().and_then(|name| name.to_str()).filter(|name| !is_set(name));
-    let variable = variable.and_then(|name| former_name(VARIABLES, name)).filter(|name| is_set(name));
+    let variable =
+        variable.and_then(|name| former_name(VARIABLES, name)).filter(|name| is_set(name));
     let alias = flag.get_long().and_then(|name| former_name(FLAGS, name));
 
     let flag = flag.aliases(alias);
@@ -77,7 +83,8 @@ pub(crate) struct WithFormerKeys<T> {
 impl<T: Serialize> WithFormerKeys<T> {
     pub(crate) fn new(object: T) -> Self {
         let fields = serde_json::to_value(&object).unwrap_or_default();
-        let former = JSON_KEYS.iter().filter_map(|(key, former)| Some((*former, fields.get(key)?.clone())));
+        let former =
+            JSON_KEYS.iter().filter_map(|(key, former)| Some((*former, fields.get(key)?.clone())));
         Self { former: former.collect(), object }
     }
 }
@@ -105,7 +112,10 @@ pub(crate) fn with_former_metrics(text: &str) -> String {
 }
 
 /// Returns an annotation of a member's pod, by the present name or else by the former name.
-pub(crate) fn annotation<'a>(all: Option<&'a BTreeMap<String, String>>, name: &str) -> Option<&'a str> {
+pub(crate) fn annotation<'a>(
+    all: Option<&'a BTreeMap<String, String>>,
+    name: &str,
+) -> Option<&'a str> {
     let all = all?;
     all.get(name).or_else(|| all.get(former_annotation(name)?)).map(String::as_str)
 }
@@ -123,8 +133,10 @@ mod tests {
     fn renamed_metrics_are_repeated_before_the_end() {
         let own = "# HELP etcd_warden_etcds Etcds.\n# TYPE etcd_warden_etcds gauge\n\
                    etcd_warden_etcds{phase=\"Deleting\"} 2\n# HELP other Other.\nother 1\n";
-        let former = "# HELP etcd_warden_loop_etcds Deprecated: the former name of etcd_warden_etcds.\n\
-                      # TYPE etcd_warden_loop_etcds gauge\netcd_warden_loop_etcds{phase=\"Leaving\"} 2\n";
+        let former = "# HELP etcd_warden_loop_etcds Deprecated: the former name of \
+                      etcd_warden_etcds.\n\
+                      # TYPE etcd_warden_loop_etcds gauge\n\
+                      etcd_warden_loop_etcds{phase=\"Leaving\"} 2\n";
         assert_eq!(with_former_metrics(&format!("{own}# EOF\n")), format!("{own}{former}# EOF\n"));
     }
 }

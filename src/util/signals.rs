@@ -1,4 +1,5 @@
-//! Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, the second ends the process at once. A daemon also handles SIGHUP.
+//! Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, the second ends the
+//! process at once. A daemon also handles SIGHUP.
 
 use std::fs::File;
 use std::future::pending;
@@ -7,7 +8,8 @@ use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Listens for SIGTERM and SIGINT from the moment of creation, so that a signal that arrives before the server runs isn't lost.
+/// Listens for SIGTERM and SIGINT from the moment of creation, so that a signal that arrives before
+/// the server runs isn't lost.
 pub(crate) struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -29,7 +31,8 @@ impl Signals {
         })
     }
 
-    /// Listens like [`Self::listen`], and lets the process survive SIGHUP. That signal only counts if the terminal has closed.
+    /// Listens like [`Self::listen`], and lets the process survive SIGHUP. That signal only counts
+    /// if the terminal has closed.
     pub(crate) fn listen_as_daemon() -> io::Result<Self> {
         let hangup = Hangup {
             signal: signal(SignalKind::hangup())?,
@@ -60,11 +63,14 @@ async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
     let Some(hangup) = hangup else { return pending().await };
     while hangup.signal.recv().await.is_some() {
         if hangup.has_terminal && terminal_closes_soon().await {
-            // Both the kernel and the shell send the signal, and the second one must not abort the shutdown.
+            // Both the kernel and the shell send the signal, and the second one must not abort the
+            // shutdown.
             hangup.has_terminal = false;
             return;
         }
-        tracing::info!("SIGHUP ignored: rotated audit logs and renewed certificates need no signal");
+        tracing::info!(
+            "SIGHUP ignored: rotated audit logs and renewed certificates need no signal"
+        );
     }
 
     pending::<()>().await;

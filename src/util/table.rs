@@ -5,10 +5,12 @@ use comfy_table::{ColumnConstraint, Table, Width};
 
 use crate::text::shortened;
 
-/// Maximum length of a cell before the last column, in characters. The crate would break a much longer cell into lines.
+/// Maximum length of a cell before the last column, in characters. The crate would break a much
+/// longer cell into lines.
 const CELL_MAX: usize = 16_000;
 
-/// Returns one line for each row. Cells must be escaped. Each column has at least the width in `widths`, if given.
+/// Returns one line for each row. Cells must be escaped. Each column has at least the width in
+/// `widths`, if given.
 pub(crate) fn aligned(rows: &[Vec<String>], widths: &[usize]) -> Vec<String> {
     let mut table = Table::new();
     table.load_style(NOTHING);
@@ -20,8 +22,11 @@ pub(crate) fn aligned(rows: &[Vec<String>], widths: &[usize]) -> Vec<String> {
 
     let count = table.column_count();
     for (at, column) in table.column_iter_mut().enumerate().take(count.saturating_sub(1)) {
-        let least = widths.get(at).and_then(|width| u16::try_from(width + 2).ok()).unwrap_or_default();
-        column.set_padding((0, 2)).set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(least)));
+        let least =
+            widths.get(at).and_then(|width| u16::try_from(width + 2).ok()).unwrap_or_default();
+        column
+            .set_padding((0, 2))
+            .set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(least)));
     }
 
     if let Some(last) = table.column_iter_mut().last() {

@@ -50,7 +50,8 @@ fn parse_time_of_day(text: &str, now: Timestamp) -> Option<Timestamp> {
 
 fn parse_pieces(text: &str) -> Option<(Date, Option<Time>, Offset)> {
     let text = text.trim();
-    let text = ["UTC", "utc"].iter().find_map(|zone| text.strip_suffix(zone)).unwrap_or(text).trim_end();
+    let text =
+        ["UTC", "utc"].iter().find_map(|zone| text.strip_suffix(zone)).unwrap_or(text).trim_end();
     let iso = match text.split_once([' ', 'T', 't']) {
         Some((date, clock)) => {
             let clock = clock.trim_start().replace(" +", "+").replace(" -", "-");
@@ -103,7 +104,11 @@ mod tests {
             "20261129T160000Z",
         ] {
             assert_eq!(parsed(text).as_deref(), Some("2026-11-29T16:00:00Z"), "{text:?}");
-            assert_eq!(parse_date_and_time(text).map(|time| time.to_string()), parsed(text), "{text:?}");
+            assert_eq!(
+                parse_date_and_time(text).map(|time| time.to_string()),
+                parsed(text),
+                "{text:?}"
+            );
         }
     }
 
@@ -124,7 +129,11 @@ mod tests {
             ("10 minutes ago", "2026-12-25T02:36:00Z"),
         ] {
             assert_eq!(parsed(text).as_deref(), Some(expected), "{text:?}");
-            assert_eq!(parse_date_and_time(text), None, "{text:?} would mean another time tomorrow");
+            assert_eq!(
+                parse_date_and_time(text),
+                None,
+                "{text:?} would mean another time tomorrow"
+            );
         }
     }
 

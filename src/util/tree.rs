@@ -1,4 +1,5 @@
-//! JSON that borrows its strings from the text. A tree is compared and serialized like a [`Value`], which copies each string.
+//! JSON that borrows its strings from the text. A tree is compared and serialized like a [`Value`],
+//! which copies each string.
 
 use std::borrow::Cow;
 use std::{fmt, mem};
@@ -21,7 +22,10 @@ pub(crate) enum Tree<'a> {
     Object(Vec<(Cow<'a, str>, Self)>),
 }
 
-fn as_map<S: Serializer>(fields: &[(Cow<'_, str>, Tree<'_>)], serializer: S) -> Result<S::Ok, S::Error> {
+fn as_map<S: Serializer>(
+    fields: &[(Cow<'_, str>, Tree<'_>)],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_map(fields.iter().map(|(name, field)| (name, field)))
 }
 
@@ -43,11 +47,12 @@ impl<'a> Tree<'a> {
     }
 }
 
-/// Prefix of a key that `serde_json` reserves: a [`Value`] replaces an object with such a key by the JSON in the key's string, or
-/// fails. Anybody can write such a key into a map of a manifest.
+/// Prefix of a key that `serde_json` reserves: a [`Value`] replaces an object with such a key by
+/// the JSON in the key's string, or fails. Anybody can write such a key into a map of a manifest.
 const RESERVED: &str = "$serde_json::private";
 
-/// Parses a [`Value`] in which a reserved key is like any other. Returns `null` if the text isn't JSON.
+/// Parses a [`Value`] in which a reserved key is like any other. Returns `null` if the text isn't
+/// JSON.
 pub(crate) fn parse_value(json: &str) -> Value {
     if json.contains(RESERVED) {
         return serde_json::from_str(json).as_ref().map(Tree::to_value).unwrap_or_default();
@@ -56,7 +61,9 @@ pub(crate) fn parse_value(json: &str) -> Value {
 }
 
 /// Deserializes a field like [`parse_value`]. A field that is `null` gives `Some`.
-pub(crate) fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+pub(crate) fn present<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Value>, D::Error> {
     Tree::deserialize(deserializer).map(|tree| Some(tree.to_value()))
 }
 
@@ -66,7 +73,8 @@ impl<'de> Deserialize<'de> for Tree<'de> {
     }
 }
 
-/// Parses a tree without some fields. Each name comes with what to skip within its field, or with `None` to skip the whole field.
+/// Parses a tree without some fields. Each name comes with what to skip within its field, or with
+/// `None` to skip the whole field.
 #[derive(Clone, Copy)]
 pub(crate) struct Without(pub(crate) &'static [(&'static str, Option<Self>)]);
 
@@ -157,8 +165,10 @@ mod tests {
         prop_oneof![text, scalar].prop_recursive(3, 40, 6, move |inner| {
             let field = (text, inner.clone()).prop_map(|(name, value)| format!("{name} : {value}"));
             prop_oneof![
-                prop::collection::vec(inner, 0..3).prop_map(|items| format!("[{}]", items.join(", "))),
-                prop::collection::vec(field, 0..8).prop_map(|fields| format!("{{{}}}", fields.join(",\n"))),
+                prop::collection::vec(inner, 0..3)
+                    .prop_map(|items| format!("[{}]", items.join(", "))),
+                prop::collection::vec(field, 0..8)
+                    .prop_map(|fields| format!("{{{}}}", fields.join(",\n"))),
             ]
         })
     }

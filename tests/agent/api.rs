@@ -1,4 +1,5 @@
-//! A small API server in memory: `Pod`s and `ConfigMap`s by name, and patches that check the resource version.
+//! A small API server in memory: `Pod`s and `ConfigMap`s by name, and patches that check the
+//! resource version.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -62,7 +63,8 @@ impl Api {
         self.store().away = away;
     }
 
-    /// Makes one of `count` requests fail. Every other failure happens after the request was performed.
+    /// Makes one of `count` requests fail. Every other failure happens after the request was
+    /// performed.
     pub fn fail_one_of(&self, count: u64, which: u64) {
         self.store().failing = (count, which);
     }
@@ -163,7 +165,12 @@ fn status(code: StatusCode) -> Answer {
     let text = code.canonical_reason().unwrap();
     let reason = text.replace(' ', "");
     let body = json!({
-        "apiVersion": "v1", "kind": "Status", "metadata": {}, "status": "Failure", "message": text, "reason": reason,
+        "apiVersion": "v1",
+        "kind": "Status",
+        "metadata": {},
+        "status": "Failure",
+        "message": text,
+        "reason": reason,
         "code": code.as_u16(),
     });
     answer(code, &body)

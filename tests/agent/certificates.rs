@@ -44,7 +44,8 @@ impl Authority {
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let key = KeyPair::generate().unwrap();
         fs::create_dir_all(directory).unwrap();
-        fs::write(directory.join("tls.crt"), params.signed_by(&key, &self.issuer).unwrap().pem()).unwrap();
+        fs::write(directory.join("tls.crt"), params.signed_by(&key, &self.issuer).unwrap().pem())
+            .unwrap();
         fs::write(directory.join("tls.key"), key.serialize_pem()).unwrap();
     }
 }

@@ -94,7 +94,8 @@ async fn repeated_request_gets_a_new_comparison() {
 async fn twenty_joins_under_compaction_raise_no_false_alarm() {
     for _ in 0..5 {
         let minors = [("3.4", "3.5"), ("3.5", "3.6"), ("3.6", "3.6"), ("3.6", "3.7")];
-        for join in minors.map(|(source, image)| tokio::spawn(join_under_compaction(source, image))) {
+        for join in minors.map(|(source, image)| tokio::spawn(join_under_compaction(source, image)))
+        {
             join.await.unwrap();
         }
     }
@@ -144,5 +145,6 @@ fn compact_at_a_deletion(gateway: SocketAddr) -> Option<()> {
     let key = json!({"key": "Z29uZQ=="});
     post(gateway, "/v3/kv/put", &key)?;
     let deleted = post(gateway, "/v3/kv/deleterange", &key)?;
-    post(gateway, "/v3/kv/compaction", &json!({"revision": deleted["header"]["revision"]})).map(drop)
+    post(gateway, "/v3/kv/compaction", &json!({"revision": deleted["header"]["revision"]}))
+        .map(drop)
 }

@@ -1,5 +1,5 @@
-//! A separate disk for a member, small enough to be filled. It is mounted in a mount namespace that ends with this
-//! process.
+//! A separate disk for a member, small enough to be filled. It is mounted in a mount namespace that
+//! ends with this process.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
@@ -24,7 +24,8 @@ pub struct Disk {
 impl Disk {
     fn mount(path: &Path) -> Self {
         fs::create_dir_all(path).unwrap();
-        let script = "mount -t tmpfs -o size=\"$2\"m none \"$1\" && echo mounted && exec sleep infinity";
+        let script =
+            "mount -t tmpfs -o size=\"$2\"m none \"$1\" && echo mounted && exec sleep infinity";
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--", "unshare", "--mount", "sh", "-c", script, "sh"]);
         command.arg(path).arg(MEGABYTES.to_string());
@@ -38,7 +39,11 @@ impl Disk {
 
     /// Returns the begin of a command whose process sees the disk.
     pub fn enter(&self) -> [String; 3] {
-        ["nsenter".to_owned(), format!("--mount=/proc/{}/ns/mnt", self.holder.id()), "--".to_owned()]
+        [
+            "nsenter".to_owned(),
+            format!("--mount=/proc/{}/ns/mnt", self.holder.id()),
+            "--".to_owned(),
+        ]
     }
 
     /// Returns the path of the same files outside the namespace.

@@ -16,11 +16,18 @@ async fn one_member_forms_a_cluster_and_serves_with_each_minor() {
         let mut shop = Shop::open(1, &binary).await;
         let cluster = shop.form().await;
         let report = shop.report(0).unwrap();
-        assert_eq!((report.used_permit.as_deref(), report.cluster), (Some("uid-1/1"), Some(cluster)));
+        assert_eq!(
+            (report.used_permit.as_deref(), report.cluster),
+            (Some("uid-1/1"), Some(cluster))
+        );
 
         // The report that accepts the permit must have no reason to wait.
-        let taking =
-            shop.api.reports("main-0").into_iter().find(|report| report.used_permit.is_some()).unwrap();
+        let taking = shop
+            .api
+            .reports("main-0")
+            .into_iter()
+            .find(|report| report.used_permit.is_some())
+            .unwrap();
         assert_eq!(taking.waiting, None);
         assert!(report.etcd_version.as_ref().unwrap().starts_with(minor), "{report:?}");
         assert!(matches!(report.volume, Volume::Data { starts: 1, .. }), "{report:?}");
@@ -41,8 +48,8 @@ async fn three_members_form_one_cluster() {
     (0..3).for_each(|ordinal| shop.lost_no_volume(ordinal));
 }
 
-/// A pod that has waited for long checks for the permit rarely. By then the other members may have started, or be a
-/// cluster already.
+/// A pod that has waited for long checks for the permit rarely. By then the other members may have
+/// started, or be a cluster already.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn late_bootstrap_permit_leads_to_the_same_cluster() {
@@ -110,7 +117,8 @@ async fn used_bootstrap_permit_is_not_used_again() {
     let permit = shop.api.annotation("main-0", BOOTSTRAP_PERMIT).unwrap();
     shop.end(0, Signal::KILL);
 
-    // A new pod with an empty volume gets the same permit. Only the record of the cluster shows that it was used.
+    // A new pod with an empty volume gets the same permit. Only the record of the cluster shows
+    // that it was used.
     shop.empty_volume(0);
     shop.start(0);
     shop.api.annotate("main-0", BOOTSTRAP_PERMIT, &permit);
@@ -122,8 +130,8 @@ async fn used_bootstrap_permit_is_not_used_again() {
     assert!(!shop.volume(0).join("new.etcd").exists());
 }
 
-/// Some requests fail, and others are performed without a response. Every member must get the controller's permit
-/// nevertheless, and join the same cluster.
+/// Some requests fail, and others are performed without a response. Every member must get the
+/// controller's permit nevertheless, and join the same cluster.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn a_cluster_forms_whichever_requests_fail() {
@@ -145,12 +153,16 @@ async fn a_cluster_forms_whichever_requests_fail() {
         shop.api.fail_one_of(0, 0);
         for ordinal in 0..3 {
             let report = shop.until_voter(ordinal).await;
-            assert_eq!((report.cluster, report.id), (permit.cluster(), permit.member(&report.name)));
+            assert_eq!(
+                (report.cluster, report.id),
+                (permit.cluster(), permit.member(&report.name))
+            );
         }
     }
 }
 
-/// etcd ends before it has written a log, and then the agent ends. The permit must not be lost with them.
+/// etcd ends before it has written a log, and then the agent ends. The permit must not be lost with
+/// them.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn a_first_start_that_left_no_log_is_repeated_by_another_agent() {

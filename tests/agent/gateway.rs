@@ -16,7 +16,12 @@ pub fn post(address: SocketAddr, path: &str, body: &Value) -> Option<Value> {
     let body = body.to_string();
 
     // HTTP/1.0, so that etcd doesn't send the response in chunks.
-    write!(stream, "POST {path} HTTP/1.0\r\nhost: x\r\ncontent-length: {}\r\n\r\n{body}", body.len()).ok()?;
+    write!(
+        stream,
+        "POST {path} HTTP/1.0\r\nhost: x\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    )
+    .ok()?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).ok()?;
 

@@ -10,7 +10,8 @@ async fn is_ready(shop: &Shop, ordinal: u32) -> bool {
     shop.probe(ordinal, "/readyz").await.is_some_and(|answer| answer.starts_with("HTTP/1.1 200"))
 }
 
-/// A documented command of etcd enables authentication. For clients with a password, the cluster stays the same.
+/// A documented command of etcd enables authentication. For clients with a password, the cluster
+/// stays the same.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn members_stay_ready_when_authentication_is_enabled() {
@@ -27,7 +28,11 @@ async fn members_stay_ready_when_authentication_is_enabled() {
         // Longer than two probes, and than the time between two checks of a settled member.
         tokio::time::sleep(std::time::Duration::from_secs(12)).await;
         for ordinal in 0..3 {
-            assert!(is_ready(&shop, ordinal).await, "{minor}: {:?}", shop.probe(ordinal, "/readyz").await);
+            assert!(
+                is_ready(&shop, ordinal).await,
+                "{minor}: {:?}",
+                shop.probe(ordinal, "/readyz").await
+            );
             let report = shop.until_voter(ordinal).await;
             assert_eq!(report.members.len(), 3, "{minor}: {report:?}");
         }
@@ -63,7 +68,10 @@ async fn a_full_database_is_reported() {
     });
 
     let report = shop.until(0, "reported the alarm", |report| !report.alarms.is_empty()).await;
-    assert_eq!((report.alarms[0].kind.as_str(), Some(report.alarms[0].member)), ("NOSPACE", report.id));
+    assert_eq!(
+        (report.alarms[0].kind.as_str(), Some(report.alarms[0].member)),
+        ("NOSPACE", report.id)
+    );
     assert!(is_ready(&shop, 0).await, "reads are answered");
 }
 
@@ -77,8 +85,9 @@ async fn a_killed_etcd_is_not_blamed_on_its_data() {
     for _ in 0..3 {
         shop.until(0, "ran", |report| report.role == Some(Role::Leader)).await;
         shop.signal(0, true, Signal::KILL);
-        let message =
-            shop.until_waiting(0, WaitReason::EtcdCrashLooping, &["signal 9", "limits.memory"]).await;
+        let message = shop
+            .until_waiting(0, WaitReason::EtcdCrashLooping, &["signal 9", "limits.memory"])
+            .await;
         assert!(!message.contains("PVC"), "{message}");
     }
 }

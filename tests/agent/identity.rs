@@ -1,5 +1,5 @@
-//! A member never takes an id that was removed, joins a cluster that isn't its own, or takes the entry of another
-//! member with its name.
+//! A member never takes an id that was removed, joins a cluster that isn't its own, or takes the
+//! entry of another member with its name.
 
 use std::fs;
 use std::time::Duration;
@@ -12,7 +12,8 @@ use super::shop::{Shop, etcd};
 use super::source::Traits;
 use super::writer::{Writer, until};
 
-/// etcd asks one peer for the member list. A peer that lags behind still lists a member that was removed a moment ago.
+/// etcd asks one peer for the member list. A peer that lags behind still lists a member that was
+/// removed a moment ago.
 async fn replace_a_disk_while_a_follower_lags(minor: &str) {
     let binary = etcd(minor);
     let mut shop = Shop::open(3, &binary).await;
@@ -74,7 +75,8 @@ async fn a_cluster_at_the_own_service_is_not_joined_without_a_source() {
     assert_eq!(shop.members(&shop.client_url(0)).0, ["main-0"]);
 }
 
-/// The same manifest is applied in two Kubernetes clusters, with one source. Names and URLs are the same in both.
+/// The same manifest is applied in two Kubernetes clusters, with one source. Names and URLs are the
+/// same in both.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn a_namesake_in_another_kubernetes_cluster_loses_nothing() {
@@ -96,7 +98,8 @@ async fn a_namesake_in_another_kubernetes_cluster_loses_nothing() {
     assert_eq!(first.until_voter(0).await.id, joined.id);
 }
 
-/// The learner's promotion needs one more voter than there are, so the lost member must not wait for the learner.
+/// The learner's promotion needs one more voter than there are, so the lost member must not wait
+/// for the learner.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn lost_disk_during_another_join_blocks_neither_member() {
@@ -128,7 +131,8 @@ async fn new_cluster_at_a_former_source_address_is_ignored() {
     at_the_address_of_a_source(Traits { token: Some("another"), ..Traits::default() }).await;
 }
 
-/// etcd computes ids from names, URLs and a token, so a source that is created again has the same id as before.
+/// etcd computes ids from names, URLs and a token, so a source that is created again has the same
+/// id as before.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn recreated_source_is_not_mistaken_for_the_old_cluster() {
@@ -167,12 +171,16 @@ async fn at_the_address_of_a_source(traits: Traits) {
     assert_ne!(after.id, before);
 
     let list = |url: &str| shop.etcdctl(url, &["member", "list"]).lines().count();
-    assert_eq!([0, 2].map(|ordinal| list(&shop.client_url(ordinal))), [3, 3], "it is with the others");
+    assert_eq!(
+        [0, 2].map(|ordinal| list(&shop.client_url(ordinal))),
+        [3, 3],
+        "it is with the others"
+    );
     assert_eq!(list(&shop.source_url(1)), 1, "it is alone");
 }
 
-/// Both objects are created again with intact volumes, for example from Git or a backup. Neither side has a quorum
-/// alone.
+/// Both objects are created again with intact volumes, for example from Git or a backup. Neither
+/// side has a quorum alone.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn a_joined_etcd_that_is_created_again_comes_back_with_its_source() {

@@ -33,7 +33,8 @@ async fn an_agent_that_is_killed_while_it_joins_completes() {
     );
 }
 
-/// If the volume is lost right after the first start, only the report shows to which member the entry belongs.
+/// If the volume is lost right after the first start, only the report shows to which member the
+/// entry belongs.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn an_id_is_reported_before_etcd_starts_with_it() {
@@ -47,10 +48,11 @@ async fn an_id_is_reported_before_etcd_starts_with_it() {
     assert_eq!((first.id, first.volume), (joined.id, Volume::Empty));
 }
 
-/// Returns after how many milliseconds to kill the agent: anything between two reads and a whole join. The sequence
-/// changes each day.
+/// Returns after how many milliseconds to kill the agent: anything between two reads and a whole
+/// join. The sequence changes each day.
 fn moments() -> impl Iterator<Item = u64> {
-    let day = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs() / 86_400;
+    let day = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs()
+        / 86_400;
     println!("seed {day}");
     std::iter::successors(Some(day), |seed| {
         Some(seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1))
@@ -110,7 +112,8 @@ async fn agent_waits_while_another_one_uses_its_volume() {
     let other = std::fs::File::open(shop.volume(0)).unwrap();
     other.lock().unwrap();
     shop.start(0);
-    shop.until_waiting(0, WaitReason::Configuration, &["another process is at work on the volume"]).await;
+    shop.until_waiting(0, WaitReason::Configuration, &["another process is at work on the volume"])
+        .await;
 
     assert_eq!(shop.members(&shop.source_url(1)), (vec!["source-1".to_owned()], Vec::new()));
     drop(other);

@@ -185,7 +185,9 @@ async fn etcds_of_one_name_join_one_source_with_a_prefix() {
     listed.insert(shop.config.member(0), shop.config.peer_urls(0));
     other.render();
     other.start(0);
-    other.until_waiting(0, WaitReason::Collision, &["main-0.main-peer.shop.svc", "memberNamePrefix"]).await;
+    other
+        .until_waiting(0, WaitReason::Collision, &["main-0.main-peer.shop.svc", "memberNamePrefix"])
+        .await;
 
     assert_eq!(shop.members(&shop.source_url(1)).0, ["main-0", "source-1"]);
     other.config.owner.member_name_prefix = Some("other".to_owned());

@@ -1,4 +1,5 @@
-//! Clients with etcd's Go library, one for each member. They write, read, watch, and renew a lease of 5 s.
+//! Clients with etcd's Go library, one for each member. They write, read, watch, and renew a lease
+//! of 5 s.
 
 use std::fs::File;
 use std::process::{Child, Command};

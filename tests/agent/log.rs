@@ -1,5 +1,5 @@
-//! An agent whose standard error isn't read must continue, since it is etcd's parent process. A script takes the place
-//! of etcd, so that the test needs neither root nor a bed.
+//! An agent whose standard error isn't read must continue, since it is etcd's parent process. A
+//! script takes the place of etcd, so that the test needs neither root nor a bed.
 
 use std::process::{Command, Stdio};
 
@@ -24,8 +24,8 @@ async fn unread_log_stops_neither_agent_nor_etcd() {
     let directory = tempfile::tempdir().unwrap();
     let (all_read, etcd) = (directory.path().join("said-all"), directory.path().join("etcd"));
 
-    // Another process writes the script: the kernel doesn't execute a file that a child of this process may still have
-    // open.
+    // Another process writes the script: the kernel doesn't execute a file that a child of this
+    // process may still have open.
     let writer = ["-c", "printf %s \"$2\" >\"$1\" && chmod 755 \"$1\"", "sh"];
     assert!(Command::new("sh").args(writer).arg(&etcd).arg(TALKATIVE).status().unwrap().success());
 
@@ -34,10 +34,18 @@ async fn unread_log_stops_neither_agent_nor_etcd() {
     shop.api.put_pod("main-0", "pod-uid");
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", "--", env!("CARGO_BIN_EXE_etcd-warden"), "agent"]);
-    command.args(["--etcd-name", "main", "--service-endpoints", "http://127.0.0.1:1", "--kubeconfig"]);
+    command.args([
+        "--etcd-name",
+        "main",
+        "--service-endpoints",
+        "http://127.0.0.1:1",
+        "--kubeconfig",
+    ]);
     command.arg(shop.directory().join("kubeconfig")).arg("--data-dir").arg(directory.path());
     command.args(["--listen", &shop.address(0).to_string()]);
-    command.env("PATH", format!("{}:/usr/bin:/bin", directory.path().display())).env("SAID_ALL", &all_read);
+    command
+        .env("PATH", format!("{}:/usr/bin:/bin", directory.path().display()))
+        .env("SAID_ALL", &all_read);
     command.env("POD_NAME", "main-0").env("POD_NAMESPACE", "shop").env("POD_UID", "pod-uid");
 
     let mut agent = command.stdin(Stdio::null()).stderr(log).spawn().unwrap();

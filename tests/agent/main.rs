@@ -1,6 +1,6 @@
-//! Runs agents as processes, with real etcd, on addresses of the loopback network. The API server is a small one in
-//! memory, and the test takes the place of the controller. The tests need root, because each member has a hosts file of
-//! its own. `tests/run agent` builds etcd and runs them.
+//! Runs agents as processes, with real etcd, on addresses of the loopback network. The API server
+//! is a small one in memory, and the test takes the place of the controller. The tests need root,
+//! because each member has a hosts file of its own. `tests/run agent` builds etcd and runs them.
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 // Clippy recognizes helpers as test code only under this attribute.

@@ -5,7 +5,8 @@ use std::fs;
 
 use super::shop::{Shop, etcd};
 
-/// Returns etcd's metrics in a file of the monitoring component. Their prefix distinguishes them from everything else.
+/// Returns etcd's metrics in a file of the monitoring component. Their prefix distinguishes them
+/// from everything else.
 fn used(file: &str) -> BTreeSet<String> {
     let path = format!("{}/manifests/components/monitoring/{file}", env!("CARGO_MANIFEST_DIR"));
     let text = fs::read_to_string(path).unwrap();
@@ -17,7 +18,8 @@ fn used(file: &str) -> BTreeSet<String> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn every_metric_of_alerts_and_dashboard_exists() {
-    let used: BTreeSet<String> = [used("alerts.yaml"), used("etcd.json")].into_iter().flatten().collect();
+    let used: BTreeSet<String> =
+        [used("alerts.yaml"), used("etcd.json")].into_iter().flatten().collect();
     assert!(used.len() > 10, "{used:?}");
     for minor in ["3.5", "3.6", "3.7"] {
         let binary = etcd(minor);
@@ -26,7 +28,8 @@ async fn every_metric_of_alerts_and_dashboard_exists() {
         let metrics = shop.metrics(0).await;
         let names: BTreeSet<&str> =
             metrics.lines().filter_map(|line| line.split(['{', ' ']).next()).collect();
-        let missing: Vec<&String> = used.iter().filter(|name| !names.contains(name.as_str())).collect();
+        let missing: Vec<&String> =
+            used.iter().filter(|name| !names.contains(name.as_str())).collect();
         assert!(missing.is_empty(), "etcd {minor} has no {missing:?}");
     }
 }

@@ -1,5 +1,6 @@
-//! The network between members. Each member reaches each other member at a separate address, and all bytes pass through
-//! this process. So a test can cut or reset a single line, or delay raft's messages on it.
+//! The network between members. Each member reaches each other member at a separate address, and
+//! all bytes pass through this process. So a test can cut or reset a single line, or delay raft's
+//! messages on it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -27,8 +28,8 @@ pub enum Node {
 struct Line {
     /// Whether it drops everything without an error, like lost packets.
     is_cut: bool,
-    /// The delay of raft's messages to the node that opened the connection. Everything else is as quick as ever: such a
-    /// follower answers, but hasn't applied what the others have.
+    /// The delay of raft's messages to the node that opened the connection. Everything else is as
+    /// quick as ever: such a follower answers, but hasn't applied what the others have.
     raft_delay: Duration,
     /// The delay of all bytes, in each direction.
     delay: Duration,
@@ -91,7 +92,11 @@ impl Shop {
             let (address, line) = (self.line_address(number), watch::Sender::default());
             for port in ports {
                 let listener = TcpListener::bind((address, port)).await.unwrap();
-                tokio::spawn(serve(listener, (self.real_address(to), port).into(), line.subscribe()));
+                tokio::spawn(serve(
+                    listener,
+                    (self.real_address(to), port).into(),
+                    line.subscribe(),
+                ));
             }
             self.network.0.insert((from, to), (address, line));
         }
@@ -99,7 +104,12 @@ impl Shop {
 }
 
 /// Forwards the connections of a listener over a distant or slow line.
-pub async fn relay(listener: TcpListener, to: SocketAddr, delay: Duration, bytes_per_second: Option<u32>) {
+pub async fn relay(
+    listener: TcpListener,
+    to: SocketAddr,
+    delay: Duration,
+    bytes_per_second: Option<u32>,
+) {
     let line = watch::Sender::new(Line { delay, bytes_per_second, ..Line::default() });
     serve(listener, to, line.subscribe()).await;
 }
@@ -111,7 +121,11 @@ async fn serve(listener: TcpListener, to: SocketAddr, line: watch::Receiver<Line
 }
 
 /// Forwards one connection, until both ends have closed it or it is reset.
-async fn pass(client: TcpStream, to: SocketAddr, mut line: watch::Receiver<Line>) -> io::Result<()> {
+async fn pass(
+    client: TcpStream,
+    to: SocketAddr,
+    mut line: watch::Receiver<Line>,
+) -> io::Result<()> {
     let resets = line.borrow().resets;
     until_healed(&mut line).await;
     let server = TcpStream::connect(to).await?;

@@ -33,10 +33,18 @@ fn assert_every_source_member_writes(shop: &Shop) {
 /// Returns the manifest that `import` prints for the endpoint of a source member.
 fn import(shop: &Shop, number: u8, flags: &[&str]) -> String {
     // Pods can't reach a loopback address.
-    let source = "{members: [{name: a, peerUrls: ['http://a.example:2380']}], clientEndpoints: ['http://a.example:2379']}";
+    let source = "{members: [{name: a, peerUrls: ['http://a.example:2380']}], clientEndpoints: \
+                  ['http://a.example:2379']}";
     let patch = format!("{{spec: {{etcd: {{bootstrapWithExistingCluster: {source}}}}}}}");
     let mut command = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
-    command.env_clear().args(["import", "main", "--endpoints", &shop.source_url(number), "--patch", &patch]);
+    command.env_clear().args([
+        "import",
+        "main",
+        "--endpoints",
+        &shop.source_url(number),
+        "--patch",
+        &patch,
+    ]);
 
     let output = command.args(flags).output().unwrap();
     assert!(output.status.success(), "{output:?}");

@@ -1,5 +1,5 @@
-//! Problems that block a join. The agent names them with the remedy, nothing changes at the source, and the join
-//! continues by itself once the cause is fixed.
+//! Problems that block a join. The agent names them with the remedy, nothing changes at the source,
+//! and the join continues by itself once the cause is fixed.
 
 use etcd_warden::member::{Report, Volume, WaitReason};
 
@@ -47,7 +47,8 @@ async fn a_name_that_differs_is_named() {
     members.insert("source-one".to_owned(), urls);
     shop.render();
     shop.start(0);
-    shop.until_waiting(0, WaitReason::SourceMismatch, &["source-1 (", "by the name source-one"]).await;
+    shop.until_waiting(0, WaitReason::SourceMismatch, &["source-1 (", "by the name source-one"])
+        .await;
     nothing_happened(&shop, 1);
 }
 
@@ -105,7 +106,8 @@ async fn a_source_two_minors_behind_is_left_alone() {
     let mut shop = Shop::open(1, &new).await;
     shop.source(1, &old).await;
     shop.start(0);
-    shop.until_waiting(0, WaitReason::Version, &["has etcd 3.7.", "use an image of 3.5 or 3.6"]).await;
+    shop.until_waiting(0, WaitReason::Version, &["has etcd 3.7.", "use an image of 3.5 or 3.6"])
+        .await;
     nothing_happened(&shop, 1);
 }
 
@@ -170,7 +172,8 @@ async fn a_volume_that_only_root_may_write_is_named_with_the_remedy() {
     std::fs::set_permissions(shop.directory(), std::fs::Permissions::from_mode(0o755)).unwrap();
     shop.start(0);
     let volume = shop.volume(0).display().to_string();
-    shop.until_waiting(0, WaitReason::Configuration, &["user 65532", &volume, "spec.runAsRoot"]).await;
+    shop.until_waiting(0, WaitReason::Configuration, &["user 65532", &volume, "spec.runAsRoot"])
+        .await;
     nothing_happened(&shop, 1);
 }
 
@@ -207,7 +210,8 @@ async fn a_learner_whose_data_is_damaged_is_copied_again() {
     shop.hosts_of_source();
     shop.start(0);
 
-    let before = shop.until(0, "was started", |report| matches!(report.volume, Volume::Data { .. })).await;
+    let before =
+        shop.until(0, "was started", |report| matches!(report.volume, Volume::Data { .. })).await;
     let database = shop.volume(0).join("new.etcd/member/snap/db");
     until("had a database", || database.exists());
     shop.end(0, rustix::process::Signal::KILL);

@@ -64,7 +64,10 @@ async fn a_lost_disk_of_one_of_three_is_replaced_by_a_new_member() {
     assert_eq!(after.cluster, Some(cluster));
     assert_ne!(after.id, before);
     assert_eq!(shop.members(&shop.client_url(2)).0, ["main-0", "main-1", "main-2"]);
-    assert_eq!(shop.etcdctl(&shop.client_url(2), &["get", "k", "--print-value-only"]).trim(), "kept");
+    assert_eq!(
+        shop.etcdctl(&shop.client_url(2), &["get", "k", "--print-value-only"]).trim(),
+        "kept"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -85,7 +88,8 @@ async fn two_lost_disks_of_five_are_both_replaced() {
 
         for ordinal in [3, 4] {
             assert_eq!(shop.until_voter(ordinal).await.cluster, Some(cluster));
-            let value = shop.etcdctl(&shop.client_url(ordinal), &["get", "k", "--print-value-only"]);
+            let value =
+                shop.etcdctl(&shop.client_url(ordinal), &["get", "k", "--print-value-only"]);
             assert_eq!(value.trim(), "kept");
         }
 
@@ -179,8 +183,8 @@ async fn a_voter_that_is_down_is_listed_as_unhealthy_by_the_others() {
     shop.until(0, "listed all as well", |report| unhealthy(report).is_empty()).await;
 }
 
-/// etcd 3.7 ends if its log contains requests of the v2 API. etcd 3.5 writes them when it starts, and after an upgrade
-/// they stay in the log until 3.6 takes a snapshot.
+/// etcd 3.7 ends if its log contains requests of the v2 API. etcd 3.5 writes them when it starts,
+/// and after an upgrade they stay in the log until 3.6 takes a snapshot.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn v2_requests_in_the_log_are_reported_until_a_snapshot() {
@@ -206,5 +210,8 @@ async fn v2_requests_in_the_log_are_reported_until_a_snapshot() {
     shop.start(0);
     let report = shop.until_voter(0).await;
     assert_eq!(report.holds_v2, None, "3.7 runs on no other log");
-    assert_eq!(shop.etcdctl(&shop.client_url(0), &["get", "k", "--print-value-only"]).trim(), "kept");
+    assert_eq!(
+        shop.etcdctl(&shop.client_url(0), &["get", "k", "--print-value-only"]).trim(),
+        "kept"
+    );
 }

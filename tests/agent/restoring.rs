@@ -14,7 +14,10 @@ use super::shop::{SOON, Shop, etcd};
 fn back_up(shop: &Shop, store: &Path) {
     let mut backup = Command::new(env!("CARGO_BIN_EXE_etcd-warden"))
         .args(["backup", "run", store.to_str().unwrap(), "--period", "1s"])
-        .args(["--endpoint", &format!("http://{}:{}", shop.address(0), shop.config.endpoints.client_port)])
+        .args([
+            "--endpoint",
+            &format!("http://{}:{}", shop.address(0), shop.config.endpoints.client_port),
+        ])
         .arg("--data-dir")
         .arg(shop.volume(0).join("new.etcd"))
         .stdin(Stdio::null())
@@ -52,7 +55,12 @@ async fn a_new_cluster_begins_with_a_backup() {
 
         // What can't be recovered is named, and another permit takes its place.
         shop.give_word_to_restore(1, store.path(), "2020-01-01T00:00:00Z");
-        shop.until_waiting(0, WaitReason::RestoreFailed, &["2020-01-01T00:00:00Z can't be recovered"]).await;
+        shop.until_waiting(
+            0,
+            WaitReason::RestoreFailed,
+            &["2020-01-01T00:00:00Z can't be recovered"],
+        )
+        .await;
         let permit = shop.give_word_to_restore(2, store.path(), "latest");
         let first = shop.until_voter(0).await;
         assert_eq!((first.cluster, first.id), (permit.cluster(), permit.member("main-0")));
@@ -70,7 +78,8 @@ async fn a_new_cluster_begins_with_a_backup() {
     }
 }
 
-/// A member that is killed at any moment of a recovery begins again, or goes on with what is complete.
+/// A member that is killed at any moment of a recovery begins again, or goes on with what is
+/// complete.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn an_interrupted_recovery_begins_again() {

@@ -10,14 +10,18 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::shop::etcd;
 
-/// Runs etcd with these entries in its configuration file, until it serves. The error is its output.
+/// Runs etcd with these entries in its configuration file, until it serves. The error is its
+/// output.
 async fn start(minor: &str, mut file: Map<String, Value>) -> Result<(), String> {
     let folder = tempfile::tempdir().unwrap();
     let [peers, clients] = [(); 2]
         .map(|()| TcpListener::bind("127.0.0.1:0").unwrap())
         .map(|port| format!("http://{}", port.local_addr().unwrap()));
     let own = json!({
-        "name": "a", "initial-cluster": format!("a={peers}"), "listen-peer-urls": peers, "initial-advertise-peer-urls": peers,
+        "name": "a",
+        "initial-cluster": format!("a={peers}"),
+        "listen-peer-urls": peers,
+        "initial-advertise-peer-urls": peers,
         "listen-client-urls": clients, "advertise-client-urls": clients,
     });
 
@@ -27,7 +31,8 @@ async fn start(minor: &str, mut file: Map<String, Value>) -> Result<(), String> 
     command.env_clear().current_dir(folder.path()).arg("--config-file=file").stderr(Stdio::piped());
 
     let mut child = command.kill_on_drop(true).spawn().unwrap();
-    let (mut lines, mut output) = (BufReader::new(child.stderr.take().unwrap()).lines(), String::new());
+    let (mut lines, mut output) =
+        (BufReader::new(child.stderr.take().unwrap()).lines(), String::new());
     while let Some(line) = lines.next_line().await.unwrap() {
         if line.contains("ready to serve client requests") {
             return Ok(());
@@ -42,12 +47,14 @@ async fn start(minor: &str, mut file: Map<String, Value>) -> Result<(), String> 
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn etcd_reads_each_setting_and_starts_with_its_extremes() {
     for name in ["3.5", "3.6", "3.7"] {
-        let (minor, mut extremes) = (Minor::of_version(name).unwrap(), [Settings::new(), Settings::new()]);
+        let (minor, mut extremes) =
+            (Minor::of_version(name).unwrap(), [Settings::new(), Settings::new()]);
         for (setting, _, values) in known() {
             let alone = entries(&[(setting.to_owned(), values[1].clone())].into(), minor);
             let key = alone.as_ref().map_or(setting, |alone| alone.keys().next().unwrap());
 
-            // etcd ignores a key that it doesn't know, and exits if one that it knows has the wrong type.
+            // etcd ignores a key that it doesn't know, and exits if one that it knows has the wrong
+            // type.
             let started = start(name, [(key.to_owned(), json!([{}]))].into_iter().collect()).await;
             assert_eq!(
                 started.as_ref().is_err_and(|output| output.contains("unmarshal")),
@@ -61,7 +68,8 @@ async fn etcd_reads_each_setting_and_starts_with_its_extremes() {
         }
 
         // It would hide that etcd serves, and the two contradict each other.
-        extremes[1].retain(|setting, _| !["log-level", "cipher-suites"].contains(&setting.as_str()));
+        extremes[1]
+            .retain(|setting, _| !["log-level", "cipher-suites"].contains(&setting.as_str()));
         for all in extremes {
             assert_eq!(start(name, entries(&all, minor).unwrap()).await, Ok(()), "{name}");
         }

@@ -1,4 +1,5 @@
-//! An Etcd `main` in the namespace `shop`. Its pods are processes, and the test takes the place of its controller.
+//! An Etcd `main` in the namespace `shop`. Its pods are processes, and the test takes the place of
+//! its controller.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use etcd_warden::member::format::encode;
 use etcd_warden::member::{
-    BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST, Endpoints,
-    EtcdSettings, EvictionRequest, MEMBER_REPORT, Owner, Report, RestoreRequest, Role, Scheme, Starts,
-    TlsFiles, Volume, WaitReason, Waiting,
+    BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST,
+    Endpoints, EtcdSettings, EvictionRequest, MEMBER_REPORT, Owner, Report, RestoreRequest, Role,
+    Scheme, Starts, TlsFiles, Volume, WaitReason, Waiting,
 };
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -43,7 +44,8 @@ pub struct Shop {
     pub flags: Vec<&'static str>,
     /// The user as which agents run, or `None` for root.
     pub user: Option<u32>,
-    /// The Secret that `spec.etcd.authSecretRef` names. With one, the pods also have a key for tokens.
+    /// The Secret that `spec.etcd.authSecretRef` names. With one, the pods also have a key for
+    /// tokens.
     pub password_secret: Option<&'static str>,
     /// Lines that another Etcd adds to the hosts files.
     pub more_hosts: String,
@@ -83,9 +85,11 @@ impl Shop {
         let (api, address) = Api::serve().await;
         let kubeconfig = directory.path().join("kubeconfig");
         let text = format!(
-            "apiVersion: v1\nkind: Config\nclusters: [{{name: c, cluster: {{server: 'http://{address}'}}}}]\n\
+            "apiVersion: v1\nkind: Config\nclusters: [{{name: c, cluster: {{server: \
+             'http://{address}'}}}}]\n\
              users: [{{name: u, user: {{token: t}}}}]\n\
-             contexts: [{{name: x, context: {{cluster: c, user: u, namespace: shop}}}}]\ncurrent-context: x\n"
+             contexts: [{{name: x, context: {{cluster: c, user: u, namespace: shop}}}}]\n\
+             current-context: x\n"
         );
 
         fs::write(&kubeconfig, text).unwrap();
@@ -127,12 +131,14 @@ impl Shop {
         self.api.put_map(&Config::name(&self.config.owner.name), &data);
     }
 
-    /// Creates the Etcd again, with the same claims. Everything else about the earlier one is forgotten.
+    /// Creates the Etcd again, with the same claims. Everything else about the earlier one is
+    /// forgotten.
     pub fn create_again(&mut self) {
         self.config.owner.uid = format!("{}-again", self.config.owner.uid);
         self.starts = Starts::default();
         self.api.forget("configmaps", &ClusterRecord::name(&self.config.owner.name));
-        (0..self.config.replicas).for_each(|ordinal| self.api.forget("pods", &self.config.pod(ordinal)));
+        (0..self.config.replicas)
+            .for_each(|ordinal| self.api.forget("pods", &self.config.pod(ordinal)));
         self.render();
     }
 
@@ -155,7 +161,10 @@ impl Shop {
     /// Writes the hosts file of one node. Returns its path.
     pub fn hosts_of(&self, node: Node) -> PathBuf {
         if !self.network.is_empty() {
-            return self.write_hosts(&format!("hosts-of-{node:?}"), &self.names_seen_by(Some(node), false));
+            return self.write_hosts(
+                &format!("hosts-of-{node:?}"),
+                &self.names_seen_by(Some(node), false),
+            );
         }
         match node {
             Node::Member(_) => self.hosts(),
@@ -189,7 +198,8 @@ impl Shop {
             let address = viewer.and_then(|viewer| self.network.address(viewer, node));
             address.unwrap_or_else(|| self.real_address(node))
         };
-        let service = format!("{}-client.{}.svc", self.config.owner.name, self.config.owner.namespace);
+        let service =
+            format!("{}-client.{}.svc", self.config.owner.name, self.config.owner.namespace);
 
         let mut text = String::new();
         for number in 1..=3 {
@@ -197,7 +207,8 @@ impl Shop {
         }
 
         for ordinal in 0..9 {
-            let address = if hidden { self.source_address(150) } else { seen(Node::Member(ordinal)) };
+            let address =
+                if hidden { self.source_address(150) } else { seen(Node::Member(ordinal)) };
             writeln!(text, "{address} {}", self.config.host(ordinal)).unwrap();
             if self.service.is_none() {
                 writeln!(text, "{address} {service}").unwrap();
@@ -251,7 +262,8 @@ impl Shop {
         })
     }
 
-    /// Returns a command that runs in the namespaces of this process, ends with it, and sees the node's separate disk.
+    /// Returns a command that runs in the namespaces of this process, ends with it, and sees the
+    /// node's separate disk.
     pub fn command_of(&self, node: Node) -> Command {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]);
@@ -273,7 +285,8 @@ impl Shop {
     pub fn start(&mut self, ordinal: u32) {
         static PODS: AtomicU8 = AtomicU8::new(0);
 
-        let (pod, uid) = (self.config.pod(ordinal), format!("pod-{}", PODS.fetch_add(1, Ordering::Relaxed)));
+        let (pod, uid) =
+            (self.config.pod(ordinal), format!("pod-{}", PODS.fetch_add(1, Ordering::Relaxed)));
         // A new pod has no report, but the controller has recorded what the last one reported.
         if let Some(seen) = self.report(ordinal).and_then(|report| report.seen()) {
             self.starts.note(&pod, seen);
@@ -293,15 +306,17 @@ impl Shop {
         let log = self.directory.path().join(format!("log-{ordinal}"));
         let file = fs::OpenOptions::new().create(true).append(true).open(&log).unwrap();
 
-        // Like a container, the pod has separate mounts and processes. All of its processes end with the first one, and
-        // none outlives the test.
-        let script = "mount --bind \"$1\" /etc/hosts && mount -t tmpfs none /var && mkdir -p /var/etcd/ssl /var/etcd/token \
-                      && { [ -z \"$TOKEN_KEY\" ] || echo \"$TOKEN_KEY\" >/var/etcd/token/key; } \
-                      && mount --bind \"$2\" /var/etcd/ssl && shift 2 && exec setpriv --pdeathsig KILL $USER_FLAGS -- \"$@\"";
+        // Like a container, the pod has separate mounts and processes. All of its processes end
+        // with the first one, and none outlives the test.
+        let script = "mount --bind \"$1\" /etc/hosts && mount -t tmpfs none /var && mkdir -p \
+                      /var/etcd/ssl /var/etcd/token && { [ -z \"$TOKEN_KEY\" ] || echo \
+                      \"$TOKEN_KEY\" >/var/etcd/token/key; } && mount --bind \"$2\" /var/etcd/ssl \
+                      && shift 2 && exec setpriv --pdeathsig KILL $USER_FLAGS -- \"$@\"";
         let Owner { name, namespace, .. } = &self.config.owner;
         let scheme = self.config.endpoints.client_scheme.name();
         let mut endpoints = vec![format!("{scheme}://{name}-client.{namespace}.svc:2379")];
-        endpoints.extend(self.config.source.iter().flat_map(|source| source.client_endpoints.clone()));
+        endpoints
+            .extend(self.config.source.iter().flat_map(|source| source.client_endpoints.clone()));
 
         let mut command = self.command_of(node);
         command.args(["unshare", "--mount", "--pid", "--fork", "--kill-child"]);
@@ -324,7 +339,9 @@ impl Shop {
         command.args(&self.flags).env_clear();
 
         if let Some(secret) = self.password_secret {
-            command.args(["--password-secret", secret]).env("TOKEN_KEY", "the key that all members share");
+            command
+                .args(["--password-secret", secret])
+                .env("TOKEN_KEY", "the key that all members share");
         }
 
         // Every image of etcd has etcdutl; the bed builds it once.
@@ -332,13 +349,16 @@ impl Shop {
         let path = format!("{}:{}:/usr/bin:/bin", self.etcd.display(), tools.display());
         command.env("PATH", path).env("POD_NAME", self.config.pod(ordinal)).env("POD_UID", uid);
 
-        let user =
-            self.user.map(|id| format!("--reuid {id} --regid {id} --clear-groups")).unwrap_or_default();
+        let user = self
+            .user
+            .map(|id| format!("--reuid {id} --regid {id} --clear-groups"))
+            .unwrap_or_default();
         command
             .env("USER_FLAGS", user)
             .env("POD_NAMESPACE", namespace)
             .env("HTTP_PROXY", "http://127.0.0.1:9");
-        let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).spawn().unwrap();
+        let process =
+            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).spawn().unwrap();
         self.members.insert(ordinal, Member { process, log });
     }
 
@@ -399,16 +419,22 @@ impl Shop {
         serde_json::from_str::<serde_json::Value>(&text).unwrap()["stamp"]["comparison"].clone()
     }
 
-    /// Asks a member to compare all voters, as the controller does. Returns the first result that decides something.
+    /// Asks a member to compare all voters, as the controller does. Returns the first result that
+    /// decides something.
     pub async fn compare(&self, ordinal: u32, occasion: &str) -> serde_json::Value {
         self.compare_by("compareMembers", ordinal, occasion).await
     }
 
     pub async fn compare_by(&self, task: &str, ordinal: u32, occasion: &str) -> serde_json::Value {
         let request = serde_json::json!({"occasion": occasion, "task": task});
-        self.api.annotate(&self.config.pod(ordinal), etcd_warden::member::TASK_REQUEST, &encode(&request));
-        let is_decided =
-            |result: serde_json::Value| result["occasion"] == occasion && result["verdict"] != "undecided";
+        self.api.annotate(
+            &self.config.pod(ordinal),
+            etcd_warden::member::TASK_REQUEST,
+            &encode(&request),
+        );
+        let is_decided = |result: serde_json::Value| {
+            result["occasion"] == occasion && result["verdict"] != "undecided"
+        };
         self.until(ordinal, "compared the members", |_| is_decided(self.comparison(ordinal))).await;
         self.comparison(ordinal)
     }
@@ -417,7 +443,10 @@ impl Shop {
     pub async fn evict(&self, request: &EvictionRequest) {
         self.api.annotate(&self.config.pod(0), EVICTION_REQUEST, &encode(request));
         let is_gone = |report: &Report| {
-            report.eviction.as_ref().is_some_and(|it| it.member == request.member && it.waiting.is_none())
+            report
+                .eviction
+                .as_ref()
+                .is_some_and(|it| it.member == request.member && it.waiting.is_none())
         };
         self.until(0, "removed a source member", is_gone).await;
     }
@@ -454,8 +483,10 @@ impl Shop {
                 }
 
                 if Instant::now() > deadline {
-                    let log =
-                        self.members.get(&ordinal).map(|member| fs::read_to_string(&member.log).unwrap());
+                    let log = self
+                        .members
+                        .get(&ordinal)
+                        .map(|member| fs::read_to_string(&member.log).unwrap());
                     let log = log.unwrap_or_default();
                     let tail: Vec<&str> = log.lines().rev().take(40).collect();
 
@@ -471,12 +502,15 @@ impl Shop {
         }
     }
 
-    /// Waits until a member waits for this reason, with a message that contains these words. Returns the message.
+    /// Waits until a member waits for this reason, with a message that contains these words.
+    /// Returns the message.
     pub async fn until_waiting(&self, ordinal: u32, why: WaitReason, words: &[&str]) -> String {
-        let fits =
-            |waiting: &Waiting| waiting.why == why && words.iter().all(|word| waiting.message.contains(word));
+        let fits = |waiting: &Waiting| {
+            waiting.why == why && words.iter().all(|word| waiting.message.contains(word))
+        };
         let what = format!("waited because of {why:?} with {words:?}");
-        let report = self.until(ordinal, &what, |report| report.waiting.as_ref().is_some_and(fits)).await;
+        let report =
+            self.until(ordinal, &what, |report| report.waiting.as_ref().is_some_and(fits)).await;
         report.waiting.unwrap().message
     }
 
@@ -498,20 +532,32 @@ impl Shop {
     /// Waits until every volume is empty.
     pub async fn until_empty(&self) {
         for ordinal in 0..self.config.replicas {
-            self.until(ordinal, "reported an empty volume", |report| report.volume == Volume::Empty).await;
+            self.until(ordinal, "reported an empty volume", |report| {
+                report.volume == Volume::Empty
+            })
+            .await;
         }
     }
 
     /// Grants the bootstrap permit of an attempt to one pod.
     pub fn give_word_to(&self, ordinal: u32, attempt: u32) -> BootstrapPermit {
         let token = BootstrapPermit::token(&self.config.owner.uid, attempt);
-        let permit = BootstrapPermit { token, initial_cluster: self.config.initial_cluster(), restore: None };
+        let permit = BootstrapPermit {
+            token,
+            initial_cluster: self.config.initial_cluster(),
+            restore: None,
+        };
         self.api.annotate(&self.config.pod(ordinal), BOOTSTRAP_PERMIT, &encode(&permit));
         permit
     }
 
     /// Grants the permit to begin with a backup.
-    pub fn give_word_to_restore(&self, attempt: u32, store: &Path, moment: &str) -> BootstrapPermit {
+    pub fn give_word_to_restore(
+        &self,
+        attempt: u32,
+        store: &Path,
+        moment: &str,
+    ) -> BootstrapPermit {
         let restore = RestoreRequest {
             store: store.to_str().unwrap().to_owned(),
             endpoint_url: None,
@@ -541,7 +587,10 @@ impl Shop {
         }
 
         let cluster = cluster.unwrap();
-        self.api.put_map(&ClusterRecord::name(&self.config.owner.name), &ClusterRecord { cluster }.data());
+        self.api.put_map(
+            &ClusterRecord::name(&self.config.owner.name),
+            &ClusterRecord { cluster }.data(),
+        );
         cluster
     }
 
@@ -549,7 +598,11 @@ impl Shop {
     pub fn etcdctl(&self, endpoint: &str, arguments: &[&str]) -> String {
         // This flag also limits the login, by default to 2 s.
         let output = self.try_etcdctl(endpoint, &[&["--dial-timeout=20s"], arguments].concat());
-        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "{arguments:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).unwrap()
     }
 
@@ -558,10 +611,16 @@ impl Shop {
         let mut command = Command::new("unshare");
         let script = "mount --bind \"$1\" /etc/hosts && shift && exec \"$@\"";
         command.args(["--mount", "sh", "-c", script, "sh"]).arg(self.hosts());
-        command.arg(etcd("3.6").join("etcdctl")).args(["--endpoints", endpoint, "--command-timeout", "20s"]);
+        command.arg(etcd("3.6").join("etcdctl")).args([
+            "--endpoints",
+            endpoint,
+            "--command-timeout",
+            "20s",
+        ]);
 
         if endpoint.starts_with("https") {
-            let within = |path: &str| self.secrets().join(path.trim_start_matches("/var/etcd/ssl/"));
+            let within =
+                |path: &str| self.secrets().join(path.trim_start_matches("/var/etcd/ssl/"));
             command.arg("--cacert").arg(within(TlsFiles::CLIENT.ca).join("ca.crt"));
             command.arg("--cert").arg(within(TlsFiles::CLIENT.server).join("tls.crt"));
             command.arg("--key").arg(within(TlsFiles::CLIENT.server).join("tls.key"));
@@ -572,10 +631,12 @@ impl Shop {
     /// Returns the names of the voters and of the learners, as a member lists them.
     pub fn members(&self, endpoint: &str) -> (Vec<String>, Vec<String>) {
         let text = self.etcdctl(endpoint, &["member", "list"]);
-        let lines = text.lines().map(|line| line.split(", ").map(str::to_owned).collect::<Vec<_>>());
+        let lines =
+            text.lines().map(|line| line.split(", ").map(str::to_owned).collect::<Vec<_>>());
         let (learners, voters): (Vec<_>, Vec<_>) = lines.partition(|fields| fields[5] == "true");
         let names = |lines: Vec<Vec<String>>| {
-            let mut names: Vec<String> = lines.into_iter().map(|fields| fields[2].clone()).collect();
+            let mut names: Vec<String> =
+                lines.into_iter().map(|fields| fields[2].clone()).collect();
             names.sort();
             names
         };
@@ -603,15 +664,17 @@ impl Shop {
         self.get(ordinal, port, "/metrics HTTP/1.0").await.unwrap()
     }
 
-    /// Waits until the members of a cluster without TLS have agreed on its version, such as 3.6. That takes some
-    /// seconds after the last of them has started.
+    /// Waits until the members of a cluster without TLS have agreed on its version, such as 3.6.
+    /// That takes some seconds after the last of them has started.
     #[track_caller]
     pub fn until_agreed(&self, version: &str) -> impl Future<Output = ()> {
         let caller = std::panic::Location::caller();
         async move {
-            let (deadline, agreed) = (Instant::now() + SOON, format!("\"etcdcluster\":\"{version}."));
+            let (deadline, agreed) =
+                (Instant::now() + SOON, format!("\"etcdcluster\":\"{version}."));
             loop {
-                let answer = self.get(0, self.config.endpoints.client_port, "/version HTTP/1.1").await;
+                let answer =
+                    self.get(0, self.config.endpoints.client_port, "/version HTTP/1.1").await;
                 if answer.as_ref().is_some_and(|answer| answer.contains(&agreed)) {
                     return;
                 }

@@ -19,8 +19,9 @@ impl SlowDisk {
         let create = |controller: &str| {
             let parent = own.lines().find_map(|line| line.split_once(&format!(":{controller}:")));
             let parent = parent.map(|(_, path)| format!("{controller}{path}")).unwrap_or_default();
-            let group =
-                Path::new(ROOT).join(parent).join(format!("etcd-warden-{}-{name}", std::process::id()));
+            let group = Path::new(ROOT)
+                .join(parent)
+                .join(format!("etcd-warden-{}-{name}", std::process::id()));
             fs::create_dir_all(&group).unwrap();
             group
         };
@@ -47,8 +48,11 @@ impl SlowDisk {
             // This fails once nothing is left to reclaim.
             let _ = fs::write(self.memory.join("memory.reclaim"), "100G");
         } else {
-            fs::write(self.io.join("blkio.throttle.read_iops_device"), format!("{disk} {reads_per_second}"))
-                .unwrap();
+            fs::write(
+                self.io.join("blkio.throttle.read_iops_device"),
+                format!("{disk} {reads_per_second}"),
+            )
+            .unwrap();
             fs::write(self.memory.join("memory.swappiness"), "0").unwrap();
             fs::write(self.memory.join("memory.force_empty"), "0").unwrap();
         }

@@ -36,7 +36,8 @@ impl Shop {
         format!("source-{number}")
     }
 
-    /// Returns the host in a member's URLs. It is a name if each node reaches the member at another address.
+    /// Returns the host in a member's URLs. It is a name if each node reaches the member at another
+    /// address.
     fn source_host(&self, number: u8) -> String {
         if self.network.is_empty() {
             self.source_address(number).to_string()
@@ -51,12 +52,18 @@ impl Shop {
 
     /// Returns the URL at which a source member really answers clients.
     pub fn source_url(&self, number: u8) -> String {
-        format!("{}://{}:2379", self.config.endpoints.client_scheme.name(), self.source_host(number))
+        format!(
+            "{}://{}:2379",
+            self.config.endpoints.client_scheme.name(),
+            self.source_host(number)
+        )
     }
 
-    /// Returns the address at which the tests' own clients reach a source member, whatever happens between the members.
+    /// Returns the address at which the tests' own clients reach a source member, whatever happens
+    /// between the members.
     pub fn source_gateway(&self, number: u8) -> SocketAddr {
-        let port = if self.config.endpoints.client_scheme == Scheme::Https { PLAIN_PORT } else { 2379 };
+        let port =
+            if self.config.endpoints.client_scheme == Scheme::Https { PLAIN_PORT } else { 2379 };
         (self.source_address(number), port).into()
     }
 
@@ -88,7 +95,11 @@ impl Shop {
 
     pub async fn until_source_answers(&self) {
         let deadline = Instant::now() + SOON;
-        while !self.try_etcdctl(&self.source_url(1), &["put", "before", "the join"]).status.success() {
+        while !self
+            .try_etcdctl(&self.source_url(1), &["put", "before", "the join"])
+            .status
+            .success()
+        {
             assert!(Instant::now() < deadline, "the source never answered");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -101,7 +112,8 @@ impl Shop {
             .collect();
 
         // Source members must find the target's names, too.
-        let script = "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
+        let script =
+            "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
         let node = Node::Source(number);
         let mut command = self.command_of(node);
         command
@@ -111,15 +123,25 @@ impl Shop {
         command.args(["--name", &Self::source_name(number), "--initial-cluster", &all.join(",")]);
         command.arg("--data-dir").arg(self.data_path(node).join("data"));
 
-        let listen =
-            |url: String| url.replace(&self.source_host(number), &self.source_address(number).to_string());
+        let listen = |url: String| {
+            url.replace(&self.source_host(number), &self.source_address(number).to_string())
+        };
         let (peers, clients) = (self.source_peer_url(number), self.source_url(number));
-        command.args(["--listen-peer-urls", &listen(peers.clone()), "--initial-advertise-peer-urls", &peers]);
+        command.args([
+            "--listen-peer-urls",
+            &listen(peers.clone()),
+            "--initial-advertise-peer-urls",
+            &peers,
+        ]);
 
-        let advertised =
-            if traits.private_clients { clients.replace(":2379", ":2399") } else { clients.clone() };
+        let advertised = if traits.private_clients {
+            clients.replace(":2379", ":2399")
+        } else {
+            clients.clone()
+        };
         let listens = format!("{},http://{}", listen(clients), self.source_gateway(number));
-        let listens = listens.split(',').collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(",");
+        let listens =
+            listens.split(',').collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(",");
         command.args(["--listen-client-urls", &listens, "--advertise-client-urls", &advertised]);
         command.args(traits.token.map(|token| format!("--initial-cluster-token={token}")));
         self.secure(&mut command);
@@ -143,9 +165,15 @@ impl Shop {
         ] {
             if scheme == Scheme::Https {
                 command.arg(format!("--{prefix}client-cert-auth"));
-                command.arg(format!("--{prefix}trusted-ca-file")).arg(within(files.ca).join("ca.crt"));
-                command.arg(format!("--{prefix}cert-file")).arg(within(files.server).join("tls.crt"));
-                command.arg(format!("--{prefix}key-file")).arg(within(files.server).join("tls.key"));
+                command
+                    .arg(format!("--{prefix}trusted-ca-file"))
+                    .arg(within(files.ca).join("ca.crt"));
+                command
+                    .arg(format!("--{prefix}cert-file"))
+                    .arg(within(files.server).join("tls.crt"));
+                command
+                    .arg(format!("--{prefix}key-file"))
+                    .arg(within(files.server).join("tls.key"));
             }
         }
     }
@@ -153,7 +181,8 @@ impl Shop {
     /// Returns the id of a source member, as that member lists it.
     pub fn source_id(&self, number: u8) -> String {
         let list = self.etcdctl(&self.source_url(number), &["member", "list"]);
-        let line = list.lines().find(|line| line.contains(&Self::source_name(number))).unwrap().to_owned();
+        let line =
+            list.lines().find(|line| line.contains(&Self::source_name(number))).unwrap().to_owned();
         line.split(',').next().unwrap().to_owned()
     }
 
@@ -177,16 +206,18 @@ impl Shop {
     pub fn print_ends_of_source_logs(&mut self) {
         let directory = self.directory().to_owned();
         for (number, process) in &mut self.sources {
-            let log = fs::read_to_string(directory.join(format!("log-source-{number}"))).unwrap_or_default();
+            let log = fs::read_to_string(directory.join(format!("log-source-{number}")))
+                .unwrap_or_default();
             let lines: Vec<&str> = log.lines().rev().take(8).collect();
             println!("source-{number}, ended: {:?}\n{}", process.try_wait(), lines.join("\n"));
         }
     }
 
-    /// Returns the member of the source with three members that leads. If the member that joined it leads, it hands
-    /// over first.
+    /// Returns the member of the source with three members that leads. If the member that joined it
+    /// leads, it hands over first.
     pub async fn leading_source(&self) -> u8 {
-        let status = |number| post(self.source_gateway(number), "/v3/maintenance/status", &json!({}));
+        let status =
+            |number| post(self.source_gateway(number), "/v3/maintenance/status", &json!({}));
         let leads = |number: &u8| {
             status(*number).is_some_and(|status| status["leader"] == status["header"]["member_id"])
         };

@@ -1,4 +1,5 @@
-//! Members do what they are asked to do once: they defragment their databases, lead, and compare their keys.
+//! Members do what they are asked to do once: they defragment their databases, lead, and compare
+//! their keys.
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;
@@ -6,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use etcd_warden::member::format::encode;
 use etcd_warden::member::{
-    EVICTION_REQUEST, EvictionRequest, REMOVAL_REQUEST, RemovalRequest, Report, Role, TASK_REQUEST, Task,
-    TaskResult, WaitReason,
+    EVICTION_REQUEST, EvictionRequest, REMOVAL_REQUEST, RemovalRequest, Report, Role, TASK_REQUEST,
+    Task, TaskResult, WaitReason,
 };
 use etcd_warden::pb::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_warden::pb::etcdserverpb::{AlarmRequest, AlarmType};
@@ -99,7 +100,8 @@ async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented
             assert!(result.message.contains(said), "{minor}: {result:?}");
         }
         assert!(!shop.try_etcdctl(&url, &["get", "k0", "--rev=2"]).status.success(), "{minor}");
-        // Each member removes the old revisions by itself, perhaps only after it was asked for the first time.
+        // Each member removes the old revisions by itself, perhaps only after it was asked for the
+        // first time.
         let deadline = Instant::now() + SOON;
         let said = loop {
             let last = leader(&shop);
@@ -174,15 +176,18 @@ async fn an_agent_reports_during_a_long_task() {
 
     shop.until_waiting(0, WaitReason::Unhealthy, &["at work on the task defragment"]).await;
     shop.signal(0, true, Signal::CONT);
-    let report = shop.until(0, "has done its task", |report| report.result_of(&occasion).is_some()).await;
+    let report =
+        shop.until(0, "has done its task", |report| report.result_of(&occasion).is_some()).await;
     assert!(!report.result_of(&occasion).unwrap().failed, "{report:?}");
 }
 
 /// Changes a value in the database of a running member.
 async fn damage(shop: &Shop, ordinal: u32, value: &str) {
-    let (path, deadline) = (shop.volume(ordinal).join("new.etcd/member/snap/db"), Instant::now() + SOON);
+    let (path, deadline) =
+        (shop.volume(ordinal).join("new.etcd/member/snap/db"), Instant::now() + SOON);
     loop {
-        let places: Vec<usize> = memchr::memmem::find_iter(&fs::read(&path).unwrap(), value).collect();
+        let places: Vec<usize> =
+            memchr::memmem::find_iter(&fs::read(&path).unwrap(), value).collect();
         let file = fs::OpenOptions::new().write(true).open(&path).unwrap();
         for place in places {
             file.write_all_at(b"X", place as u64).unwrap();
@@ -190,7 +195,10 @@ async fn damage(shop: &Shop, ordinal: u32, value: &str) {
 
         // etcd answers from a cache until the next write.
         shop.etcdctl(&shop.client_url(ordinal), &["put", "next", "write"]);
-        if shop.etcdctl(&shop.client_url(ordinal), &["get", "key", "--print-value-only"]).starts_with('X') {
+        if shop
+            .etcdctl(&shop.client_url(ordinal), &["get", "key", "--print-value-only"])
+            .starts_with('X')
+        {
             return;
         }
 
@@ -211,7 +219,8 @@ async fn corruption_is_cleared_only_once_the_voters_agree() {
         shop.etcdctl(&url, &["put", "key", VALUE]);
         damage(&shop, 2, VALUE).await;
         let [good, bad] = [1, 2].map(|ordinal| shop.report(ordinal).unwrap().id.unwrap());
-        let alarm = AlarmRequest { action: ACTIVATE, member_id: bad.0, alarm: AlarmType::Corrupt.into() };
+        let alarm =
+            AlarmRequest { action: ACTIVATE, member_id: bad.0, alarm: AlarmType::Corrupt.into() };
         let address = format!("http://{}:{}", shop.address(0), shop.config.endpoints.client_port);
         MaintenanceClient::new(Channel::from_shared(address).unwrap().connect_lazy())
             .alarm(alarm)
@@ -235,7 +244,10 @@ async fn corruption_is_cleared_only_once_the_voters_agree() {
         let cleared = carried_out(&shop, 0, "clearCorruption").await;
         assert!(!cleared.failed, "{minor}: {cleared:?}");
         assert_ne!(shop.until_voter(2).await.id, Some(bad));
-        assert_eq!(shop.etcdctl(&shop.client_url(2), &["get", "key", "--print-value-only"]).trim(), VALUE);
+        assert_eq!(
+            shop.etcdctl(&shop.client_url(2), &["get", "key", "--print-value-only"]).trim(),
+            VALUE
+        );
         shop.etcdctl(&url, &["put", "other", "value"]);
     }
 }
@@ -250,7 +262,9 @@ async fn a_prepared_cluster_has_entries_that_are_not_known_to_be_committed() {
         let last = leader(&shop);
         let (url, cluster) = (shop.client_url(last), shop.report(last).unwrap().cluster.unwrap());
         shop.etcdctl(&url, &["put", "first", "acknowledged"]);
-        (0..3).filter(|other| *other != last).for_each(|other| shop.signal(other, true, Signal::STOP));
+        (0..3)
+            .filter(|other| *other != last)
+            .for_each(|other| shop.signal(other, true, Signal::STOP));
         assert!(
             !shop
                 .try_etcdctl(&url, &["put", "second", "in the log alone", "--command-timeout=1s"])
@@ -260,17 +274,25 @@ async fn a_prepared_cluster_has_entries_that_are_not_known_to_be_committed() {
 
         let members = format!("main-{last}={}", shop.config.peer_urls(last)[0]);
         let permit = json!({"token": "new", "initialCluster": members});
-        let result = carried_out(&shop, last, json!({"prepare": {"permit": permit, "from": cluster}})).await;
+        let result =
+            carried_out(&shop, last, json!({"prepare": {"permit": permit, "from": cluster}})).await;
         assert!(!result.failed, "{minor}: {result:?}");
         assert!(result.message.ends_with("revision 3"), "{minor}: {result:?}");
         shop.until_waiting(last, WaitReason::Restoring, &["etcd is stopped"]).await;
 
         // Once the request is gone, the member goes on as before.
-        (0..3).filter(|other| *other != last).for_each(|other| shop.signal(other, true, Signal::CONT));
+        (0..3)
+            .filter(|other| *other != last)
+            .for_each(|other| shop.signal(other, true, Signal::CONT));
         carried_out(&shop, last, Task::Lead).await;
-        let names: Vec<_> =
-            fs::read_dir(shop.volume(last)).unwrap().map(|file| file.unwrap().file_name()).collect();
-        assert!(names.iter().all(|name| !name.to_string_lossy().starts_with("recovery")), "{names:?}");
+        let names: Vec<_> = fs::read_dir(shop.volume(last))
+            .unwrap()
+            .map(|file| file.unwrap().file_name())
+            .collect();
+        assert!(
+            names.iter().all(|name| !name.to_string_lossy().starts_with("recovery")),
+            "{names:?}"
+        );
     }
 }
 
@@ -286,7 +308,8 @@ async fn member_removes_itself_although_its_etcd_can_not_start() {
     shop.restart_container(2);
     shop.until_waiting(2, WaitReason::Configuration, &[]).await;
 
-    let request = EvictionRequest { member, name: "main-2".to_owned(), peer_urls: shop.config.peer_urls(2) };
+    let request =
+        EvictionRequest { member, name: "main-2".to_owned(), peer_urls: shop.config.peer_urls(2) };
     shop.api.annotate("main-2", EVICTION_REQUEST, &encode(&request));
     shop.until_waiting(2, WaitReason::Removed, &[]).await;
     assert_eq!(shop.members(&shop.client_url(0)).0, ["main-0", "main-1"]);

@@ -14,7 +14,8 @@ use super::writer::until;
 
 async fn with_tls(replicas: u32) -> Shop {
     let mut shop = Shop::open(replicas, &etcd("3.6")).await;
-    (shop.config.endpoints.peer_scheme, shop.config.endpoints.client_scheme) = (Scheme::Https, Scheme::Https);
+    (shop.config.endpoints.peer_scheme, shop.config.endpoints.client_scheme) =
+        (Scheme::Https, Scheme::Https);
     // In tests, members connect from 127.0.0.1, whatever they listen on.
     shop.config.endpoints.skip_client_san_verification = true;
     shop.render();
@@ -66,7 +67,8 @@ async fn joiner_with_a_wrong_ca_or_certificate_is_not_added() {
     shop.start(1);
     shop.until_waiting(1, WaitReason::Certificate, &["UnknownIssuer"]).await;
 
-    // A running etcd reads its certificate again, but not its CA. So it rejects what the other authority has signed.
+    // A running etcd reads its certificate again, but not its CA. So it rejects what the other
+    // authority has signed.
     mount(&shop, &TlsFiles::CLIENT, &other, &other);
     shop.until_waiting(1, WaitReason::Certificate, &["client certificate"]).await;
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
@@ -103,7 +105,12 @@ async fn joiner_that_peers_would_reject_is_not_added() {
     shop.start(0);
 
     // The member's certificate is signed by an authority that the member itself doesn't trust.
-    shop.until_waiting(0, WaitReason::Certificate, &["peer certificate of main-0", "UnknownIssuer"]).await;
+    shop.until_waiting(
+        0,
+        WaitReason::Certificate,
+        &["peer certificate of main-0", "UnknownIssuer"],
+    )
+    .await;
     mount(&shop, &TlsFiles::PEER, &other, &other);
     shop.until_waiting(
         0,
@@ -113,8 +120,12 @@ async fn joiner_that_peers_would_reject_is_not_added() {
     .await;
     mount(&shop, &TlsFiles::PEER, &peers, &other);
     trust(&shop, &TlsFiles::PEER, &[&peers, &other]);
-    shop.until_waiting(0, WaitReason::Certificate, &["source-1", "rejects this member's peer certificate"])
-        .await;
+    shop.until_waiting(
+        0,
+        WaitReason::Certificate,
+        &["source-1", "rejects this member's peer certificate"],
+    )
+    .await;
 
     assert_eq!(shop.members(&shop.source_url(1)), (vec!["source-1".to_owned()], Vec::new()));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
@@ -125,7 +136,8 @@ async fn joiner_that_peers_would_reject_is_not_added() {
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn a_changed_ca_is_reported_until_etcd_was_started_with_it() {
     let mut shop = with_tls(1).await;
-    let (peers, clients, next) = (Authority::new("peers"), Authority::new("clients"), Authority::new("next"));
+    let (peers, clients, next) =
+        (Authority::new("peers"), Authority::new("clients"), Authority::new("next"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
     shop.form().await;

@@ -97,7 +97,8 @@ fn put_back(shop: &Shop, ordinal: u32, from: &std::path::Path) {
     fs::rename(from, shop.volume(ordinal)).unwrap();
 }
 
-/// Such a copy has the same number of starts, but its log is shorter than what the member has acknowledged.
+/// Such a copy has the same number of starts, but its log is shorter than what the member has
+/// acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn a_claim_restored_from_a_copy_of_the_present_run_is_a_lost_disk() {
@@ -114,7 +115,10 @@ async fn a_claim_restored_from_a_copy_of_the_present_run_is_a_lost_disk() {
     let after = shop.until_voter(2).await;
     assert_ne!(after.id, before.id);
     assert!(shop.volume(2).join("new.etcd.aside").exists());
-    assert_eq!(shop.etcdctl(&shop.client_url(2), &["get", "k", "--print-value-only"]).trim(), "later");
+    assert_eq!(
+        shop.etcdctl(&shop.client_url(2), &["get", "k", "--print-value-only"]).trim(),
+        "later"
+    );
 }
 
 /// A backup tool that restores all claims does the same.
@@ -136,7 +140,8 @@ async fn restored_claims_of_all_members_have_a_working_remedy() {
     }
 
     for ordinal in 0..3 {
-        let words = ["put back to an older state", "kubectl delete etcd main -n shop", "keeps the PVCs"];
+        let words =
+            ["put back to an older state", "kubectl delete etcd main -n shop", "keeps the PVCs"];
         shop.until_waiting(ordinal, WaitReason::RolledBack, &words).await;
     }
 
@@ -152,12 +157,16 @@ async fn restored_claims_of_all_members_have_a_working_remedy() {
     }
 
     three_with_the_value(&shop, 1);
-    assert_eq!(shop.etcdctl(&shop.client_url(0), &["get", "copy", "--print-value-only"]).trim(), "2");
+    assert_eq!(
+        shop.etcdctl(&shop.client_url(0), &["get", "copy", "--print-value-only"]).trim(),
+        "2"
+    );
 }
 
 type Damage = (&'static str, fn(&std::path::Path));
 
-/// What may have happened to the record next to the data: a later release wrote it, or it is cut off, empty or gone.
+/// What may have happened to the record next to the data: a later release wrote it, or it is cut
+/// off, empty or gone.
 const DAMAGES: [Damage; 5] = [
     ("a field of a later release", |path| {
         let text = fs::read_to_string(path).unwrap();
@@ -249,7 +258,8 @@ async fn loss_of_all_volumes_is_reported_without_a_new_cluster() {
     }
 
     for ordinal in 0..3 {
-        shop.until_waiting(ordinal, WaitReason::DataLost, &["every member", "restore a backup"]).await;
+        shop.until_waiting(ordinal, WaitReason::DataLost, &["every member", "restore a backup"])
+            .await;
         assert!(!shop.volume(ordinal).join("new.etcd").exists());
     }
 }
@@ -272,9 +282,14 @@ async fn a_recreated_object_goes_on_with_kept_volumes() {
         assert_eq!(shop.until_voter(ordinal).await.cluster, cluster);
     }
 
-    // The controller records the cluster that has a quorum. Only then can a member join that isn't in it.
-    shop.until_waiting(2, WaitReason::AwaitingBootstrap, &["has data already, and this volume is empty"])
-        .await;
+    // The controller records the cluster that has a quorum. Only then can a member join that isn't
+    // in it.
+    shop.until_waiting(
+        2,
+        WaitReason::AwaitingBootstrap,
+        &["has data already, and this volume is empty"],
+    )
+    .await;
     shop.api.put_map("main-cluster", &ClusterRecord { cluster: cluster.unwrap() }.data());
 
     for ordinal in 0..3 {

@@ -1,5 +1,6 @@
-//! Clients that keep writing and reading, whatever happens to the cluster. In the end, every acknowledged write must
-//! exist, and what the clients saw of each key must be what a single register would have shown.
+//! Clients that keep writing and reading, whatever happens to the cluster. In the end, every
+//! acknowledged write must exist, and what the clients saw of each key must be what a single
+//! register would have shown.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -53,7 +54,10 @@ impl Writer {
                     let (register, begin) = (value / clients % REGISTERS, start.elapsed());
                     let is_done = write(address, register, value).is_some();
                     let end = is_done.then(|| start.elapsed());
-                    seen.push((register, Operation { value: Some(value), is_write: true, begin, end }));
+                    seen.push((
+                        register,
+                        Operation { value: Some(value), is_write: true, begin, end },
+                    ));
                     acknowledged.fetch_add(is_done.into(), Ordering::Relaxed);
                     thread::sleep(PAUSE);
 
@@ -81,14 +85,16 @@ impl Writer {
         self.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Stops the clients. Checks that every acknowledged write can be read at this endpoint, and that what the clients
-    /// saw is linearizable.
+    /// Stops the clients. Checks that every acknowledged write can be read at this endpoint, and
+    /// that what the clients saw is linearizable.
     #[track_caller]
     pub fn lost_nothing(self, shop: &Shop, endpoint: &str) -> Summary {
         self.stop.store(true, Ordering::Relaxed);
-        let seen: Seen = self.clients.into_iter().flat_map(|client| client.join().unwrap()).collect();
+        let seen: Seen =
+            self.clients.into_iter().flat_map(|client| client.join().unwrap()).collect();
         for register in 0..REGISTERS {
-            let of_register = seen.iter().filter(|(of, _)| *of == register).map(|(_, operation)| *operation);
+            let of_register =
+                seen.iter().filter(|(of, _)| *of == register).map(|(_, operation)| *operation);
             let fault = history::fault(&of_register.collect::<Vec<_>>());
             assert_eq!(fault, None, "what clients saw of register {register} is not linearizable");
         }
@@ -107,8 +113,15 @@ impl Writer {
             .filter(|value| !found.contains(written_key(*value).as_str()))
             .collect();
 
-        assert!(lost.is_empty(), "{} of {} writes were lost: {lost:?}", lost.len(), acknowledged.len());
-        let gaps = acknowledged.array_windows().map(|[(before, _), (next, _)]| next.saturating_sub(*before));
+        assert!(
+            lost.is_empty(),
+            "{} of {} writes were lost: {lost:?}",
+            lost.len(),
+            acknowledged.len()
+        );
+        let gaps = acknowledged
+            .array_windows()
+            .map(|[(before, _), (next, _)]| next.saturating_sub(*before));
         Summary { writes: acknowledged.len(), longest_gap: gaps.max().unwrap_or_default() }
     }
 }
@@ -119,7 +132,11 @@ fn written_key(value: u32) -> String {
 
 /// Writes a value to its register, and to a key that is never written again.
 fn write(address: SocketAddr, register: u32, value: u32) -> Option<Value> {
-    let put = |key: String| json!({"requestPut": {"key": STANDARD.encode(key), "value": STANDARD.encode(value.to_string())}});
+    let put = |key: String| {
+        json!({
+            "requestPut": {"key": STANDARD.encode(key), "value": STANDARD.encode(value.to_string())}
+        })
+    };
     let both = [put(format!("register-{register}")), put(written_key(value))];
     post(address, "/v3/kv/txn", &json!({"success": both}))
 }

@@ -134,9 +134,13 @@ async fn sudden_loss_costs_a_few_seconds() {
     succeed(&cluster, &["restore", &text, recovered.to_str().unwrap()]);
     cluster.replace_by(&recovered);
 
-    let newest = (0..written.len()).rev().find(|number| get(&cluster, &format!("key-{number}"))).unwrap();
+    let newest =
+        (0..written.len()).rev().find(|number| get(&cluster, &format!("key-{number}"))).unwrap();
     let missing = lost.saturating_sub(written[newest]);
-    println!("of {} writes in {lost:.1?}, those of the last {missing:.1?} are missing", written.len());
+    println!(
+        "of {} writes in {lost:.1?}, those of the last {missing:.1?} are missing",
+        written.len()
+    );
     assert!(missing <= PERIOD + MORE, "{missing:?}");
     assert!(
         (0..newest).all(|number| get(&cluster, &format!("key-{number}"))),
@@ -163,7 +167,9 @@ async fn one_of_several_members_uploads() {
 
     let mut parts: Vec<_> = objects(&store)
         .into_iter()
-        .filter_map(|(_, object)| if let Object::Part(_, part) = object { Some(part) } else { None })
+        .filter_map(
+            |(_, object)| if let Object::Part(_, part) = object { Some(part) } else { None },
+        )
         .collect();
     parts.sort_unstable();
 
@@ -229,14 +235,17 @@ async fn deleted_keys_are_found_and_recovered() {
     backup.stop();
 
     let found = succeed(&cluster, &["log", &text, "--key", "/registry/secrets/"]);
-    let line =
-        found.lines().find(|line| line.ends_with("delete all keys")).unwrap_or_else(|| panic!("{found}"));
+    let line = found
+        .lines()
+        .find(|line| line.ends_with("delete all keys"))
+        .unwrap_or_else(|| panic!("{found}"));
     assert!(found.contains("put /registry/secrets/shop/important"), "{found}");
     assert!(!found.contains("later"), "{found}");
 
     let index = line.split_whitespace().next().unwrap();
     let recovered = cluster.directory().join("recovered");
-    let said = succeed(&cluster, &["restore", &text, recovered.to_str().unwrap(), "--before", index]);
+    let said =
+        succeed(&cluster, &["restore", &text, recovered.to_str().unwrap(), "--before", index]);
     assert!(said.contains("Start etcd with it"), "{said}");
 
     cluster.replace_by(&recovered);
@@ -268,7 +277,9 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     let content = fs::read(middle).unwrap();
     let scratch_is_gone = || {
         let entries = fs::read_dir(cluster.directory()).unwrap();
-        !entries.flatten().any(|entry| entry.file_name().to_string_lossy().starts_with(".etcd-warden"))
+        !entries
+            .flatten()
+            .any(|entry| entry.file_name().to_string_lossy().starts_with(".etcd-warden"))
     };
 
     // A part is cut off.
@@ -328,8 +339,9 @@ async fn full_snapshot_is_taken_on_request_and_its_proof_is_noted() {
 
     let said = succeed(&cluster, &["now", &text]);
     assert!(said.contains("Took a full snapshot of "), "{said}");
-    let count =
-        |wanted: fn(&Object) -> bool| objects(&store).iter().filter(|(_, object)| wanted(object)).count();
+    let count = |wanted: fn(&Object) -> bool| {
+        objects(&store).iter().filter(|(_, object)| wanted(object)).count()
+    };
     assert_eq!(count(|object| matches!(object, Object::Full(..))), 2);
 
     until("the request is deleted", || {
@@ -403,7 +415,8 @@ async fn two_clusters_never_share_a_place() {
     backup.stop();
     until("the second one begins", || clusters() == 2);
 
-    // A lost node notes no end. The member that is recovered has set the data of that cluster aside.
+    // A lost node notes no end. The member that is recovered has set the data of that cluster
+    // aside.
     drop(other);
     let third = Cluster::start("3.6", 1);
     let recovered = Backup::start(&third, 0, &text, &[]);
@@ -468,7 +481,10 @@ async fn key_that_is_added_later_takes_effect() {
     });
     backup.stop();
     let recovered = cluster.directory().join("recovered");
-    succeed(&cluster, &[["restore", &text, recovered.to_str().unwrap()].as_slice(), &flags].concat());
+    succeed(
+        &cluster,
+        &[["restore", &text, recovered.to_str().unwrap()].as_slice(), &flags].concat(),
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -483,7 +499,8 @@ async fn recovery_needs_space() {
     // The description claims a database that no disk can hold.
     let (path, _) =
         objects(&store).into_iter().find(|(_, object)| matches!(object, Object::Full(..))).unwrap();
-    let mut description: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    let mut description: serde_json::Value =
+        serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
     description["size"] = json!(1_u64 << 60);
     fs::write(&path, description.to_string()).unwrap();
 

@@ -43,8 +43,10 @@ impl Client {
         match self.post(path, body) {
             Err(error) if texts.iter().any(|text| error.contains(text)) => {
                 self.token.clear();
-                let login =
-                    self.post("/v3/auth/authenticate", &json!({"name": "root", "password": PASSWORD}))?;
+                let login = self.post(
+                    "/v3/auth/authenticate",
+                    &json!({"name": "root", "password": PASSWORD}),
+                )?;
                 login["token"].as_str().unwrap_or_default().clone_into(&mut self.token);
                 self.post(path, body)
             }
@@ -54,10 +56,15 @@ impl Client {
 
     fn post(&self, path: &str, body: &Value) -> Result<Value, String> {
         let (body, mut answer) = (body.to_string(), String::new());
-        let token =
-            if self.token.is_empty() { String::new() } else { format!("authorization: {}\r\n", self.token) };
-        let request =
-            format!("POST {path} HTTP/1.0\r\nhost: x\r\n{token}content-length: {}\r\n\r\n{body}", body.len());
+        let token = if self.token.is_empty() {
+            String::new()
+        } else {
+            format!("authorization: {}\r\n", self.token)
+        };
+        let request = format!(
+            "POST {path} HTTP/1.0\r\nhost: x\r\n{token}content-length: {}\r\n\r\n{body}",
+            body.len()
+        );
         let sent = TcpStream::connect(self.address).and_then(|mut stream| {
             stream.set_read_timeout(Some(Duration::from_secs(15)))?;
             stream.write_all(request.as_bytes())?;
@@ -65,7 +72,8 @@ impl Client {
         });
 
         sent.map_err(|error| error.to_string())?;
-        let body = answer.split_once("\r\n\r\n").filter(|(head, _)| head.split(' ').nth(1) == Some("200"));
+        let body =
+            answer.split_once("\r\n\r\n").filter(|(head, _)| head.split(' ').nth(1) == Some("200"));
         body.and_then(|(_, body)| serde_json::from_str(body).ok()).ok_or(answer)
     }
 
@@ -98,10 +106,14 @@ impl Client {
     /// Reads keys, leases and users. No other client may write meanwhile.
     pub fn read(&mut self) -> State {
         let range = self.insist("/v3/kv/range", &json!({"key": "AA==", "range_end": "AA=="}));
-        let list = |answer: &Value, name: &str| answer[name].as_array().cloned().unwrap_or_default();
+        let list =
+            |answer: &Value, name: &str| answer[name].as_array().cloned().unwrap_or_default();
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let entry = |kv: &Value| {
-            (text(&kv["key"]), (text(&kv["value"]), number(&kv["lease"]), number(&kv["mod_revision"])))
+            (
+                text(&kv["key"]),
+                (text(&kv["value"]), number(&kv["lease"]), number(&kv["mod_revision"])),
+            )
         };
         let leases = list(&self.insist("/v3/lease/leases", &json!({})), "leases");
 
@@ -109,7 +121,10 @@ impl Client {
             revision: number(&range["header"]["revision"]),
             keys: list(&range, "kvs").iter().map(entry).collect(),
             leases: leases.iter().map(|lease| number(&lease["ID"])).collect(),
-            users: list(&self.insist("/v3/auth/user/list", &json!({})), "users").iter().map(text).collect(),
+            users: list(&self.insist("/v3/auth/user/list", &json!({})), "users")
+                .iter()
+                .map(text)
+                .collect(),
         }
     }
 }

@@ -17,8 +17,8 @@ use super::gateway::post;
 use super::program::until;
 use super::relay::Peers;
 
-/// Seven addresses of the loopback network that only their owner uses. So no port is taken between the moment in which one
-/// is chosen and the moment in which a program listens on it.
+/// Seven addresses of the loopback network that only their owner uses. So no port is taken between
+/// the moment in which one is chosen and the moment in which a program listens on it.
 #[derive(Debug)]
 pub struct Network(u8);
 
@@ -26,7 +26,11 @@ pub struct Network(u8);
 static FREE: Mutex<Option<VecDeque<u8>>> = Mutex::new(None);
 
 fn with_free<T>(change: impl FnOnce(&mut VecDeque<u8>) -> T) -> T {
-    change(FREE.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(|| (0..31).collect()))
+    change(
+        FREE.lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get_or_insert_with(|| (0..31).collect()),
+    )
 }
 
 impl Network {
@@ -43,7 +47,12 @@ impl Network {
     /// Returns one of its addresses, by number.
     pub fn address(&self, number: usize) -> Ipv4Addr {
         let process = std::process::id().to_be_bytes();
-        Ipv4Addr::new(127, 128 | process[2], process[3], self.0 * 8 + u8::try_from(number).unwrap() + 1)
+        Ipv4Addr::new(
+            127,
+            128 | process[2],
+            process[3],
+            self.0 * 8 + u8::try_from(number).unwrap() + 1,
+        )
     }
 }
 
@@ -82,14 +91,18 @@ impl Cluster {
         Self::start_with(minor, count, &[])
     }
 
-    /// Starts a cluster whose members have further flags. `DIRECTORY` in them stands for the cluster's directory.
+    /// Starts a cluster whose members have further flags. `DIRECTORY` in them stands for the
+    /// cluster's directory.
     pub fn start_with(minor: &str, count: usize, flags: &[&str]) -> Self {
         let (etcd, tools) = (etcd(minor), etcd("3.6"));
         let (directory, network) = (tempfile::tempdir().unwrap(), Network::next());
-        let flags =
-            flags.iter().map(|flag| flag.replace("DIRECTORY", directory.path().to_str().unwrap())).collect();
+        let flags = flags
+            .iter()
+            .map(|flag| flag.replace("DIRECTORY", directory.path().to_str().unwrap()))
+            .collect();
         let peers = Peers::start((0..count).map(|member| network.address(member)));
-        let mut cluster = Self { directory, etcd, tools, members: Vec::new(), flags, peers, network };
+        let mut cluster =
+            Self { directory, etcd, tools, members: Vec::new(), flags, peers, network };
         cluster.members.resize_with(count, || None);
         (0..count).for_each(|member| cluster.start_member(member));
         cluster.until_writable();
@@ -114,7 +127,8 @@ impl Cluster {
 
     /// Starts a member with the data that it has.
     pub fn start_member(&mut self, member: usize) {
-        self.members[member] = Some(self.spawn(member, &self.data(member), &self.initial_cluster(), &[]));
+        self.members[member] =
+            Some(self.spawn(member, &self.data(member), &self.initial_cluster(), &[]));
     }
 
     pub fn count(&self) -> usize {
@@ -146,7 +160,8 @@ impl Cluster {
         command.args(["--endpoints", &self.url(member)]).args(arguments).output().unwrap()
     }
 
-    /// Replaces the data of all members by a snapshot, as etcd's manual says. The cluster keeps its id.
+    /// Replaces the data of all members by a snapshot, as etcd's manual says. The cluster keeps its
+    /// id.
     pub fn rewind(&mut self, snapshot: &Path) {
         self.members.iter_mut().for_each(end);
         (0..self.count()).for_each(|member| self.restore_data(member, snapshot));
@@ -158,16 +173,28 @@ impl Cluster {
         std::fs::remove_dir_all(self.data(member)).unwrap();
         let own = self.etcd.join("etcdutl");
         let mut command = Command::new(if own.exists() { own } else { self.tools.join("etcdutl") });
-        command.args(["snapshot", "restore"]).arg(snapshot).arg("--data-dir").arg(self.data(member));
-        command.args(["--name", &format!("m{member}"), "--initial-cluster", &self.initial_cluster()]);
+        command
+            .args(["snapshot", "restore"])
+            .arg(snapshot)
+            .arg("--data-dir")
+            .arg(self.data(member));
+        command.args([
+            "--name",
+            &format!("m{member}"),
+            "--initial-cluster",
+            &self.initial_cluster(),
+        ]);
         command.args(["--initial-cluster-token", &self.token()]);
 
-        let output =
-            command.args(["--initial-advertise-peer-urls", &self.peer_url(member)]).output().unwrap();
+        let output = command
+            .args(["--initial-advertise-peer-urls", &self.peer_url(member)])
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
 
-    /// Ends all members, and makes the first one a cluster of its own with the data that it has. It keeps the id.
+    /// Ends all members, and makes the first one a cluster of its own with the data that it has. It
+    /// keeps the id.
     pub fn force_new_cluster(&mut self) {
         self.members.iter_mut().for_each(end);
         self.members.truncate(1);
@@ -175,7 +202,8 @@ impl Cluster {
             Some(self.spawn(0, &self.data(0), &self.initial_cluster(), &["--force-new-cluster"]));
     }
 
-    /// Ends all members, and starts the first one on a recovered data directory, which moves to the place of its own.
+    /// Ends all members, and starts the first one on a recovered data directory, which moves to the
+    /// place of its own.
     pub fn recover_in_place(&mut self, data: &Path) {
         self.members.iter_mut().for_each(end);
         self.members.truncate(1);
@@ -193,7 +221,13 @@ impl Cluster {
         let (client, peer) = (self.url(member), self.peer_url(member));
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]).arg(self.etcd.join("etcd"));
-        command.args(["--name", &format!("m{member}"), "--initial-cluster", all, "--unsafe-no-fsync"]);
+        command.args([
+            "--name",
+            &format!("m{member}"),
+            "--initial-cluster",
+            all,
+            "--unsafe-no-fsync",
+        ]);
         command.arg("--data-dir").arg(data).args(["--initial-cluster-token", &self.token()]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
 
@@ -217,10 +251,13 @@ impl Cluster {
         });
     }
 
-    /// Starts the first member, which must not run, on a recovered data directory. It elects itself at once.
+    /// Starts the first member, which must not run, on a recovered data directory. It elects itself
+    /// at once.
     pub fn inspect(&mut self, data: &Path) {
-        let (alone, flags) =
-            (format!("m0={}", self.peer_url(0)), ["--heartbeat-interval=10", "--election-timeout=50"]);
+        let (alone, flags) = (
+            format!("m0={}", self.peer_url(0)),
+            ["--heartbeat-interval=10", "--election-timeout=50"],
+        );
         self.members[0] = Some(self.spawn(0, data, &alone, &flags));
     }
 
@@ -282,7 +319,8 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             for member in 0..self.members.len() {
-                let log = std::fs::read_to_string(self.directory().join(format!("etcd-{member}.log")));
+                let log =
+                    std::fs::read_to_string(self.directory().join(format!("etcd-{member}.log")));
                 let log = log.unwrap_or_default();
                 let lines: Vec<&str> = log.lines().rev().take(5).collect();
                 println!("member {member}:\n{}", lines.join("\n"));

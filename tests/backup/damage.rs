@@ -1,4 +1,5 @@
-//! Damages databases that real etcd wrote, and compares what is read from them with what the client has recorded.
+//! Damages databases that real etcd wrote, and compares what is read from them with what the client
+//! has recorded.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -31,7 +32,8 @@ struct Record {
 }
 
 impl Record {
-    /// Writes, deletes and compacts, in many commits. Each value begins with a mark that no other has.
+    /// Writes, deletes and compacts, in many commits. Each value begins with a mark that no other
+    /// has.
     fn fill(cluster: &Cluster, dice: &mut Dice) -> Self {
         let (mut client, mut record) = (empty(cluster), Self::default());
         for round in 0..130 {
@@ -45,18 +47,23 @@ impl Record {
             }
 
             let value = |number: usize, dice: &mut Dice| {
-                let length = [20, 300, 300, 1500, 1500, 5000, 13_000][dice.below(7)] + dice.below(100);
+                let length =
+                    [20, 300, 300, 1500, 1500, 5000, 13_000][dice.below(7)] + dice.below(100);
                 let mark = format!("<{round}/{number}>").into_bytes();
-                let letters = std::iter::repeat_with(|| b'a' + u8::try_from(dice.below(26)).unwrap());
+                let letters =
+                    std::iter::repeat_with(|| b'a' + u8::try_from(dice.below(26)).unwrap());
                 mark.into_iter().chain(letters.take(length)).collect::<Vec<u8>>()
             };
 
             let pairs: Vec<_> =
                 (first..=first + dice.below(8)).map(|it| (key(it), value(it, dice))).collect();
-            let puts = pairs.iter().map(
-                |(key, value)| json!({"request_put": {"key": STANDARD.encode(key), "value": STANDARD.encode(value)}}),
-            );
-            let answer = client.ask("/v3/kv/txn", &json!({"success": puts.collect::<Value>()})).unwrap();
+            let puts = pairs.iter().map(|(key, value)| {
+                json!({
+                    "request_put": {"key": STANDARD.encode(key), "value": STANDARD.encode(value)}
+                })
+            });
+            let answer =
+                client.ask("/v3/kv/txn", &json!({"success": puts.collect::<Value>()})).unwrap();
             let revision = number(&answer["header"]["revision"]);
 
             for (key, value) in pairs {
@@ -65,7 +72,9 @@ impl Record {
             }
 
             if round < 100 && dice.one_in(25) {
-                client.ask("/v3/kv/compaction", &json!({"revision": revision, "physical": true})).unwrap();
+                client
+                    .ask("/v3/kv/compaction", &json!({"revision": revision, "physical": true}))
+                    .unwrap();
             }
         }
 
@@ -93,18 +102,26 @@ impl Record {
         assert_eq!(output.status.code(), Some((!damage.is_null()).into()), "{case}: {said}");
 
         for item in document["keys"].as_array().unwrap() {
-            let (key, revision) = (bytes(&item["keyBase64"]), item["modRevision"].as_i64().unwrap());
+            let (key, revision) =
+                (bytes(&item["keyBase64"]), item["modRevision"].as_i64().unwrap());
             let (value, name) = (bytes(&item["valueBase64"]), &item["key"]);
-            assert!(self.written.get(&(key.clone(), revision)) == Some(&value), "{case}: {name} is invented");
+            assert!(
+                self.written.get(&(key.clone(), revision)) == Some(&value),
+                "{case}: {name} is invented"
+            );
             let is_current = self.present.get(&key) == Some(&revision);
-            assert!(is_current || item["mayBeOutdated"] == true, "{case}: {name} is outdated: {said}");
+            assert!(
+                is_current || item["mayBeOutdated"] == true,
+                "{case}: {name} is outdated: {said}"
+            );
             found.insert(key, value);
         }
 
         let gaps = damage["revisions"].as_array().cloned().unwrap_or_default();
         for (key, revision) in self.present.iter().filter(|(key, _)| !found.contains_key(*key)) {
             let covers = |gap: &Value| {
-                (gap["first"].as_i64().unwrap()..=gap["last"].as_i64().unwrap_or(i64::MAX)).contains(revision)
+                (gap["first"].as_i64().unwrap()..=gap["last"].as_i64().unwrap_or(i64::MAX))
+                    .contains(revision)
             };
             assert!(
                 gaps.iter().any(covers),
@@ -121,9 +138,11 @@ pub fn word(file: &[u8], at: usize) -> usize {
     usize::try_from(u64::from_le_bytes(file[at..at + 8].try_into().unwrap())).unwrap()
 }
 
-/// Returns the places of the pages with these flags, also of free ones. A branch has the flag 1, a leaf 2, and a meta page 4.
+/// Returns the places of the pages with these flags, also of free ones. A branch has the flag 1, a
+/// leaf 2, and a meta page 4.
 pub fn pages(file: &[u8], flags: usize) -> Vec<Range<usize>> {
-    let starts = (0..file.len() / PAGE).filter(|it| word(file, it * PAGE) == *it).map(|it| it * PAGE);
+    let starts =
+        (0..file.len() / PAGE).filter(|it| word(file, it * PAGE) == *it).map(|it| it * PAGE);
     starts
         .filter(|at| word(file, at + 8) & flags != 0)
         .map(|at| at..at + PAGE * (1 + (word(file, at + 8) >> 32)))
@@ -161,7 +180,9 @@ fn damage(file: &mut Vec<u8>, dice: &mut Dice) -> String {
             (0..PAGE).for_each(|at| file.swap(start + at, any + at));
             return format!("swapped {} and {}", start / PAGE, any / PAGE);
         }
-        4 if !pages(file, 4).is_empty() && word(file, 0) == 0 && word(file, PAGE) == 1 => root(file),
+        4 if !pages(file, 4).is_empty() && word(file, 0) == 0 && word(file, PAGE) == 1 => {
+            root(file)
+        }
         5 => any..any + PAGE * (1 + dice.below(20)),
         6 | 7 => any..any + PAGE,
         _ => start..start + PAGE,
@@ -173,12 +194,14 @@ fn damage(file: &mut Vec<u8>, dice: &mut Dice) -> String {
 /// Saves a damaged file, and starts etcd on the result.
 fn restore(cluster: &mut Cluster, name: &str) -> Output {
     let snapshot = cluster.directory().join(format!("restored-{:08x}.db", fastrand::u32(..)));
-    let output = alone(cluster.directory(), &format!("backup salvage {name} {}", snapshot.display()));
+    let output =
+        alone(cluster.directory(), &format!("backup salvage {name} {}", snapshot.display()));
     serve(cluster, &snapshot, &output);
     output
 }
 
-/// Has etcdutl check a snapshot and restore it with the flags that `backup salvage` has printed, and starts etcd on that.
+/// Has etcdutl check a snapshot and restore it with the flags that `backup salvage` has printed,
+/// and starts etcd on that.
 pub fn serve(cluster: &mut Cluster, snapshot: &Path, output: &Output) {
     cluster.kill(0);
     let directory = cluster.directory().join("restored");
@@ -187,7 +210,8 @@ pub fn serve(cluster: &mut Cluster, snapshot: &Path, output: &Output) {
     let flags = said.lines().last().unwrap_or_else(|| panic!("{output:?}")).trim();
     let (own, peer) = (cluster.etcd.join("etcdutl"), cluster.peer_url(0));
     let restore = format!(
-        "restore --name m0 --initial-cluster m0={peer} --initial-advertise-peer-urls {peer} --data-dir {} {flags}",
+        "restore --name m0 --initial-cluster m0={peer} --initial-advertise-peer-urls {peer} \
+         --data-dir {} {flags}",
         directory.display()
     );
 
@@ -208,7 +232,10 @@ fn read(directory: &Path, file: &[u8], flags: &str) -> Output {
 }
 
 fn pairs(output: &Output) -> Pairs {
-    items(output).iter().map(|item| (bytes(&item["keyBase64"]), bytes(&item["valueBase64"]))).collect()
+    items(output)
+        .iter()
+        .map(|item| (bytes(&item["keyBase64"]), bytes(&item["valueBase64"])))
+        .collect()
 }
 
 #[test]
@@ -218,14 +245,18 @@ fn damage_invents_nothing_and_is_announced() {
     let cases = if std::env::var_os("ETCD_WARDEN_LONG").is_some() { 300 } else { 10 };
     for minor in ["3.5", "3.6", "3.7"] {
         let mut cluster = Cluster::start_with(minor, 1, &["--backend-batch-limit=10"]);
-        let (record, directory) = (Record::fill(&cluster, &mut dice), &cluster.directory().to_owned());
+        let (record, directory) =
+            (Record::fill(&cluster, &mut dice), &cluster.directory().to_owned());
         let (snapshot, expected) = (fs::read(save(&cluster, "file.db")).unwrap(), record.pairs());
         cluster.terminate(0);
         let mut database = fs::read(cluster.data(0).join("member/snap/db")).unwrap();
         // etcd reserves space ahead.
         database.truncate(PAGE * word(&database, 56).max(word(&database, PAGE + 56)));
         for file in [&snapshot, &database] {
-            assert!(record.check(&read(directory, file, "--salvage"), "intact") == (expected.clone(), false));
+            assert!(
+                record.check(&read(directory, file, "--salvage"), "intact")
+                    == (expected.clone(), false)
+            );
         }
 
         let mut fewest = (expected.clone(), database.clone());
@@ -259,10 +290,15 @@ fn damage_invents_nothing_and_is_announced() {
             // A free leaf can reach into pages that have been reused.
             let is_one_leaf =
                 (1..lost.len() / PAGE).all(|at| word(&lost, at * PAGE) != leaf.start / PAGE + at);
-            for (key, value) in
-                expected.iter().filter(|(_, value)| is_one_leaf && find(&lost, &value[..20]).is_none())
+            for (key, value) in expected
+                .iter()
+                .filter(|(_, value)| is_one_leaf && find(&lost, &value[..20]).is_none())
             {
-                assert!(found.get(key) == Some(value), "{case}: {} is in another leaf", key.escape_ascii());
+                assert!(
+                    found.get(key) == Some(value),
+                    "{case}: {} is in another leaf",
+                    key.escape_ascii()
+                );
             }
         }
 
@@ -312,7 +348,10 @@ fn lost_root_meta_page_or_end_leaves_the_keys() {
 
     // A leaf in the wrong place costs nothing.
     let mut file = snapshot.clone();
-    let leaf = pages(&file, 2).into_iter().find(|it| find(&file[it.clone()], b"/k/100").is_some()).unwrap();
+    let leaf = pages(&file, 2)
+        .into_iter()
+        .find(|it| find(&file[it.clone()], b"/k/100").is_some())
+        .unwrap();
     file.truncate(file.len() - 32);
     file.extend_from_within(leaf);
     let mut rest = file.split_off(file.len() - PAGE);
@@ -385,7 +424,9 @@ fn salvaged_snapshot_keeps_users_and_replaces_lost_leases() {
     let (mut client, directory) = (empty(&cluster), &cluster.directory().to_owned());
     // So many leases have pages of their own.
     for id in 1..60 {
-        client.ask("/v3/lease/grant", &json!({"ID": id + 0x4c45_4153_4500_i64, "TTL": 600})).unwrap();
+        client
+            .ask("/v3/lease/grant", &json!({"ID": id + 0x4c45_4153_4500_i64, "TTL": 600}))
+            .unwrap();
     }
     client
         .ask("/v3/kv/put", &json!({"key": STANDARD.encode("lock"), "lease": 0x4c45_4153_4501_i64}))
@@ -397,7 +438,10 @@ fn salvaged_snapshot_keeps_users_and_replaces_lost_leases() {
     assert!(restore(&mut cluster, "./data-0").status.success());
     let mut client = Client::new(cluster.client(0));
     let after = client.read();
-    assert_eq!((&after.keys, &after.leases, &after.users), (&before.keys, &before.leases, &before.users));
+    assert_eq!(
+        (&after.keys, &after.leases, &after.users),
+        (&before.keys, &before.leases, &before.users)
+    );
     assert!(!cluster.etcdctl(0, &["get", "lock"]).status.success());
 
     let mut file = fs::read(cluster.data(0).join("member/snap/db")).unwrap();
@@ -449,7 +493,9 @@ fn undo_takes_no_unreadable_key_for_deleted_or_created() {
     assert_eq!(steps.len(), 22, "{steps:?}");
     assert!(steps.iter().all(|step| step["written"] == true), "{steps:?}");
     assert!(
-        steps.iter().any(|step| step["notes"][0].as_str().is_some_and(|it| it.contains("may be outdated")))
+        steps
+            .iter()
+            .any(|step| step["notes"][0].as_str().is_some_and(|it| it.contains("may be outdated")))
     );
     assert_fails(&undo("--salvage"), "has only what could be read");
 
@@ -469,7 +515,8 @@ fn undo_takes_no_unreadable_key_for_deleted_or_created() {
 
     let other = Cluster::start("3.6", 1);
     fill(&mut empty(&other), 200);
-    let output = alone(directory, &format!("backup undo bad.db -y --salvage --endpoints {}", other.url(0)));
+    let output =
+        alone(directory, &format!("backup undo bad.db -y --salvage --endpoints {}", other.url(0)));
     assert_fails(&output, "writes only to the cluster that was backed up");
 }
 
@@ -482,7 +529,10 @@ fn undo_refuses_objects_that_need_an_unreadable_one() {
         let mut names = path.split('/').skip(1).collect::<Vec<_>>().into_iter().rev();
         let version = if kind == "StatefulSet" { "apps/v1" } else { "v1" };
         let metadata = json!({"name": names.next(), "namespace": names.next(), "uid": path});
-        json_patch::merge(&mut object, &json!({"apiVersion": version, "kind": kind, "metadata": metadata}));
+        json_patch::merge(
+            &mut object,
+            &json!({"apiVersion": version, "kind": kind, "metadata": metadata}),
+        );
         put(&mut client, format!("/registry/{path}").as_bytes(), object.to_string().as_bytes());
     };
     let lost = json!({"metadata": {"labels": {"is": "unreadable"}}});
@@ -490,10 +540,18 @@ fn undo_refuses_objects_that_need_an_unreadable_one() {
     store("configmaps/shop/owner", "ConfigMap", lost.clone());
     store("persistentvolumeclaims/shop/data-db-0", "PersistentVolumeClaim", lost);
     (0..20).for_each(|it| {
-        store(&format!("configmaps/other/{it}"), "ConfigMap", json!({"data": {"a": "x".repeat(400)}}));
+        store(
+            &format!("configmaps/other/{it}"),
+            "ConfigMap",
+            json!({"data": {"a": "x".repeat(400)}}),
+        );
     });
-    let owner =
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": "configmaps/shop/owner"});
+    let owner = json!({
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "name": "owner",
+        "uid": "configmaps/shop/owner"
+    });
     store("namespaces/shop", "Namespace", json!({}));
     store("configmaps/shop/free", "ConfigMap", json!({}));
     store("configmaps/shop/owned", "ConfigMap", json!({"metadata": {"ownerReferences": [owner]}}));
@@ -506,10 +564,13 @@ fn undo_refuses_objects_that_need_an_unreadable_one() {
     fs::write(directory.join("bad.db"), file).unwrap();
     delete(&mut client, b"/", b"0");
 
-    let line = "backup undo bad.db --salvage --dry-run -o json --in-namespace shop,gone --endpoints";
+    let line =
+        "backup undo bad.db --salvage --dry-run -o json --in-namespace shop,gone --endpoints";
     let steps = items(&alone(directory, &format!("{line} {}", cluster.url(0))));
-    let reasons: BTreeMap<_, _> =
-        steps.iter().map(|it| (it["key"].as_str().unwrap(), it["reason"].as_str().unwrap())).collect();
+    let reasons: BTreeMap<_, _> = steps
+        .iter()
+        .map(|it| (it["key"].as_str().unwrap(), it["reason"].as_str().unwrap()))
+        .collect();
     for (key, need) in [
         ("configmaps/gone/web", "needs /registry/namespaces/gone, which the readable part"),
         ("configmaps/shop/owned", "needs its owner, the ConfigMap owner, which the readable part"),

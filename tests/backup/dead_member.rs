@@ -33,7 +33,8 @@ pub fn copy_member(cluster: &Cluster, member: usize) -> PathBuf {
 /// Returns the `.wal` or the `.snap` files of a member, the oldest first.
 pub fn files(member: &Path, kind: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(member.join(kind)).unwrap().map(|entry| entry.unwrap().path());
-    let mut files: Vec<_> = all.filter(|file| file.extension().is_some_and(|it| it == kind)).collect();
+    let mut files: Vec<_> =
+        all.filter(|file| file.extension().is_some_and(|it| it == kind)).collect();
     files.sort();
     files
 }
@@ -67,8 +68,10 @@ fn follow(cluster: &Cluster, line: &str) -> (Output, PathBuf) {
     let _ = fs::remove_file(&snapshot);
     let list = || shell(cluster.directory(), "find . -path './etcd/*' -printf '%p %s %T@ %C@\\n'");
     let before = list();
-    let output =
-        run(cluster, &line.strip_prefix("etcd-warden backup ").unwrap().split(' ').collect::<Vec<_>>());
+    let output = run(
+        cluster,
+        &line.strip_prefix("etcd-warden backup ").unwrap().split(' ').collect::<Vec<_>>(),
+    );
 
     assert!(list() == before);
     (output, snapshot)
@@ -93,7 +96,8 @@ const MESSAGES: &[(&str, &str, i32)] = &[
     ("SIGBUS", "truncate -s 8192 snap/db", 0),
     (
         "walpb: crc mismatch",
-        "printf ? | dd of=$(ls wal/*.wal) bs=1 conv=notrunc seek=$(grep -abom1 /k/007 wal/*.wal | cut -d: -f1)",
+        "printf ? | dd of=$(ls wal/*.wal) bs=1 conv=notrunc seek=$(grep -abom1 /k/007 wal/*.wal | \
+         cut -d: -f1)",
         1,
     ),
     ("cannot use none as id", "truncate -s 0 wal/*.wal", 1),
@@ -116,7 +120,8 @@ const OF_SNAPSHOTS: [&str; 2] = ["expected sha256", "snapshot missing hash"];
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
 fn each_message_of_etcd_leads_to_a_command_that_helps() {
-    let listed = table().flat_map(|row| row.split('|').nth(1).unwrap().split('`').skip(1).step_by(2));
+    let listed =
+        table().flat_map(|row| row.split('|').nth(1).unwrap().split('`').skip(1).step_by(2));
     let tested = MESSAGES.iter().map(|it| it.0).chain([OF_ALARM]).chain(OF_SNAPSHOTS);
     assert_eq!(listed.collect::<Vec<_>>(), tested.collect::<Vec<_>>());
 
@@ -129,7 +134,9 @@ fn each_message_of_etcd_leads_to_a_command_that_helps() {
     for (message, cause, status) in MESSAGES {
         shell(&copy_member(&cluster, 0), cause);
         cluster.inspect(&directory.join("etcd"));
-        until(message, || fs::read_to_string(directory.join("etcd-0.log")).unwrap().contains(message));
+        until(message, || {
+            fs::read_to_string(directory.join("etcd-0.log")).unwrap().contains(message)
+        });
         cluster.kill(0);
 
         let (output, _) = follow(&cluster, command_for(message));
@@ -161,7 +168,8 @@ fn each_message_of_etcd_leads_to_a_command_that_helps() {
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
 fn other_database_of_the_member_is_used() {
-    let mut cluster = Cluster::start_with("3.6", 1, &["--snapshot-count=20", "--backend-batch-limit=1"]);
+    let mut cluster =
+        Cluster::start_with("3.6", 1, &["--snapshot-count=20", "--backend-batch-limit=1"]);
     age(&mut cluster);
     let (mut client, directory) = (Client::new(cluster.client(0)), &cluster.directory().to_owned());
     fs::write(directory.join("older.db"), read_database(&cluster)).unwrap();
@@ -178,7 +186,10 @@ fn other_database_of_the_member_is_used() {
         assert!(get(directory, "salvaged.db") == expected);
     }
 
-    shell(&copy_member(&cluster, 0), "mv snap/db snap/db.tmp.1; cp ../../older.db snap/db; rm -r wal");
+    shell(
+        &copy_member(&cluster, 0),
+        "mv snap/db snap/db.tmp.1; cp ../../older.db snap/db; rm -r wal",
+    );
     assert_fails(&alone(directory, "top ./etcd"), "db.tmp.1 shows that the member had reached");
     assert_fails(&salvage(&cluster, "./etcd").0, "has no WAL");
     assert!(get(directory, "salvaged.db") == expected);
@@ -200,7 +211,10 @@ fn other_database_of_the_member_is_used() {
     shell(&member, "mv snap/db.tmp.1 snap/db; mv ../../damaged.db snap/db.tmp.2");
     assert_fails(&salvage(&cluster, "./etcd").0, "db.tmp.2 shows");
     assert!(get(directory, "salvaged.db") == get(directory, "older.db"));
-    assert_fails(&alone(directory, "backup salvage ./etcd etcd/member/snap/new.db"), "give a file elsewhere");
+    assert_fails(
+        &alone(directory, "backup salvage ./etcd etcd/member/snap/new.db"),
+        "give a file elsewhere",
+    );
 
     // The WAL of a restored member begins with entry 1, too.
     shell(&copy_member(&cluster, 0), ": > snap/db");
@@ -208,10 +222,16 @@ fn other_database_of_the_member_is_used() {
     assert_fails(&output, "Use the data directory of another member");
     assert!(!snapshot.exists());
     assert_fails(&output, "If you have a recent snapshot, salvage that, with --wal-dir");
-    assert_succeeds(&salvage(&cluster, "older.db --wal-dir ./etcd/member/wal"), "etcd has replayed");
+    assert_succeeds(
+        &salvage(&cluster, "older.db --wal-dir ./etcd/member/wal"),
+        "etcd has replayed",
+    );
     assert!(get(directory, "salvaged.db") == expected);
 
-    assert_fails(&salvage(&cluster, "aged.db --wal-dir ./etcd/member/wal").0, "with no restore in between");
+    assert_fails(
+        &salvage(&cluster, "aged.db --wal-dir ./etcd/member/wal").0,
+        "with no restore in between",
+    );
     cluster.restore_data(0, &directory.join("aged.db"));
     assert_fails(&salvage(&cluster, "./data-0 --wal-dir ./etcd/member/wal").0, "has a WAL too");
     shell(directory, "cp data-0/member/snap/db etcd/member/snap/db");
@@ -222,7 +242,8 @@ fn other_database_of_the_member_is_used() {
     fill(&mut empty(&other), 90);
     other.kill(0);
     shell(&copy_member(&cluster, 0), "rm -r snap/db wal");
-    let (output, snapshot) = salvage(&cluster, &format!("./etcd --wal-dir {}", other.data(0).display()));
+    let (output, snapshot) =
+        salvage(&cluster, &format!("./etcd --wal-dir {}", other.data(0).display()));
     assert_fails(&output, "of the same cluster");
     assert!(!snapshot.exists());
 }
@@ -264,10 +285,16 @@ fn wal_of_several_files_in_another_directory_is_replayed() {
     until("it serves", || client.range().is_ok());
     (0..30).for_each(|it| _ = put(&mut client, b"/other", &[it]));
     cluster.kill(0);
-    assert_fails(&salvage(&cluster, "snapshot.db --wal-dir wal").0, "doesn't continue the database");
+    assert_fails(
+        &salvage(&cluster, "snapshot.db --wal-dir wal").0,
+        "doesn't continue the database",
+    );
     assert_eq!(get(directory, "salvaged.db").len(), 5);
     replace(&directory.join("snapshot.db"), b"\x0a\x06/k/001", b"\xff\xff");
-    assert_fails(&salvage(&cluster, "snapshot.db --wal-dir wal").0, "doesn't continue the database");
+    assert_fails(
+        &salvage(&cluster, "snapshot.db --wal-dir wal").0,
+        "doesn't continue the database",
+    );
 }
 
 #[test]
@@ -290,8 +317,9 @@ fn outdated_last_leaf_shows_although_its_last_put_repeats() {
 
     cluster.kill(0);
     let last_leaf = |file: &[u8]| {
-        let count =
-            |leaf: &std::ops::Range<usize>| memchr::memmem::find_iter(&file[leaf.clone()], b"idle").count();
+        let count = |leaf: &std::ops::Range<usize>| {
+            memchr::memmem::find_iter(&file[leaf.clone()], b"idle").count()
+        };
         pages(file, 2).into_iter().max_by_key(count).unwrap().start
     };
 
@@ -307,7 +335,8 @@ fn outdated_last_leaf_shows_although_its_last_put_repeats() {
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
 fn rejected_requests_stay_rejected_and_contradict_nothing() {
-    let mut cluster = Cluster::start_with("3.6", 1, &["--backend-batch-limit=1", "--bcrypt-cost=4"]);
+    let mut cluster =
+        Cluster::start_with("3.6", 1, &["--backend-batch-limit=1", "--bcrypt-cost=4"]);
     age(&mut cluster);
     let mut client = Client::new(cluster.client(0));
     for user in ["root", "guest"] {
@@ -316,7 +345,10 @@ fn rejected_requests_stay_rejected_and_contradict_nothing() {
 
     let mut databases = Vec::new();
     for action in ["ACTIVATE", "DEACTIVATE"] {
-        client.insist("/v3/maintenance/alarm", &json!({"action": action, "memberID": 7, "alarm": "NOSPACE"}));
+        client.insist(
+            "/v3/maintenance/alarm",
+            &json!({"action": action, "memberID": 7, "alarm": "NOSPACE"}),
+        );
         databases.push(read_database(&cluster));
         if action == "ACTIVATE" {
             assert_fails(&cluster.etcdctl(0, &["put", "full", "1"]), "space exceeded");
@@ -365,8 +397,13 @@ fn alarm_corrupt_is_named_with_its_member() {
     (0..3).for_each(|member| cluster.kill(member));
 
     copy_member(&cluster, 2);
-    for line in [command_for(OF_ALARM), "etcd-warden backup get ./etcd", "etcd-warden top ./etcd --salvage"] {
-        assert_fails(&alone(directory, line.strip_prefix("etcd-warden ").unwrap()), "CORRUPT for member m2");
+    for line in
+        [command_for(OF_ALARM), "etcd-warden backup get ./etcd", "etcd-warden top ./etcd --salvage"]
+    {
+        assert_fails(
+            &alone(directory, line.strip_prefix("etcd-warden ").unwrap()),
+            "CORRUPT for member m2",
+        );
     }
     assert_fails(&salvage(&cluster, "./etcd").0, "CORRUPT for member m2");
     let salvaged = salvage(&cluster, "./data-0");

@@ -52,8 +52,11 @@ fn change(cluster: &Cluster, lease: &Value) -> Vec<Value> {
         } else {
             let lease = if number % 3 == 0 { lease.clone() } else { json!("0") };
             let value = STANDARD.encode(number.to_string());
-            cluster.ask(0, "/v3/kv/put", &json!({"key": key, "value": value, "lease": lease})).unwrap();
-            let found = cluster.ask(0, "/v3/kv/range", &json!({"key": key})).unwrap()["kvs"][0].clone();
+            cluster
+                .ask(0, "/v3/kv/put", &json!({"key": key, "value": value, "lease": lease}))
+                .unwrap();
+            let found =
+                cluster.ask(0, "/v3/kv/range", &json!({"key": key})).unwrap()["kvs"][0].clone();
 
             // etcd's JSON has numbers as text, and Go's own doesn't.
             let number = |name: &str| found[name].as_str().map(|text| text.parse::<i64>().unwrap());
@@ -105,8 +108,10 @@ async fn backups_of_etcd_druid_are_recovered() {
 
     let file = cluster.directory().join("recovered.db");
     succeed(&cluster, &["export", store, file.to_str().unwrap()]);
-    let (earlier, wanted) = (cluster.directory().join("earlier.db"), (expected.revision - 3).to_string());
-    let said = succeed(&cluster, &["export", store, earlier.to_str().unwrap(), "--revision", &wanted]);
+    let (earlier, wanted) =
+        (cluster.directory().join("earlier.db"), (expected.revision - 3).to_string());
+    let said =
+        succeed(&cluster, &["export", store, earlier.to_str().unwrap(), "--revision", &wanted]);
     assert!(said.contains(&format!("Recovered revision {wanted}.")), "{said}");
 
     let tools = Tools::find(&std::env::join_paths([&cluster.etcd]).unwrap()).await.unwrap();
@@ -168,7 +173,10 @@ fn newer_backups_of_etcd_druid_in_the_same_prefix_count() {
 
     assert_eq!(recovered_revision(&cluster, &text, &[]), last);
     for wanted in [own, last - 1] {
-        assert_eq!(recovered_revision(&cluster, &text, &["--revision", &wanted.to_string()]), wanted);
+        assert_eq!(
+            recovered_revision(&cluster, &text, &["--revision", &wanted.to_string()]),
+            wanted
+        );
     }
     let listed = succeed(&cluster, &["list", &text]);
     assert!(listed.contains("Every second"), "{listed}");
@@ -179,12 +187,14 @@ fn newer_backups_of_etcd_druid_in_the_same_prefix_count() {
 #[ignore = "needs etcd-druid's files: tests/run druid"]
 fn backup_that_etcdbrctl_wrote_has_the_expected_keys() {
     let store = druid_files::data().join("backup");
-    let expected: Value = serde_json::from_slice(&fs::read(store.join("expected.json")).unwrap()).unwrap();
+    let expected: Value =
+        serde_json::from_slice(&fs::read(store.join("expected.json")).unwrap()).unwrap();
     let time = ["--at", expected["earlier"]["time"].as_str().unwrap()];
     for (name, moment) in [("newest", &[][..]), ("earlier", &time)] {
         let mut cluster = Cluster::start("3.6", 1);
         let data = cluster.directory().join("recovered");
-        let restore = ["restore", store.to_str().unwrap(), data.to_str().unwrap(), "--keep-revisions"];
+        let restore =
+            ["restore", store.to_str().unwrap(), data.to_str().unwrap(), "--keep-revisions"];
         succeed(&cluster, &[&restore, moment].concat());
         cluster.replace_by(&data);
 
@@ -211,10 +221,12 @@ fn damaged_object_is_bypassed_or_the_advice_works() {
     let middle = write_delta(&folder, &change(&cluster, &json!("0")));
     let last = write_delta(&folder, &change(&cluster, &json!("0")));
     let later = Timestamp::now().as_second() + 1;
-    let exported = |name: &str, flags: &[&str]| run(&cluster, &[&["export", &text, name], flags].concat());
+    let exported =
+        |name: &str, flags: &[&str]| run(&cluster, &[&["export", &text, name], flags].concat());
     let assert_reaches_last = |output: std::process::Output| {
         assert!(
-            String::from_utf8_lossy(&output.stdout).contains(&format!("Recovered revision {last}.")),
+            String::from_utf8_lossy(&output.stdout)
+                .contains(&format!("Recovered revision {last}.")),
             "{output:?}"
         );
     };

@@ -30,7 +30,8 @@ pub fn export(cluster: &Cluster, store: &str, moment: &[&str]) -> Result<i64, St
 /// Asks etcdutl for the revision of a snapshot, and deletes the file.
 fn take_revision(cluster: &Cluster, file: &Path) -> i64 {
     let mut etcdutl = std::process::Command::new(cluster.tools.join("etcdutl"));
-    let status = etcdutl.args(["snapshot", "status", "--write-out=json"]).arg(file).output().unwrap();
+    let status =
+        etcdutl.args(["snapshot", "status", "--write-out=json"]).arg(file).output().unwrap();
     let status: serde_json::Value = serde_json::from_slice(&status.stdout).unwrap();
     fs::remove_file(file).unwrap();
     status["revision"].as_i64().unwrap()
@@ -64,7 +65,8 @@ async fn back_up_in_parts(cluster: &Cluster, store: &Path) -> Vec<(PathBuf, Part
     }
 
     backup.stop();
-    let part = |(path, object)| if let Object::Part(_, part) = object { Some((path, part)) } else { None };
+    let part =
+        |(path, object)| if let Object::Part(_, part) = object { Some((path, part)) } else { None };
     let mut parts: Vec<(PathBuf, Part)> = objects(store).into_iter().filter_map(part).collect();
     parts.retain(|(_, part)| part.first <= part.last);
     parts.sort();
@@ -89,7 +91,8 @@ fn write_before_a_pause_is_recovered_by_the_clients_clock() {
     for text in [as_listed(time), with_offset] {
         assert_eq!(export(&cluster, &store, &["--at", &text]), Ok(acknowledged), "{text}");
     }
-    let error = export(&cluster, &store, &["--at", &as_listed(time - Duration::from_hours(72))]).unwrap_err();
+    let error = export(&cluster, &store, &["--at", &as_listed(time - Duration::from_hours(72))])
+        .unwrap_err();
     assert!(error.contains("can't be recovered"), "{error}");
 }
 
@@ -106,9 +109,13 @@ async fn missing_part_fails_the_newest_state_and_verify() {
     let remedy = format!("--before {}", part.first);
     let error = export(&cluster, &text, &[]).unwrap_err();
     assert!(error.contains(&remedy), "{error}");
-    let error = fail(&cluster, &["verify", &text, "--scratch-dir", cluster.directory().to_str().unwrap()]);
+    let error =
+        fail(&cluster, &["verify", &text, "--scratch-dir", cluster.directory().to_str().unwrap()]);
     assert!(error.contains(&remedy), "{error}");
-    assert_eq!(recovered_revision(&cluster, &text, &["--before", &part.first.to_string()]), newest - 2);
+    assert_eq!(
+        recovered_revision(&cluster, &text, &["--before", &part.first.to_string()]),
+        newest - 2
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,8 +138,9 @@ fn revision_of_a_snapshot_under_load_is_exact() {
     let (store, text) = store_in(&cluster);
     let backup = start_backup(&cluster, &text, &["--full-every", "1s"]);
     let revisions = || -> Vec<i64> {
-        let of_full =
-            |(_, object)| if let Object::Full(_, full) = object { Some(full.revision) } else { None };
+        let of_full = |(_, object)| {
+            if let Object::Full(_, full) = object { Some(full.revision) } else { None }
+        };
         objects(&store).into_iter().filter_map(of_full).collect()
     };
     let (is_done, start, idle) = (AtomicBool::new(false), Instant::now(), put(&cluster));

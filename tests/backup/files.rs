@@ -88,7 +88,8 @@ fn get_and_top_agree_with_etcd() {
     let mut dice = Dice(seed());
     for minor in ["3.5", "3.6", "3.7"] {
         let cluster = Cluster::start(minor, 1);
-        let (mut client, mut pairs, directory) = (empty(&cluster), Pairs::new(), cluster.directory());
+        let (mut client, mut pairs, directory) =
+            (empty(&cluster), Pairs::new(), cluster.directory());
         for _ in 0..3 {
             (0..dice.below(150)).for_each(|_| _ = act(&mut client, &mut dice, &mut pairs));
             let compacted = put(&mut client, b"/a/mark", b"");
@@ -111,7 +112,9 @@ fn get_and_top_agree_with_etcd() {
             let states: Vec<_> = (compacted..=last)
                 .map(|revision| (revision, read_at(&mut client, revision).unwrap()))
                 .collect();
-            for (revision, state) in [&states[0], dice.pick(&states).unwrap(), states.last().unwrap()] {
+            for (revision, state) in
+                [&states[0], dice.pick(&states).unwrap(), states.last().unwrap()]
+            {
                 let expected: Pairs =
                     state.iter().map(|(key, (_, value))| (key.clone(), value.clone())).collect();
                 assert!(
@@ -122,19 +125,19 @@ fn get_and_top_agree_with_etcd() {
 
             let mut versions = BTreeMap::new();
             for (at, (revision, state)) in states.iter().enumerate() {
-                versions.extend(
-                    state
-                        .iter()
-                        .map(|(key, (written, value))| ((key, *written), (value.len(), *revision == last))),
-                );
-                let deleted = states[at.saturating_sub(1)].1.keys().filter(|key| !state.contains_key(*key));
+                versions.extend(state.iter().map(|(key, (written, value))| {
+                    ((key, *written), (value.len(), *revision == last))
+                }));
+                let deleted =
+                    states[at.saturating_sub(1)].1.keys().filter(|key| !state.contains_key(*key));
                 versions.extend(deleted.map(|key| ((key, *revision), (0, false))));
             }
             let found = top(directory, "file.db");
             for group in found["groups"].as_array().unwrap().iter().chain([&found["total"]]) {
                 let prefix = group.get("prefixBase64").map(bytes).unwrap_or_default();
                 let is_in = |key: &[u8]| {
-                    key == prefix || (key.starts_with(&prefix) && prefix.last().is_none_or(|it| *it == b'/'))
+                    key == prefix
+                        || (key.starts_with(&prefix) && prefix.last().is_none_or(|it| *it == b'/'))
                 };
                 let sizes = |live: bool| -> Vec<usize> {
                     versions
@@ -190,7 +193,8 @@ fn each_form_gives_the_same_keys_or_names_its_fault() {
 
     let mut flipped = whole.clone();
     flipped[memchr::memmem::find(&whole, b"to damage").unwrap()] ^= 1;
-    let tar = Command::new("tar").args(["-c", "file.db"]).current_dir(directory).output().unwrap().stdout;
+    let tar =
+        Command::new("tar").args(["-c", "file.db"]).current_dir(directory).output().unwrap().stdout;
     for (content, cause) in [
         (&[][..], "is empty"),
         (&whole[..100], "cut off"),
@@ -245,7 +249,8 @@ fn imported_snapshot_is_restored_only_on_request() {
         );
     }
     let busiest =
-        &top(directory, &format!("{text} --sort-by writes --etcd-dir {}", cluster.tools.display()))["groups"];
+        &top(directory, &format!("{text} --sort-by writes --etcd-dir {}", cluster.tools.display()))
+            ["groups"];
     assert_eq!(
         json!([busiest[0]["prefix"], busiest[0]["writes"], busiest[1]["writes"]]),
         json!(["/b/", 7, 1])
@@ -256,9 +261,13 @@ fn imported_snapshot_is_restored_only_on_request() {
     assert!(fail(&cluster, &["import", &text, &copy]).contains("the snapshot file first"));
     let said = succeed(&cluster, &["import", &copy, &text]);
     assert_eq!(succeed(&cluster, &["import", &copy, &text]), said);
-    let verified = succeed(&cluster, &["verify", &text, "--scratch-dir", directory.to_str().unwrap()]);
+    let verified =
+        succeed(&cluster, &["verify", &text, "--scratch-dir", directory.to_str().unwrap()]);
     assert!(verified.contains(&format!("can be recovered: revision {newest}.")), "{verified}");
-    assert_eq!(recovered_revision(&cluster, &text, &["--revision", &(newest - 8).to_string()]), newest - 8);
+    assert_eq!(
+        recovered_revision(&cluster, &text, &["--revision", &(newest - 8).to_string()]),
+        newest - 8
+    );
     let line = said.lines().find_map(|line| line.strip_prefix("  etcd-warden backup ")).unwrap();
     let line = line.replace(
         "DIRECTORY",
@@ -275,7 +284,8 @@ fn imported_snapshot_is_restored_only_on_request() {
 
     // The cluster has a new id and much higher revisions, and still continues the file's history.
     delete(&mut client, b"/a/old", b"");
-    let output = alone(directory, &format!("backup undo old.db --yes --endpoints {}", cluster.url(0)));
+    let output =
+        alone(directory, &format!("backup undo old.db --yes --endpoints {}", cluster.url(0)));
     assert!(output.status.success(), "{output:?}");
     assert_eq!(contents(&mut client), expected);
 }
@@ -289,7 +299,10 @@ fn imports_keep_their_order_and_block_no_backup() {
     for (name, age) in [("older.db", 20), ("newer.db", 10)] {
         last = put(&mut client, name.as_bytes(), b"");
         let file = save(&cluster, name);
-        fs::File::open(&file).unwrap().set_modified(SystemTime::now() - Duration::from_secs(age)).unwrap();
+        fs::File::open(&file)
+            .unwrap()
+            .set_modified(SystemTime::now() - Duration::from_secs(age))
+            .unwrap();
         succeed(&cluster, &["import", file.to_str().unwrap(), &text]);
     }
     assert_eq!(recovered_revision(&cluster, &text, &[]), last);
@@ -299,5 +312,8 @@ fn imports_keep_their_order_and_block_no_backup() {
 
     put(&mut client, b"only in the WAL", b"");
     cluster.kill(0);
-    assert_fails(&alone(cluster.directory(), "backup import data-0 ./"), "the last writes can be missing");
+    assert_fails(
+        &alone(cluster.directory(), "backup import data-0 ./"),
+        "the last writes can be missing",
+    );
 }

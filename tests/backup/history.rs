@@ -1,8 +1,8 @@
 //! Any moment of any history can be recovered exactly.
 //!
-//! Random requests change a cluster in every way that etcd knows, while members restart, join and leave. Now and then, a
-//! member is asked for the hash of all its keys. Then each of these moments is recovered from the backup, and must have
-//! the same hash. `ETCD_WARDEN_SEED` repeats a history.
+//! Random requests change a cluster in every way that etcd knows, while members restart, join and
+//! leave. Now and then, a member is asked for the hash of all its keys. Then each of these moments
+//! is recovered from the backup, and must have the same hash. `ETCD_WARDEN_SEED` repeats a history.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -52,7 +52,8 @@ impl Clients<'_> {
     fn transact(&mut self) {
         let key = self.key();
         let found = self.ask("/v3/kv/range", &json!({"key": key}));
-        let found = found.map(|answer| answer["kvs"][0]["mod_revision"].clone()).unwrap_or_default();
+        let found =
+            found.map(|answer| answer["kvs"][0]["mod_revision"].clone()).unwrap_or_default();
         let revision = if found.is_null() || self.dice.one_in(5) { json!("0") } else { found };
         let write = if self.dice.one_in(3) {
             json!({"request_delete_range": {"key": key}})
@@ -63,7 +64,12 @@ impl Clients<'_> {
         self.ask(
             "/v3/kv/txn",
             &json!({
-                "compare": [{"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": revision}],
+                "compare": [{
+                    "key": key,
+                    "target": "MOD",
+                    "result": "EQUAL",
+                    "mod_revision": revision
+                }],
                 "success": [write],
                 "failure": [{"request_range": {"key": key}}],
             }),
@@ -106,7 +112,10 @@ impl Clients<'_> {
                 let status = self.ask("/v3/maintenance/status", &json!({})).unwrap_or_default();
                 let revision: i64 =
                     status["header"]["revision"].as_str().map_or(0, |text| text.parse().unwrap());
-                self.ask("/v3/kv/compaction", &json!({"revision": (revision - 20).max(1).to_string()}));
+                self.ask(
+                    "/v3/kv/compaction",
+                    &json!({"revision": (revision - 20).max(1).to_string()}),
+                );
             }
             _ => self.disturb(),
         }
@@ -118,8 +127,9 @@ impl Clients<'_> {
             self.ask("/v3/cluster/member/remove", &json!({"ID": id}));
         } else if self.dice.one_in(2) {
             let learner = json!({"peerURLs": ["http://127.0.0.1:1"], "isLearner": true});
-            self.learner =
-                self.ask("/v3/cluster/member/add", &learner).map(|added| added["member"]["ID"].clone());
+            self.learner = self
+                .ask("/v3/cluster/member/add", &learner)
+                .map(|added| added["member"]["ID"].clone());
         } else {
             let member = self.dice.below(3);
             self.cluster.kill(member);
@@ -139,7 +149,8 @@ async fn every_moment_is_recovered(minor: &str) {
     // The member that is backed up restarts, too.
     let backup = Backup::start(&cluster, dice.below(3), &store, &["--full-every", "4s"]);
     until("there is a full snapshot", || backup.log().contains("uploads the log"));
-    let mut clients = Clients { cluster: &mut cluster, dice, leases: Vec::new(), users: 0, learner: None };
+    let mut clients =
+        Clients { cluster: &mut cluster, dice, leases: Vec::new(), users: 0, learner: None };
 
     let mut samples = Vec::new();
     for _ in 0..SAMPLES {
@@ -150,7 +161,8 @@ async fn every_moment_is_recovered(minor: &str) {
         samples.push(clients.cluster.sample(0).await);
     }
 
-    let (users, leases) = (clients.cluster.ask(0, "/v3/auth/user/list", &json!({})), clients.leases.len());
+    let (users, leases) =
+        (clients.cluster.ask(0, "/v3/auth/user/list", &json!({})), clients.leases.len());
     assert!(leases > 0);
     let last = samples.last().copied().unwrap();
     until("the last moment is in the store", || last_entry(store.as_ref()) >= last.index);
@@ -174,14 +186,18 @@ async fn every_moment_is_recovered(minor: &str) {
     }
 
     // Some of the requests add no revision.
-    for (number, revision) in [samples[0].hash.revision + 1, last.hash.revision - 1].into_iter().enumerate() {
+    for (number, revision) in
+        [samples[0].hash.revision + 1, last.hash.revision - 1].into_iter().enumerate()
+    {
         let (file, wanted) =
             (cluster.directory().join(format!("revision-{number}.db")), revision.to_string());
-        let said = succeed(&cluster, &["export", &store, file.to_str().unwrap(), "--revision", &wanted]);
+        let said =
+            succeed(&cluster, &["export", &store, file.to_str().unwrap(), "--revision", &wanted]);
         assert!(said.contains(&format!("Recovered revision {revision}.")), "{said}");
     }
 
-    let (file, later) = (cluster.directory().join("later.db"), (last.hash.revision + 1000).to_string());
+    let (file, later) =
+        (cluster.directory().join("later.db"), (last.hash.revision + 1000).to_string());
     let error = fail(&cluster, &["export", &store, file.to_str().unwrap(), "--revision", &later]);
     assert!(error.contains("the backup ends with revision"), "{error}");
     assert!(succeed(&cluster, &["verify", &store]).contains("can be recovered"));

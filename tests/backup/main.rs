@@ -1,5 +1,5 @@
-//! Backs up real clusters, and recovers them. The members are processes on addresses of the loopback network.
-//! `tests/run backup` builds etcd and the object stores, and runs the tests.
+//! Backs up real clusters, and recovers them. The members are processes on addresses of the
+//! loopback network. `tests/run backup` builds etcd and the object stores, and runs the tests.
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 // Clippy recognizes helpers as test code only under this attribute.

@@ -23,8 +23,11 @@ fn cluster_with_passwords_is_backed_up_and_verified() {
 
         let file = cluster.directory().join("password");
         fs::write(&file, format!("{PASSWORD}\r\n")).unwrap();
-        let backup =
-            start_backup(&cluster, &store, &["--user=root", "--password-file", file.to_str().unwrap()]);
+        let backup = start_backup(
+            &cluster,
+            &store,
+            &["--user=root", "--password-file", file.to_str().unwrap()],
+        );
         let answer = Client::new(cluster.client(0)).insist("/v3/kv/put", &json!({"key": "a2V5"}));
         backup.stop();
 
@@ -34,8 +37,10 @@ fn cluster_with_passwords_is_backed_up_and_verified() {
             "{minor}"
         );
 
-        let said =
-            succeed(&cluster, &["verify", &store, "--scratch-dir", cluster.directory().to_str().unwrap()]);
+        let said = succeed(
+            &cluster,
+            &["verify", &store, "--scratch-dir", cluster.directory().to_str().unwrap()],
+        );
         assert!(said.contains("had the cluster's hash"), "{said}");
 
         let requests = succeed(&cluster, &["log", &store, "--around=now"]);
@@ -49,8 +54,10 @@ fn wal_in_another_directory_is_asked_for_and_backed_up() {
     let cluster = Cluster::start_with("3.6", 1, &["--wal-dir=DIRECTORY/wal"]);
     let (store, text) = store_in(&cluster);
     let (data, wal) = (cluster.data(0), cluster.directory().join("wal"));
-    let error =
-        fail(&cluster, &["run", &text, "--endpoint", &cluster.url(0), "--data-dir", data.to_str().unwrap()]);
+    let error = fail(
+        &cluster,
+        &["run", &text, "--endpoint", &cluster.url(0), "--data-dir", data.to_str().unwrap()],
+    );
     assert!(error.contains("--wal-dir"), "{error}");
 
     let backup = start_backup(&cluster, &text, &["--wal-dir", wal.to_str().unwrap()]);
@@ -59,7 +66,12 @@ fn wal_in_another_directory_is_asked_for_and_backed_up() {
     assert_eq!(recovered_revision(&cluster, &text, &[]), last);
 
     for entry in walkdir::WalkDir::new(store).min_depth(1).into_iter().flatten() {
-        assert_eq!(entry.metadata().unwrap().permissions().mode() & 0o077, 0, "{}", entry.path().display());
+        assert_eq!(
+            entry.metadata().unwrap().permissions().mode() & 0o077,
+            0,
+            "{}",
+            entry.path().display()
+        );
     }
 }
 
@@ -95,7 +107,8 @@ fn mount_point_gets_a_member_without_old_alarms() {
 
         assert_eq!(fs::read_dir(&target).unwrap().count(), 2);
         assert!(
-            fail(&cluster, &["restore", &store, target.to_str().unwrap()]).contains("nothing is overwritten")
+            fail(&cluster, &["restore", &store, target.to_str().unwrap()])
+                .contains("nothing is overwritten")
         );
 
         cluster.replace_by(&target);

@@ -1,4 +1,5 @@
-//! Backups work where etcdctl and curl do: with their certificates and file systems. What they can't contain is named.
+//! Backups work where etcdctl and curl do: with their certificates and file systems. What they
+//! can't contain is named.
 
 use std::fs;
 use std::io::Write as _;
@@ -63,19 +64,24 @@ fn certificates_as_openssl_writes_them_work() {
     ));
 
     let url = format!("https://{host}:2379");
-    for (trust, clients) in
-        [("", &[""][..]), ("--client-cert-auth --trusted-ca-file server.crt", &["rsa", "ec", "large", "ed"])]
-    {
+    for (trust, clients) in [
+        ("", &[""][..]),
+        ("--client-cert-auth --trusted-ca-file server.crt", &["rsa", "ec", "large", "ed"]),
+    ] {
         let flags = format!(
-            "--data-dir data --log-level panic --listen-client-urls {url} --advertise-client-urls {url} \
-             --listen-peer-urls http://{host}:2380 --cert-file server.crt --key-file server.key {trust}"
+            "--data-dir data --log-level panic --listen-client-urls {url} --advertise-client-urls \
+             {url} --listen-peer-urls http://{host}:2380 --cert-file server.crt --key-file \
+             server.key {trust}"
         );
         let _etcd = Running::start(&mut Command::new(etcd("3.6").join("etcd")), directory, &flags);
 
         for name in clients {
             let store = tempfile::tempdir().unwrap();
-            let own =
-                if name.is_empty() { String::new() } else { format!("--cert {name}.crt --key {name}.key") };
+            let own = if name.is_empty() {
+                String::new()
+            } else {
+                format!("--cert {name}.crt --key {name}.key")
+            };
             let line = format!(
                 "run {} --data-dir data --endpoint {url} --cacert server.crt {own}",
                 store.path().display()
@@ -84,20 +90,27 @@ fn certificates_as_openssl_writes_them_work() {
             let _backup = Running::start(&mut command(&[]), directory, &line);
             until(&format!("{name} takes a snapshot"), || count_fulls(store.path()) == 1);
             assert_fails(
-                &alone(directory, &format!("import main --endpoints {url} --cacert other.crt {own}")),
+                &alone(
+                    directory,
+                    &format!("import main --endpoints {url} --cacert other.crt {own}"),
+                ),
                 "invalid peer certificate",
             );
         }
 
         let config = format!(
             "current-context: it\ncontexts: [{{name: it, context: {{cluster: it, user: it}}}}]\n\
-             clusters: [{{name: it, cluster: {{server: '{url}', insecure-skip-tls-verify: true}}}}]\n\
+             clusters: [{{name: it, cluster: {{server: '{url}', insecure-skip-tls-verify: \
+             true}}}}]\n\
              users: [{{name: it, user: {{client-certificate: rsa.crt, client-key: rsa.key}}}}]\n"
         );
         fs::write(directory.join("kubeconfig"), config).unwrap();
 
         // etcd checks the certificate as an API server does, and then doesn't know the path.
-        assert_fails(&alone(directory, "backup save main new.db --kubeconfig kubeconfig"), "answers 404");
+        assert_fails(
+            &alone(directory, "backup save main new.db --kubeconfig kubeconfig"),
+            "answers 404",
+        );
     }
 }
 
@@ -107,7 +120,8 @@ fn keys_of_the_v2_api_are_never_dropped_silently() {
     let cluster = Cluster::start_with("3.5", 1, &["--enable-v2"]);
     let ((store, text), directory) = (store_in(&cluster), cluster.directory());
     let import = || alone(directory, &format!("import main --endpoints {}", cluster.url(0)));
-    let warns = |output: std::process::Output| String::from_utf8_lossy(&output.stderr).contains("v2 API");
+    let warns =
+        |output: std::process::Output| String::from_utf8_lossy(&output.stderr).contains("v2 API");
     let backup = start_backup(&cluster, &text, &[]);
 
     assert!(!warns(run(&cluster, &["verify", &text])));
@@ -141,11 +155,17 @@ fn directory_without_hard_links_is_a_store() {
         "#include <errno.h>\nint linkat() { errno = EOPNOTSUPP; return -1; }",
     )
     .unwrap();
-    shell(directory, "cc -shared -fPIC -o share.so share.c; ! LD_PRELOAD=./share.so ln share.c link");
+    shell(
+        directory,
+        "cc -shared -fPIC -o share.so share.c; ! LD_PRELOAD=./share.so ln share.c link",
+    );
 
     let line = format!("run {text} --data-dir data-0 --endpoint {} --period 1s", cluster.url(0));
-    let _backup =
-        Running::start(command(&[]).env("LD_PRELOAD", directory.join("share.so")), directory, &line);
+    let _backup = Running::start(
+        command(&[]).env("LD_PRELOAD", directory.join("share.so")),
+        directory,
+        &line,
+    );
     until("there is a snapshot", || count_fulls(&store) == 1);
     cluster.until_writable();
     upload(&mut Client::new(cluster.client(0)), &store);
@@ -160,22 +180,30 @@ fn plain_customer_key_and_bucket_in_the_host_reach_the_store() {
     save(&cluster, "file.db");
     let address = proxy.local_addr().unwrap();
     let secret = serde_json::json!({
-        "accessKeyID": "me", "secretAccessKey": "made-up", "region": "here", "endpoint": "http://store.localhost",
+        "accessKeyID": "me",
+        "secretAccessKey": "made-up",
+        "region": "here",
+        "endpoint": "http://store.localhost",
         "s3ForcePathStyle": false, "sseCustomerKey": "a-key-of-32-plain-characters-!!!",
     });
 
     fs::create_dir(directory.join("secret")).unwrap();
     fs::write(directory.join("secret/it.json"), secret.to_string()).unwrap();
     let line = "import file.db s3://backups/main --credentials secret";
-    let _import =
-        Running::start(command(&[]).env("HTTP_PROXY", format!("http://{address}")), directory, line);
+    let _import = Running::start(
+        command(&[]).env("HTTP_PROXY", format!("http://{address}")),
+        directory,
+        line,
+    );
     proxy.set_nonblocking(true).unwrap();
 
     let mut head = String::new();
     until("it asks for an object", || {
         let Ok((mut client, _)) = proxy.accept() else { return false };
         head = <[String; 2]>::from(read_head(&mut client).unwrap()).concat();
-        client.write_all(b"HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n<ListBucketResult/>").unwrap();
+        client
+            .write_all(b"HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n<ListBucketResult/>")
+            .unwrap();
         !head.contains("list-type")
     });
 

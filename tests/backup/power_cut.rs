@@ -1,4 +1,5 @@
-//! Kills etcd under recorded writes, damages its directory at random, and compares what is salvaged with what the client was told.
+//! Kills etcd under recorded writes, damages its directory at random, and compares what is salvaged
+//! with what the client was told.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -33,7 +34,8 @@ struct Recording {
 fn request(state: &State, step: usize, dice: &mut Dice) -> (&'static str, Value) {
     let key = STANDARD.encode(format!("/k/{:02}", dice.below(40)));
     let value = STANDARD.encode(format!("{step}{}", "x".repeat(dice.below(400))));
-    let lease = state.leases.iter().nth(dice.below(state.leases.len())).copied().unwrap_or_default();
+    let lease =
+        state.leases.iter().nth(dice.below(state.leases.len())).copied().unwrap_or_default();
     let user = format!("user-{:0100}", dice.below(20));
 
     match dice.below(20) {
@@ -45,7 +47,10 @@ fn request(state: &State, step: usize, dice: &mut Dice) -> (&'static str, Value)
             let compare = json!([{"key": key, "target": "MOD", "mod_revision": seen}]);
             (
                 "/v3/kv/txn",
-                json!({"compare": compare, "success": [{"request_put": {"key": key, "value": value}}]}),
+                json!({
+                    "compare": compare,
+                    "success": [{"request_put": {"key": key, "value": value}}]
+                }),
             )
         }
         11..13 => ("/v3/kv/deleterange", json!({"key": key})),
@@ -71,7 +76,10 @@ impl Recording {
             // A rejected request is in the WAL, too.
             let _ = client.ask(path, &body);
             if compacts && step == 70 {
-                client.insist("/v3/kv/compaction", &json!({"revision": state.revision, "physical": true}));
+                client.insist(
+                    "/v3/kv/compaction",
+                    &json!({"revision": state.revision, "physical": true}),
+                );
             }
 
             state = client.read();
@@ -96,7 +104,9 @@ impl Recording {
             state.revision += 1;
             let text = STANDARD.encode(format!("/late/{}", state.revision));
             state.keys.insert(text.clone(), (text.clone(), 0, state.revision));
-            let Ok(answer) = client.ask("/v3/kv/put", &json!({"key": text, "value": text})) else { break };
+            let Ok(answer) = client.ask("/v3/kv/put", &json!({"key": text, "value": text})) else {
+                break;
+            };
             assert_eq!(number::<i64>(&answer["header"]["revision"]), state.revision);
         }
         self.unanswered = state;
@@ -116,12 +126,14 @@ impl Recording {
     fn check_report(&self, found: &State, report: &str, case: &str) {
         let expected = self.last();
         let gaps = gaps_in(report);
-        let is_lost = |revision: i64| gaps.iter().any(|(first, last)| (*first..=*last).contains(&revision));
+        let is_lost =
+            |revision: i64| gaps.iter().any(|(first, last)| (*first..=*last).contains(&revision));
         for key in found.keys.keys().chain(expected.keys.keys()) {
             let version = found.keys.get(key);
             if [expected, &self.unanswered].iter().all(|state| state.keys.get(key) != version) {
                 let differs = |state: &&State| state.keys.get(key) != expected.keys.get(key);
-                let last_change = self.states.values().rfind(differs).map(|before| before.revision + 1);
+                let last_change =
+                    self.states.values().rfind(differs).map(|before| before.revision + 1);
                 let mut revisions =
                     [last_change, version.map(|it| it.2), expected.keys.get(key).map(|it| it.2)]
                         .into_iter()
@@ -130,7 +142,8 @@ impl Recording {
             }
         }
 
-        let parts = report.lines().find(|line| line.contains("these may be missing")).unwrap_or_default();
+        let parts =
+            report.lines().find(|line| line.contains("these may be missing")).unwrap_or_default();
         assert!(found.leases == expected.leases || parts.contains("leases"), "{case}");
         assert!(found.users == expected.users || parts.contains("users"), "{case}");
 
@@ -197,17 +210,23 @@ impl Damage {
             Self::LostPageWrite => {
                 let mut now = fs::read(&database).unwrap();
                 let pages = earlier.iter().rev().flat_map(|file| file.chunks(PAGE).enumerate());
-                let rewritten: Vec<_> =
-                    pages.filter(|(at, old)| now.chunks(PAGE).nth(*at) != Some(old)).take(15).collect();
+                let rewritten: Vec<_> = pages
+                    .filter(|(at, old)| now.chunks(PAGE).nth(*at) != Some(old))
+                    .take(15)
+                    .collect();
                 let (at, old) = dice.pick(&rewritten).unwrap();
                 now[at * PAGE..][..PAGE].copy_from_slice(old);
                 fs::write(database, now).unwrap();
             }
             // A hole that includes the last record can look like a WAL that ends earlier.
-            Self::HoledWal => wal.write_all_at(&[0; 512], dice.below(used / 512) as u64 * 512).unwrap(),
+            Self::HoledWal => {
+                wal.write_all_at(&[0; 512], dice.below(used / 512) as u64 * 512).unwrap()
+            }
             Self::CutWal => wal.set_len(dice.below(used) as u64 / 8 * 8).unwrap(),
             Self::EmptyWal => wal.set_len(0).unwrap(),
-            Self::MissingSnap => files(member, "snap").iter().for_each(|file| fs::remove_file(file).unwrap()),
+            Self::MissingSnap => {
+                files(member, "snap").iter().for_each(|file| fs::remove_file(file).unwrap())
+            }
         }
     }
 }
@@ -218,7 +237,8 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
 
     // The WAL of a young member has every write, and so hides any damage of its database.
     for is_young in [false, true] {
-        let flags = ["--snapshot-count=40", "--backend-batch-limit=3", "--backend-batch-interval=1h"];
+        let flags =
+            ["--snapshot-count=40", "--backend-batch-limit=3", "--backend-batch-interval=1h"];
         let mut cluster = Cluster::start_with(minor, 1, &flags);
         if !is_young {
             age(&mut cluster);
@@ -228,9 +248,13 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
         let recording = Recording::take(&mut cluster, is_young && dice.one_in(2), &mut dice);
         let mut cases = vec![vec![Damage::OlderDatabase]];
         for _ in 0..count {
-            let first =
-                if dice.one_in(3) { Damage::LostPageWrite } else { *dice.pick(&Damage::ALL).unwrap() };
-            let second = dice.pick(&Damage::ALL).copied().filter(|it| *it != first && !dice.one_in(3));
+            let first = if dice.one_in(3) {
+                Damage::LostPageWrite
+            } else {
+                *dice.pick(&Damage::ALL).unwrap()
+            };
+            let second =
+                dice.pick(&Damage::ALL).copied().filter(|it| *it != first && !dice.one_in(3));
             cases.push([Some(first), second].into_iter().flatten().collect());
         }
 
@@ -244,7 +268,8 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
 
             let (output, snapshot) = salvage(&cluster, "./etcd");
             let report = said(&output);
-            let case = format!("{minor}, young: {is_young}, {damages:?}, {}:\n{report}", output.status);
+            let case =
+                format!("{minor}, young: {is_young}, {damages:?}, {}:\n{report}", output.status);
             println!("{case}");
             serve(&mut cluster, &snapshot, &output);
 
@@ -252,7 +277,8 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
             if output.status.success() {
                 assert!(recording.is_whole(&found), "{case}");
             } else {
-                let is_harmless = |it: &Damage| matches!(it, Damage::OlderDatabase | Damage::MissingSnap);
+                let is_harmless =
+                    |it: &Damage| matches!(it, Damage::OlderDatabase | Damage::MissingSnap);
                 assert_eq!(output.status.code(), Some(1), "{case}");
                 assert!(!damages.iter().all(is_harmless), "{case}");
                 recording.check_report(&found, &report, &case);

@@ -73,7 +73,8 @@ async fn container_outlives_bad_flags_and_a_killed_backup() {
 
     let mut backup = start_backup(&cluster, &text, &pod);
     let children = format!("/proc/{0}/task/{0}/children", backup.pid().as_raw_nonzero());
-    let child = Pid::from_raw(fs::read_to_string(children).unwrap().trim().parse().unwrap()).unwrap();
+    let child =
+        Pid::from_raw(fs::read_to_string(children).unwrap().trim().parse().unwrap()).unwrap();
     kill_process(child, Signal::KILL).unwrap();
     until("it has started again", || backup.log().matches("uploads the log").count() > 1);
     put_and_wait(&cluster, &store, "afterwards").await;

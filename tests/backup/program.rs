@@ -62,7 +62,8 @@ pub struct Backup {
 impl Backup {
     /// Backs up a member to a store.
     pub fn start(cluster: &Cluster, member: usize, store: &str, flags: &[&str]) -> Self {
-        let log = cluster.directory().join(format!("backup-{member}-{:08x}.log", fastrand::u32(..)));
+        let log =
+            cluster.directory().join(format!("backup-{member}-{:08x}.log", fastrand::u32(..)));
         let mut command = command(&[]);
         command
             .args(["run", store, "--endpoint", &cluster.url(member), "--data-dir"])
@@ -123,7 +124,9 @@ pub fn objects(store: &Path) -> Vec<(PathBuf, Object)> {
             let path = entry.path();
             if path.is_dir() {
                 directories.push(path);
-            } else if let Some(object) = Object::parse(path.strip_prefix(store).unwrap().to_str().unwrap()) {
+            } else if let Some(object) =
+                Object::parse(path.strip_prefix(store).unwrap().to_str().unwrap())
+            {
                 found.push((path, object));
             }
         }

@@ -41,8 +41,9 @@ struct Links {
 
 impl Links {
     fn is_cut(&self, to: Ipv4Addr, head: &str) -> bool {
-        self.cut
-            .is_some_and(|(address, id)| to == address || head.contains(&format!("x-server-from: {id:x}\r")))
+        self.cut.is_some_and(|(address, id)| {
+            to == address || head.contains(&format!("x-server-from: {id:x}\r"))
+        })
     }
 }
 
@@ -65,7 +66,8 @@ impl Peers {
     pub fn cut_off(&self, member: Option<(Ipv4Addr, u64)>) {
         let mut links = self.links.lock().unwrap();
         links.cut = member;
-        for (_, _, connection) in links.open.iter().filter(|(to, head, _)| links.is_cut(*to, head)) {
+        for (_, _, connection) in links.open.iter().filter(|(to, head, _)| links.is_cut(*to, head))
+        {
             let _ = connection.shutdown(Shutdown::Both);
         }
     }

@@ -1,8 +1,8 @@
 //! Stores that earlier releases have written are recovered whole, and continued.
 //!
-//! Each archive in `stores/` has a plain and an encrypted store of one member, the key, that member's data directory, and
-//! what `etcdctl get` printed at the end. Never delete one. In `etcd-3.4`, a lease was granted just before the snapshot,
-//! whose own index omits that entry.
+//! Each archive in `stores/` has a plain and an encrypted store of one member, the key, that
+//! member's data directory, and what `etcdctl get` printed at the end. Never delete one. In
+//! `etcd-3.4`, a lease was granted just before the snapshot, whose own index omits that entry.
 
 use std::fs;
 use std::path::Path;
@@ -17,14 +17,23 @@ use super::exact::{put, recovered_revision, start_backup};
 use super::program::{command, count_fulls, succeed};
 
 /// Stores of a cluster that was rewound. The README in its folder describes them.
-const TIMELINES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/b04934c/timelines.tar.gz");
+const TIMELINES: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/b04934c/timelines.tar.gz");
 
 /// Stores with a snapshot file that `backup import` has put there.
-const IMPORTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/e4811943/imported.tar.gz");
+const IMPORTED: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/e4811943/imported.tar.gz");
 
 fn unpack(archive: &Path, directory: &Path) {
     assert!(
-        Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(directory).status().unwrap().success()
+        Command::new("tar")
+            .arg("-xzf")
+            .arg(archive)
+            .arg("-C")
+            .arg(directory)
+            .status()
+            .unwrap()
+            .success()
     );
 }
 
@@ -37,7 +46,11 @@ fn assert_contains(cluster: &Cluster, printed: &Path) {
     let keys = expected["kvs"].as_array().unwrap().iter().map(|kv| {
         (
             text(&kv["key"]),
-            (text(&kv["value"]), kv["lease"].as_i64().unwrap_or(0), kv["mod_revision"].as_i64().unwrap()),
+            (
+                text(&kv["value"]),
+                kv["lease"].as_i64().unwrap_or(0),
+                kv["mod_revision"].as_i64().unwrap(),
+            ),
         )
     });
     assert_eq!((found.keys, found.leases.len(), found.users.len()), (keys.collect(), 1, 1));
@@ -46,20 +59,24 @@ fn assert_contains(cluster: &Cluster, printed: &Path) {
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
 fn stores_of_earlier_releases_are_recovered_and_continued() {
-    let archives = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/backup/stores")).unwrap();
+    let archives =
+        fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/backup/stores")).unwrap();
     let archives: Vec<_> = archives.map(|entry| entry.unwrap().path()).collect();
     assert!(!archives.is_empty());
 
-    for (archive, name) in archives.iter().flat_map(|archive| [(archive, "plain"), (archive, "encrypted")]) {
+    for (archive, name) in
+        archives.iter().flat_map(|archive| [(archive, "plain"), (archive, "encrypted")])
+    {
         let mut cluster = Cluster::start("3.5", 1);
         let directory = cluster.directory().to_owned();
         unpack(archive, &directory);
-        let [store, key, data] =
-            [name, "key", "recovered"].map(|name| directory.join(name).to_str().unwrap().to_owned());
+        let [store, key, data] = [name, "key", "recovered"]
+            .map(|name| directory.join(name).to_str().unwrap().to_owned());
         let flags = if name == "plain" { vec![] } else { vec!["--encryption-key", &key] };
         let said = succeed(
             &cluster,
-            &[&["verify", &store, "--scratch-dir", directory.to_str().unwrap()], &flags[..]].concat(),
+            &[&["verify", &store, "--scratch-dir", directory.to_str().unwrap()], &flags[..]]
+                .concat(),
         );
         assert!(said.contains("had the cluster's hash"), "{said}");
         succeed(&cluster, &[&["restore", &store, &data, "--keep-revisions"], &flags[..]].concat());
@@ -72,7 +89,8 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
 
         cluster.recover_in_place(&directory.join("data"));
         cluster.until_writable();
-        let backup = start_backup(&cluster, &store, &[&flags[..], &["--full-every=876000h"]].concat());
+        let backup =
+            start_backup(&cluster, &store, &[&flags[..], &["--full-every=876000h"]].concat());
         let last = put(&cluster);
         backup.stop();
         assert_eq!(recovered_revision(&cluster, &store, &flags), last);
@@ -90,13 +108,16 @@ fn timelines_of_b04934c_are_recovered_and_continued() {
         let path = |name: &str| directory.join(name).to_str().unwrap().to_owned();
         let (store, key) = (path(name), path("key"));
         let flags = if name == "plain" { vec![] } else { vec!["--encryption-key", &key] };
-        let run = |cluster: &Cluster, arguments: &[&str]| succeed(cluster, &[arguments, &flags].concat());
-        let listed: Value = serde_json::from_str(&run(&cluster, &["list", &store, "--output=json"])).unwrap();
+        let run =
+            |cluster: &Cluster, arguments: &[&str]| succeed(cluster, &[arguments, &flags].concat());
+        let listed: Value =
+            serde_json::from_str(&run(&cluster, &["list", &store, "--output=json"])).unwrap();
         assert_eq!(listed["timelines"].as_array().unwrap().len(), 2, "{listed}");
         let id = listed["timelines"][0]["cluster"].as_str().unwrap();
         for timeline in ["1", "2"] {
             let chosen = [&store, "--cluster", id, "--timeline", timeline];
-            let said = run(&cluster, &[&["verify"], &chosen[..], &["--scratch-dir", &path(".")]].concat());
+            let said =
+                run(&cluster, &[&["verify"], &chosen[..], &["--scratch-dir", &path(".")]].concat());
             assert!(said.contains("had the cluster's hash"), "{said}");
 
             let data = path(&format!("recovered-{timeline}"));
@@ -109,12 +130,19 @@ fn timelines_of_b04934c_are_recovered_and_continued() {
         cluster.until_writable();
         let fulls = count_fulls(Path::new(&store));
         // The snapshots grow older, and must be neither renewed nor deleted for that.
-        let backup =
-            start_backup(&cluster, &store, &[&flags[..], &["--full-every=876000h", "--keep-all"]].concat());
+        let backup = start_backup(
+            &cluster,
+            &store,
+            &[&flags[..], &["--full-every=876000h", "--keep-all"]].concat(),
+        );
         let last = put(&cluster);
         backup.stop();
         assert_eq!(recovered_revision(&cluster, &store, &flags), last);
-        assert_eq!(count_fulls(Path::new(&store)), fulls, "the WAL goes on without another snapshot");
+        assert_eq!(
+            count_fulls(Path::new(&store)),
+            fulls,
+            "the WAL goes on without another snapshot"
+        );
     }
 }
 
@@ -130,7 +158,10 @@ fn snapshot_that_e4811943_imported_is_recovered() {
         let flags = if name == "plain" { vec![] } else { vec!["--encryption-key", &key] };
         let run = |arguments: &[&str]| succeed(&cluster, &[arguments, &flags].concat());
         let said = run(&["verify", &store, "--scratch-dir", &path(".")]);
-        assert!(said.contains("Cluster 7c043be256543e24: restored the imported snapshot"), "{said}");
+        assert!(
+            said.contains("Cluster 7c043be256543e24: restored the imported snapshot"),
+            "{said}"
+        );
 
         run(&["restore", &store, &data, "--cluster=7c043be256543e24", "--keep-revisions"]);
         cluster.replace_by(Path::new(&data));
@@ -148,11 +179,13 @@ fn json_keys_of_backup_commands_stay() {
     assert!(!lines.is_empty());
 
     for line in lines {
-        let (paths, arguments): (Vec<_>, Vec<_>) = line.split(' ').partition(|word| word.starts_with('.'));
+        let (paths, arguments): (Vec<_>, Vec<_>) =
+            line.split(' ').partition(|word| word.starts_with('.'));
         let mut backup = command(&[&etcd("3.5"), &etcd("3.6")]);
         backup.current_dir(&directory).args(&arguments).args(["./plain", "--output=json"]);
         let output = backup.output().unwrap();
-        let printed: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        let printed: Value =
+            serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
 
         for path in paths {
             let pointer = path.replace('.', "/").replace('*', "0");

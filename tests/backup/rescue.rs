@@ -41,7 +41,9 @@ fn folder_or_other_file_leads_to_the_database() {
     assert_fails(&alone(directory, "top volume --kubeconfig kubeconfig"), "write ./volume");
     for (kind, what) in [("wal", "a member's WAL"), ("snap", "a member's .snap file")] {
         let files = fs::read_dir(directory.join("volume/data/member").join(kind)).unwrap();
-        let file = files.map(|it| it.unwrap().path()).find(|it| it.extension().is_some_and(|it| it == kind));
+        let file = files
+            .map(|it| it.unwrap().path())
+            .find(|it| it.extension().is_some_and(|it| it == kind));
         let output = alone(directory, &format!("backup get {}", file.unwrap().display()));
         assert_fails(&output, what);
         assert_eq!(get(directory, said(&output).split_whitespace().last().unwrap()), expected);
@@ -50,7 +52,10 @@ fn folder_or_other_file_leads_to_the_database() {
     for line in ["top -", "backup get -", "backup salvage - new.db"] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
         command.current_dir(directory).args(line.split(' ')).stdin(Stdio::piped());
-        assert_fails(&command.output().unwrap(), "is no regular file: save the snapshot to one first");
+        assert_fails(
+            &command.output().unwrap(),
+            "is no regular file: save the snapshot to one first",
+        );
     }
 }
 
@@ -68,7 +73,10 @@ fn snapshot_from_after_the_deletion_names_the_revision() {
         let (expected, revision) = (contents(&mut client), delete(&mut client, b"/k/", b"/k0"));
         save(&cluster, "late.db");
         let undo = |flags: &str| {
-            alone(directory, &format!("backup undo late.db -y --endpoints {} {flags}", cluster.url(0)))
+            alone(
+                directory,
+                &format!("backup undo late.db -y --endpoints {} {flags}", cluster.url(0)),
+            )
         };
         let (what, flag) = (
             format!("40 keys were deleted at revision {revision}"),
@@ -99,7 +107,11 @@ fn deletion_before_the_snapshot_is_named_next_to_another_control_plane() {
     for prefix in ["a", "b"] {
         let metadata = json!({"name": "db", "namespace": "shop", "uid": prefix});
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
-        put(&mut client, format!("/{prefix}/secrets/shop/db").as_bytes(), secret.to_string().as_bytes());
+        put(
+            &mut client,
+            format!("/{prefix}/secrets/shop/db").as_bytes(),
+            secret.to_string().as_bytes(),
+        );
     }
 
     let revision = delete(&mut client, b"/a/secrets/shop/db", b"");
@@ -141,7 +153,8 @@ fn undo_into_a_full_database_says_how_to_make_room() {
     let filler = json!({"key": "eA==", "value": "eHh4".repeat(20_000)});
     assert!((0..10_000).any(|_| client.ask("/v3/kv/put", &filler).is_err()));
     delete(&mut client, b"x", b"");
-    let undo = || alone(directory, &format!("backup undo file.db -y --endpoints {}", cluster.url(0)));
+    let undo =
+        || alone(directory, &format!("backup undo file.db -y --endpoints {}", cluster.url(0)));
     let advice = said(&undo());
 
     let commands = advice.split_once("run etcdctl ").unwrap().1.split_once(". If").unwrap().0;
@@ -167,13 +180,18 @@ fn zeroed_middle_of_a_value_is_noticed_and_not_written() {
 
     let mut file = fs::read(save(&cluster, "file.db")).unwrap();
     file.truncate(file.len() - 32);
-    file.chunks_mut(PAGE).filter(|page| page.iter().all(|byte| *byte == b'x')).for_each(|page| page.fill(0));
+    file.chunks_mut(PAGE)
+        .filter(|page| page.iter().all(|byte| *byte == b'x'))
+        .for_each(|page| page.fill(0));
     fs::write(directory.join("db"), file).unwrap();
     delete(&mut client, b"/large", b"");
 
     for line in ["backup get ./db", "backup diff ./db file.db", "backup diff file.db ./db"] {
         let said = said(&alone(directory, line));
-        assert!(said.contains("the value of /large in ./db has a block of zeros"), "{line}: {said}");
+        assert!(
+            said.contains("the value of /large in ./db has a block of zeros"),
+            "{line}: {said}"
+        );
     }
 
     let undo = || alone(directory, &format!("backup undo ./db -y --endpoints {}", cluster.url(0)));

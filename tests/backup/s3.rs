@@ -50,13 +50,15 @@ pub struct S3 {
 impl S3 {
     pub fn start(mode: Mode) -> Self {
         let (server, credentials) = Server::start_s3();
-        let shared = Arc::new(Mutex::new(Shared { mode, requests: Vec::new(), has_conflicted: false }));
+        let shared =
+            Arc::new(Mutex::new(Shared { mode, requests: Vec::new(), has_conflicted: false }));
         let (address, of_proxy) = (server.address, shared.clone());
-        let proxy =
-            Listener::start((address.ip(), 9001).into(), move |client| serve(client, address, &of_proxy));
+        let proxy = Listener::start((address.ip(), 9001).into(), move |client| {
+            serve(client, address, &of_proxy)
+        });
         let url = format!("http://{}", proxy.address);
-        let flags =
-            ["--credentials", credentials.to_str().unwrap(), "--endpoint-url", &url].map(str::to_owned);
+        let flags = ["--credentials", credentials.to_str().unwrap(), "--endpoint-url", &url]
+            .map(str::to_owned);
         Self { shared, flags, _proxy: proxy, server }
     }
 
@@ -82,11 +84,16 @@ impl S3 {
 }
 
 /// Returns the mode, and the error that it answers a request with.
-fn decide(shared: &Mutex<Shared>, line: &str, headers: &str) -> (Mode, Option<(&'static str, &'static str)>) {
+fn decide(
+    shared: &Mutex<Shared>,
+    line: &str,
+    headers: &str,
+) -> (Mode, Option<(&'static str, &'static str)>) {
     let mut shared = shared.lock().unwrap();
     shared.requests.push(line.to_owned());
     let (is_conditional, is_put) = (headers.contains("if-none-match:"), line.starts_with("PUT"));
-    let deletes = line.contains("?delete") || (line.starts_with("DELETE") && !line.contains("uploadId"));
+    let deletes =
+        line.contains("?delete") || (line.starts_with("DELETE") && !line.contains("uploadId"));
     let error = match shared.mode {
         Mode::Down => Some(("503 Service Unavailable", "ServiceUnavailable")),
         Mode::Conflicts if is_conditional => {
@@ -96,7 +103,9 @@ fn decide(shared: &Mutex<Shared>, line: &str, headers: &str) -> (Mode, Option<(&
         Mode::NoConditions if is_conditional => Some(("501 Not Implemented", "NotImplemented")),
         Mode::AppendOnly if deletes => Some(("403 Forbidden", "AccessDenied")),
         Mode::ObjectLock
-            if is_put && !headers.contains("x-amz-checksum-") && !headers.contains("content-md5") =>
+            if is_put
+                && !headers.contains("x-amz-checksum-")
+                && !headers.contains("content-md5") =>
         {
             Some(("400 Bad Request", "InvalidRequest"))
         }
@@ -110,7 +119,8 @@ fn serve(mut client: TcpStream, server: SocketAddr, shared: &Mutex<Shared>) -> i
     let lower = headers.to_lowercase();
     let (mode, error) = decide(shared, &line, &lower);
     if let Some((status, code)) = error {
-        let length = lower.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        let length =
+            lower.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         io::copy(&mut (&client).take(length.unwrap_or(0)), &mut io::sink())?;
         let body = format!("<Error><Code>{code}</Code></Error>");
         return write!(

@@ -17,8 +17,10 @@ pub fn fill(cluster: &Cluster, megabytes: usize) {
     let mut value = vec![0; 1_000_000];
     for number in 0..megabytes {
         fastrand::fill(&mut value);
-        let put =
-            json!({"key": STANDARD.encode(format!("large-{number}")), "value": STANDARD.encode(&value)});
+        let put = json!({
+            "key": STANDARD.encode(format!("large-{number}")),
+            "value": STANDARD.encode(&value)
+        });
         until("the value is written", || cluster.ask(0, "/v3/kv/put", &put).is_some());
     }
 }

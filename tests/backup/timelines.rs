@@ -31,16 +31,19 @@ fn later(seconds: u64) -> Timestamp {
 async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
     let mut cluster = Cluster::start("3.5", 1);
     let (store, text) = store_in(&cluster);
-    let backup = start_backup(&cluster, &text, &["--full-every", "3s", "--keep", "2", "--keep-log", "1h"]);
+    let backup =
+        start_backup(&cluster, &text, &["--full-every", "3s", "--keep", "2", "--keep-log", "1h"]);
     let saved = cluster.directory().join("saved.db");
     etcdctl(&cluster, &["snapshot", "save", saved.to_str().unwrap()]);
     (0..100).for_each(|number| bad_luck::put(&cluster, &format!("abandoned-{number}")));
     put_and_wait(&cluster, &store, "abandoned").await;
-    let (abandoned, before) = (cluster.sample(0).await, cluster.endpoint(0).status().await.unwrap());
+    let (abandoned, before) =
+        (cluster.sample(0).await, cluster.endpoint(0).status().await.unwrap());
     cluster.rewind(&saved);
     bad_luck::put(&cluster, "first");
-    let newest =
-        |cluster: &Cluster| list(cluster, &text)["timelines"][1]["snapshots"].as_array().map_or(0, Vec::len);
+    let newest = |cluster: &Cluster| {
+        list(cluster, &text)["timelines"][1]["snapshots"].as_array().map_or(0, Vec::len)
+    };
     until("the new timeline has a snapshot", || newest(&cluster) > 0);
     (0..200).for_each(|number| bad_luck::put(&cluster, &format!("new-{number}")));
     until("it has another one", || newest(&cluster) > 1);
@@ -66,7 +69,8 @@ async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
     assert!(!get(&cluster, "abandoned-0"));
 }
 
-/// The rewound cluster has the same id, and passes its former index before the backup looks at it again.
+/// The rewound cluster has the same id, and passes its former index before the backup looks at it
+/// again.
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
 fn rewind_right_after_the_attach_starts_a_timeline() {
@@ -81,7 +85,9 @@ fn rewind_right_after_the_attach_starts_a_timeline() {
     (0..50).for_each(|number| bad_luck::put(&cluster, &format!("new-{number}")));
     kill_process(backup.pid(), Signal::CONT).unwrap();
     until("there is another timeline", || {
-        list(&cluster, &text)["timelines"][1]["snapshots"].as_array().is_some_and(|all| !all.is_empty())
+        list(&cluster, &text)["timelines"][1]["snapshots"]
+            .as_array()
+            .is_some_and(|all| !all.is_empty())
     });
     backup.stop();
 
@@ -162,14 +168,17 @@ fn time_without_a_quorum_is_refused_and_its_indices_work() {
     backup.stop();
 
     let error = export(&cluster, &text, &["--at", &time.to_string()]).unwrap_err();
-    let (_, after) = error.split_once("at the end, with --before ").unwrap_or_else(|| panic!("{error}"));
+    let (_, after) =
+        error.split_once("at the end, with --before ").unwrap_or_else(|| panic!("{error}"));
     let after = after.split('.').next().unwrap();
     assert_eq!(recovered_revision(&cluster, &text, &["--before", after]), acknowledged);
     let offers = |period: &Value| {
         period["from"].as_str() <= Some(&time.to_string())
             && period["until"].as_str() >= Some(&time.to_string())
     };
-    assert!(!list(&cluster, &text)["timelines"][0]["periods"].as_array().unwrap().iter().any(offers));
+    assert!(
+        !list(&cluster, &text)["timelines"][0]["periods"].as_array().unwrap().iter().any(offers)
+    );
     let around = succeed(&cluster, &["log", &text, "--around", &time.to_string(), "--within=1s"]);
     assert!(around.contains("put key"), "{around}");
     assert!(around.contains("between"), "{around}");
@@ -184,10 +193,17 @@ async fn second_recovery_asks_which_cluster_and_raises_the_revision() {
     let incident = Timestamp::now().to_string();
     (0..20).for_each(|number| bad_luck::put(&cluster, &format!("old-{number}")));
     put_and_wait(&cluster, &store, "old").await;
-    let original = format!("{:x}", cluster.endpoint(0).status().await.unwrap().header.unwrap().cluster_id);
+    let original =
+        format!("{:x}", cluster.endpoint(0).status().await.unwrap().header.unwrap().cluster_id);
     let (data, peer) = (cluster.directory().join("recovered"), cluster.peer_url(0));
-    let restore =
-        ["restore", &text, data.to_str().unwrap(), "--name=m0", "--initial-advertise-peer-urls", &peer];
+    let restore = [
+        "restore",
+        &text,
+        data.to_str().unwrap(),
+        "--name=m0",
+        "--initial-advertise-peer-urls",
+        &peer,
+    ];
     succeed(&cluster, &[&restore[..], &["--before=20"]].concat());
     // The backup runs on, and needn't wait for the former cluster.
     cluster.recover_in_place(&data);
@@ -198,7 +214,8 @@ async fn second_recovery_asks_which_cluster_and_raises_the_revision() {
     let error = fail(&cluster, &[&restore[..], &["--before=15"]].concat());
     assert!(error.contains(&format!("--cluster {original}")), "{error}");
     assert!(succeed(&cluster, &["log", &text, "--around", &incident]).contains("put old-3"));
-    let said = succeed(&cluster, &[&restore[..], &["--before=15", "--cluster", &original]].concat());
+    let said =
+        succeed(&cluster, &[&restore[..], &["--before=15", "--cluster", &original]].concat());
     assert!(
         said.contains(&format!(
             "cluster  {original}, timeline 1 (not the newest in the store)\n  index    14\n  time"
@@ -208,7 +225,10 @@ async fn second_recovery_asks_which_cluster_and_raises_the_revision() {
     cluster.recover_in_place(&data);
     let revision = Client::new(cluster.client(0)).read().revision;
     assert!(revision > seen, "{seen}, {revision}: {said}");
-    assert!(said.contains(&format!("starts at revision {revision}.")), "{seen}, {revision}: {said}");
+    assert!(
+        said.contains(&format!("starts at revision {revision}.")),
+        "{seen}, {revision}: {said}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,7 +241,8 @@ async fn damaged_snapshot_falls_back_and_fails_verify() {
     succeed(&cluster, &["now", &text]);
     let last = put(&cluster);
     backup.stop();
-    let newest = store.join(list(&cluster, &text)["timelines"][0]["snapshots"][1]["name"].as_str().unwrap());
+    let newest =
+        store.join(list(&cluster, &text)["timelines"][0]["snapshots"][1]["name"].as_str().unwrap());
     let planned = succeed(&cluster, &["export", &text, "unused.db", "--dry-run"]);
     assert!(planned.contains(newest.file_name().unwrap().to_str().unwrap()), "{planned}");
     assert!(planned.contains("fallback"), "{planned}");
@@ -243,7 +264,8 @@ async fn running_backup_repairs_a_lost_part_with_a_snapshot() {
     let backup = start_backup(&cluster, &text, &[]);
     put_and_wait(&cluster, &store, "lost").await;
 
-    let parts = objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
+    let parts =
+        objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
     let parts: Vec<_> = parts.collect();
     put_and_wait(&cluster, &store, "later").await;
     for (path, _) in parts {
@@ -264,7 +286,8 @@ async fn verify_reads_old_parts_compares_hashes_and_checks_the_age() {
     let backup = Backup::start(&cluster, 0, &text, &["--hash-every", "1s"]);
     put_and_wait(&cluster, &store, "first").await;
     let hashed = put(&cluster);
-    let files = || walkdir::WalkDir::new(&store).into_iter().flatten().map(walkdir::DirEntry::into_path);
+    let files =
+        || walkdir::WalkDir::new(&store).into_iter().flatten().map(walkdir::DirEntry::into_path);
     let hash = || {
         files().find(|path| {
             path.parent().unwrap().ends_with("hash")
@@ -292,15 +315,20 @@ async fn verify_reads_old_parts_compares_hashes_and_checks_the_age() {
     let right = hash().unwrap();
     let wrong = format!("{}-7", right.to_str().unwrap().rsplit_once('-').unwrap().0);
     fs::rename(&right, &wrong).unwrap();
-    assert!(fail(&cluster, &verify).contains(&format!("differs from the cluster: at revision {hashed}")));
+    assert!(
+        fail(&cluster, &verify)
+            .contains(&format!("differs from the cluster: at revision {hashed}"))
+    );
     fs::rename(wrong, right).unwrap();
-    let parts = objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
+    let parts =
+        objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
     fs::write(parts.map(|(path, _)| path).min().unwrap(), "").unwrap();
     assert!(fail(&cluster, &verify).contains("is damaged"));
     succeed(&cluster, &with(&["--newest"]));
 }
 
-/// After `--force-new-cluster`, entries that were never uploaded are replaced, and their hash would make `verify` fail.
+/// After `--force-new-cluster`, entries that were never uploaded are replaced, and their hash would
+/// make `verify` fail.
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
 fn hash_is_stored_after_its_entries() {
@@ -314,13 +342,17 @@ fn hash_is_stored_after_its_entries() {
             && entry.file_name().to_str().unwrap().contains(&format!("-{revision}-"))
     };
 
-    until("the keys are hashed", || walkdir::WalkDir::new(&store).into_iter().flatten().any(is_hash));
-    let has_entry = |(_, object): &(_, Object)| matches!(object, Object::Part(_, part) if part.last >= index);
+    until("the keys are hashed", || {
+        walkdir::WalkDir::new(&store).into_iter().flatten().any(is_hash)
+    });
+    let has_entry =
+        |(_, object): &(_, Object)| matches!(object, Object::Part(_, part) if part.last >= index);
     assert!(objects(&store).iter().any(has_entry));
 }
 
-/// Lets the first member go on alone, while its backup is paused and another one uploads what the others accept.
-/// Returns the stopped backup, the other one's parts in their order, and the last revision of the others.
+/// Lets the first member go on alone, while its backup is paused and another one uploads what the
+/// others accept. Returns the stopped backup, the other one's parts in their order, and the last
+/// revision of the others.
 fn force_one_member(cluster: &mut Cluster, text: &str) -> (Backup, Vec<PathBuf>, i64) {
     let store = PathBuf::from(text);
     let first = start_backup(cluster, text, &[]);
@@ -328,7 +360,8 @@ fn force_one_member(cluster: &mut Cluster, text: &str) -> (Backup, Vec<PathBuf>,
     let earlier = objects(&store);
     let second = Backup::start(cluster, 1, text, &[]);
     let put_and_upload = |client: &mut Client| {
-        let revision = number(&client.insist("/v3/kv/put", &json!({"key": "a2V5"}))["header"]["revision"]);
+        let revision =
+            number(&client.insist("/v3/kv/put", &json!({"key": "a2V5"}))["header"]["revision"]);
         client.insist("/v3/kv/range", &json!({"key": "a2V5"}));
         let index = number(&client.status()["raftAppliedIndex"]);
         until("the write is in the store", || last_entry(&store) >= index);
@@ -349,8 +382,10 @@ fn force_one_member(cluster: &mut Cluster, text: &str) -> (Backup, Vec<PathBuf>,
     cluster.reconnect();
     cluster.until_writable();
 
-    let is_new = |found: &(PathBuf, Object)| matches!(found.1, Object::Part(..)) && !earlier.contains(found);
-    let mut parts: Vec<PathBuf> = objects(&store).into_iter().filter(is_new).map(|(path, _)| path).collect();
+    let is_new =
+        |found: &(PathBuf, Object)| matches!(found.1, Object::Part(..)) && !earlier.contains(found);
+    let mut parts: Vec<PathBuf> =
+        objects(&store).into_iter().filter(is_new).map(|(path, _)| path).collect();
     parts.sort();
     (first, parts, revision)
 }

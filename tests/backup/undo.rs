@@ -27,8 +27,8 @@ fn key(number: usize) -> Vec<u8> {
 }
 
 pub fn put(client: &mut Client, key: &[u8], value: &[u8]) -> i64 {
-    let answer =
-        client.ask("/v3/kv/put", &json!({"key": STANDARD.encode(key), "value": STANDARD.encode(value)}));
+    let answer = client
+        .ask("/v3/kv/put", &json!({"key": STANDARD.encode(key), "value": STANDARD.encode(value)}));
     number(&answer.unwrap()["header"]["revision"])
 }
 
@@ -74,7 +74,8 @@ pub fn run(cluster: &Cluster, arguments: &[&str]) -> Output {
 
 #[track_caller]
 pub fn items(output: &Output) -> Vec<Value> {
-    let parsed: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    let parsed: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     parsed["keys"].as_array().unwrap().clone()
 }
 
@@ -86,8 +87,10 @@ pub fn assert_fails(output: &Output, words: &str) {
 
 /// Does one random thing, and records its effect. Returns the revision.
 pub fn act(client: &mut Client, dice: &mut Dice, pairs: &mut Pairs) -> i64 {
-    let (key, value) =
-        (key(dice.below(60)), vec![u8::try_from(dice.below(3)).unwrap(); [0, 7, 9000][dice.below(3)]]);
+    let (key, value) = (
+        key(dice.below(60)),
+        vec![u8::try_from(dice.below(3)).unwrap(); [0, 7, 9000][dice.below(3)]],
+    );
     match dice.below(20) {
         0 => {
             pairs.retain(|key, _| !key.starts_with(b"/b/"));
@@ -95,14 +98,22 @@ pub fn act(client: &mut Client, dice: &mut Dice, pairs: &mut Pairs) -> i64 {
         }
         1 => {
             let lease = client.ask("/v3/lease/grant", &json!({"TTL": 600})).unwrap()["ID"].take();
-            client.ask("/v3/kv/put", &json!({"key": STANDARD.encode(&key), "lease": lease})).unwrap();
+            client
+                .ask("/v3/kv/put", &json!({"key": STANDARD.encode(&key), "lease": lease}))
+                .unwrap();
             pairs.remove(&key);
-            number(&client.ask("/v3/lease/revoke", &json!({"ID": lease})).unwrap()["header"]["revision"])
+            number(
+                &client.ask("/v3/lease/revoke", &json!({"ID": lease})).unwrap()["header"]["revision"],
+            )
         }
         2 => {
             let never = json!({"key": "eA==", "target": "VERSION", "version": 99});
-            let txn = json!({"compare": [never], "success": [{"request_delete_range": {"key": STANDARD.encode(&key)}}]});
-            let revision: i64 = number(&client.ask("/v3/kv/txn", &txn).unwrap()["header"]["revision"]);
+            let txn = json!({
+                "compare": [never],
+                "success": [{"request_delete_range": {"key": STANDARD.encode(&key)}}]
+            });
+            let revision: i64 =
+                number(&client.ask("/v3/kv/txn", &txn).unwrap()["header"]["revision"]);
             // It fails if the last one had the same revision.
             let _ = client.ask("/v3/kv/compaction", &json!({"revision": revision}));
             revision
@@ -142,12 +153,16 @@ fn diff_equals_the_difference_of_the_clients_records() {
             let [(from, before), (to, after)] =
                 [from, to].map(|steps| &records[steps.start + dice.below(steps.len())]);
             let prefix = ["/", "/a/", "/b/"][dice.below(3)];
-            let all = before.keys().chain(after.keys()).filter(|key| key.starts_with(prefix.as_bytes()));
-            let expected = all.map(|key| (key.clone(), [before, after].map(|pairs| pairs.get(key).cloned())));
+            let all =
+                before.keys().chain(after.keys()).filter(|key| key.starts_with(prefix.as_bytes()));
+            let expected =
+                all.map(|key| (key.clone(), [before, after].map(|pairs| pairs.get(key).cloned())));
             let expected: BTreeMap<_, _> = expected.filter(|(_, [old, new])| old != new).collect();
             let (from, to) = (format!("revision:{from}"), format!("revision:{to}"));
-            let output =
-                run(&cluster, &["diff", &text, "--from", &from, "--to", &to, "--values", "--output=json"]);
+            let output = run(
+                &cluster,
+                &["diff", &text, "--from", &from, "--to", &to, "--values", "--output=json"],
+            );
             let found = items(&output).into_iter().map(|it| {
                 (
                     bytes(&it["keyBase64"]),
@@ -155,8 +170,13 @@ fn diff_equals_the_difference_of_the_clients_records() {
                 )
             });
 
-            let found: BTreeMap<_, _> = found.filter(|(key, _)| key.starts_with(prefix.as_bytes())).collect();
-            assert!(found == expected, "{minor}, {from} to {to}: {:?}", (found.keys(), expected.keys()));
+            let found: BTreeMap<_, _> =
+                found.filter(|(key, _)| key.starts_with(prefix.as_bytes())).collect();
+            assert!(
+                found == expected,
+                "{minor}, {from} to {to}: {:?}",
+                (found.keys(), expected.keys())
+            );
             if from != to {
                 assert_fails(
                     &run(&cluster, &["diff", &text, "--from", &to, "--to", &from]),
@@ -167,7 +187,10 @@ fn diff_equals_the_difference_of_the_clients_records() {
 
         let newest = items(&run(&cluster, &["get", &text, "--values", "--output=json"]));
         assert!(
-            newest.iter().map(|it| (bytes(&it["keyBase64"]), bytes(&it["valueBase64"]))).eq(pairs.clone())
+            newest
+                .iter()
+                .map(|it| (bytes(&it["keyBase64"]), bytes(&it["valueBase64"])))
+                .eq(pairs.clone())
         );
 
         let table = String::from_utf8(run(&cluster, &["get", &text]).stdout).unwrap();
@@ -183,8 +206,10 @@ fn undo_beside_a_writer_never_overwrites_it() {
     let (cluster, mut dice) = (Cluster::start("3.6", 1), Dice(seed()));
     let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
     let _backup = start_backup(&cluster, &text, &[]);
-    let from =
-        format!("revision:{}", (0..KEYS).map(|number| put(&mut client, &key(number), b"old")).max().unwrap());
+    let from = format!(
+        "revision:{}",
+        (0..KEYS).map(|number| put(&mut client, &key(number), b"old")).max().unwrap()
+    );
     (0..KEYS).step_by(2).for_each(|number| _ = put(&mut client, &key(number), b"wrong"));
     let to = format!("revision:{}", delete(&mut client, b"/a/", b"/b0"));
     upload(&mut client, &store);
@@ -211,7 +236,8 @@ fn undo_beside_a_writer_never_overwrites_it() {
         let first = json!({"key": STANDARD.encode(key(0))});
         let (is_over, cluster, undo) = (&is_over, &cluster, &undo);
         threads.spawn(move || {
-            let mut interrupted = program(cluster, undo).stdout(std::process::Stdio::null()).spawn().unwrap();
+            let mut interrupted =
+                program(cluster, undo).stdout(std::process::Stdio::null()).spawn().unwrap();
             until("it writes", || watcher.insist("/v3/kv/range", &first)["count"] == "1");
             kill_process(Pid::from_child(&interrupted), Signal::INT).unwrap();
             interrupted.wait().unwrap();
@@ -246,7 +272,11 @@ fn undo_beside_a_writer_never_overwrites_it() {
     let again = items(&run(&cluster, &undo));
     assert!(again.iter().all(|it| it["written"] == false), "{again:?}");
     for item in again {
-        assert_eq!(item["action"] == "conflict", expected[&bytes(&item["keyBase64"])] == b"newer", "{item}");
+        assert_eq!(
+            item["action"] == "conflict",
+            expected[&bytes(&item["keyBase64"])] == b"newer",
+            "{item}"
+        );
     }
 }
 
@@ -256,13 +286,19 @@ fn undo_asks_saves_and_refuses_another_cluster() {
     let (cluster, other) = (Cluster::start("3.5", 1), Cluster::start("3.5", 1));
     let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
     let _backup = start_backup(&cluster, &text, &[]);
-    let from = format!("revision:{}", [b"changed", b"deleted"].map(|key| put(&mut client, key, b"\0old"))[1]);
+    let from = format!(
+        "revision:{}",
+        [b"changed", b"deleted"].map(|key| put(&mut client, key, b"\0old"))[1]
+    );
     put(&mut client, b"changed", b"wrong");
     put(&mut client, b"created", b"wrong");
     let to = format!("revision:{}", delete(&mut client, b"deleted", b""));
     put(&mut client, b"later", b"right");
     upload(&mut client, &store);
-    assert_eq!(run(&cluster, &["get", &text, "deleted", "--revision", &from[9..], "--raw"]).stdout, b"\0old");
+    assert_eq!(
+        run(&cluster, &["get", &text, "deleted", "--revision", &from[9..], "--raw"]).stdout,
+        b"\0old"
+    );
     assert_fails(&run(&cluster, &["get", &text, "deleted"]), "no such key");
     let user = format!("root:{PASSWORD}");
     etcdctl(&cluster, &["user", "add", &user]);
@@ -275,9 +311,18 @@ fn undo_asks_saves_and_refuses_another_cluster() {
     assert_fails(&undo(&other.url(0), &["--yes"]), "only to the cluster that was backed up");
     assert_fails(&undo(&url, &["--yes"]), "user name is empty (give a --user");
     assert_fails(&undo(&url, &["--user", &user]), "add --yes");
-    assert_fails(&undo(&url, &["--user", &user, "--yes", "--prefix", "dleted"]), "check the spelling");
-    assert_fails(&undo(&url, &["--user", &user, "--yes", "-n", "shop"]), "write --in-namespace shop");
-    assert_fails(&undo(&url, &["--user", &user, "--yes", "--kind", "secrt"]), "of the kind \"secrt\"");
+    assert_fails(
+        &undo(&url, &["--user", &user, "--yes", "--prefix", "dleted"]),
+        "check the spelling",
+    );
+    assert_fails(
+        &undo(&url, &["--user", &user, "--yes", "-n", "shop"]),
+        "write --in-namespace shop",
+    );
+    assert_fails(
+        &undo(&url, &["--user", &user, "--yes", "--kind", "secrt"]),
+        "of the kind \"secrt\"",
+    );
     let plan = String::from_utf8(undo(&url, &["--user", &user, "--dry-run"]).stdout).unwrap();
     assert!(plan.contains("restore  deleted\n"), "{plan}");
     assert!(plan.contains("left as they are: 3 keys"), "{plan}");
@@ -287,13 +332,19 @@ fn undo_asks_saves_and_refuses_another_cluster() {
     let (_, closed) = std::io::pipe().unwrap();
     assert!(program(&cluster, &unread).stdout(closed).status().unwrap().success());
     let values = |client: &mut Client| {
-        contents(client).into_values().map(|value| String::from_utf8(value).unwrap()).collect::<Vec<_>>()
+        contents(client)
+            .into_values()
+            .map(|value| String::from_utf8(value).unwrap())
+            .collect::<Vec<_>>()
     };
     assert_eq!(values(&mut client), ["wrong", "wrong", "\0old", "right"]);
     assert!(
-        undo(&url, &["--user", &user, "--yes", "--to", &to, "--changed", "--created", "--save", "saved"])
-            .status
-            .success()
+        undo(
+            &url,
+            &["--user", &user, "--yes", "--to", &to, "--changed", "--created", "--save", "saved"]
+        )
+        .status
+        .success()
     );
     assert_eq!(values(&mut client), ["\0old", "\0old", "right"]);
     let saved = fs::read_to_string(cluster.directory().join("saved")).unwrap();

@@ -1,4 +1,5 @@
-//! What `undo` learns from the history after its moment: the last values, and whether the cluster is the right one.
+//! What `undo` learns from the history after its moment: the last values, and whether the cluster
+//! is the right one.
 
 use serde_json::{Value, json};
 
@@ -10,7 +11,9 @@ use super::exact::start_backup;
 use super::files::save;
 use super::program::{Backup, count_fulls, until};
 use super::seed::seed;
-use super::undo::{Pairs, act, assert_fails, bytes, contents, delete, empty, items, put, run, upload};
+use super::undo::{
+    Pairs, act, assert_fails, bytes, contents, delete, empty, items, put, run, upload,
+};
 
 fn undo(cluster: &Cluster, line: &str) -> std::process::Output {
     let line = format!("undo {line} --endpoints {} --yes", cluster.url(0));
@@ -104,7 +107,8 @@ fn cluster_with_the_same_id_and_another_history_is_refused() {
     let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
     let blank = save(&cluster, "blank.db");
     let backup = start_backup(&cluster, &text, &[]);
-    let from = (0..20).map(|number| put(&mut client, &[b'p', number], b"production")).max().unwrap();
+    let from =
+        (0..20).map(|number| put(&mut client, &[b'p', number], b"production")).max().unwrap();
     upload(&mut client, &store);
     backup.stop();
     save(&cluster, "file.db");
@@ -159,7 +163,9 @@ fn wrong_lease_is_undone_and_a_large_value_stops_no_other() {
 
     save(&cluster, "file.db");
     let lease = client.ask("/v3/lease/grant", &json!({"TTL": 600})).unwrap()["ID"].take();
-    client.ask("/v3/kv/put", &json!({"key": "Yg==", "ignore_value": true, "lease": lease})).unwrap();
+    client
+        .ask("/v3/kv/put", &json!({"key": "Yg==", "ignore_value": true, "lease": lease}))
+        .unwrap();
     delete(&mut client, &large, b"");
     delete(&mut client, b"c", b"");
 
@@ -183,7 +189,14 @@ fn index_after_a_restore_is_that_of_the_running_cluster() {
     assert!(
         run(
             &cluster,
-            &["restore", &text, "new", "--name=m0", "--initial-advertise-peer-urls", &cluster.peer_url(0)]
+            &[
+                "restore",
+                &text,
+                "new",
+                "--name=m0",
+                "--initial-advertise-peer-urls",
+                &cluster.peer_url(0)
+            ]
         )
         .status
         .success()

@@ -24,9 +24,12 @@ fn druids_examples_are_accepted_unchanged() {
         object["metadata"]["namespace"] = json!("default");
         for stage in [Stage::Validate, Stage::Mutate] {
             let body = reviews::create(&object).to_string();
-            let outcome =
-                review(stage, body.as_bytes(), &Policy::new(&Settings::default(), Audited::Rejections))
-                    .expect("a review");
+            let outcome = review(
+                stage,
+                body.as_bytes(),
+                &Policy::new(&Settings::default(), Audited::Rejections),
+            )
+            .expect("a review");
             let answer: Value = serde_json::from_slice(&outcome.body).expect("JSON");
             let expected = json!({"uid": "705ab4f5-6393-11e8-b7cc-42010a800002", "allowed": true});
             assert_eq!(answer["response"], expected, "{}", file.display());
@@ -71,8 +74,8 @@ const ADDED: [&str; 33] = [
     "status.phase",
 ];
 
-/// Reasons for the differences, as `docs/rules/crd.md` names them: a keyword of the schema, the beginning of the
-/// path at which it differs, and the first cell of the row.
+/// Reasons for the differences, as `docs/rules/crd.md` names them: a keyword of the schema, the
+/// beginning of the path at which it differs, and the first cell of the row.
 const REASONS: [(&str, &str, &str); 14] = [
     ("required", "spec", "required fields"),
     ("default", "spec", "defaults"),
@@ -100,13 +103,20 @@ fn differences_from_druids_definition_are_documented() {
     let mut differences = Vec::new();
     let version = |definition: &Value| definition["spec"]["versions"][0].clone();
     let (druid, here) = (version(&druid), version(&here));
-    differ(&druid["schema"]["openAPIV3Schema"], &here["schema"]["openAPIV3Schema"], "", &mut differences);
+    differ(
+        &druid["schema"]["openAPIV3Schema"],
+        &here["schema"]["openAPIV3Schema"],
+        "",
+        &mut differences,
+    );
 
     assert_eq!(druid["subresources"], here["subresources"]);
     let mut used = std::collections::BTreeSet::new();
     for (path, keyword) in &differences {
-        let reason = REASONS.iter().position(|(name, begin, _)| name == keyword && path.starts_with(begin));
-        let reason = reason.unwrap_or_else(|| panic!("{path}: {keyword} differs, without a reason"));
+        let reason =
+            REASONS.iter().position(|(name, begin, _)| name == keyword && path.starts_with(begin));
+        let reason =
+            reason.unwrap_or_else(|| panic!("{path}: {keyword} differs, without a reason"));
         used.insert(reason);
         let row = format!("\n| {} |", REASONS[reason].2);
         assert!(documentation.contains(&row), "docs/rules/crd.md has no row{row}");
@@ -122,7 +132,8 @@ fn differences_from_druids_definition_are_documented() {
     assert_eq!(used.len(), REASONS.len(), "a reason for what doesn't differ: {used:?}");
 }
 
-/// Finds the paths and keywords that differ. Doesn't compare descriptions and CEL. A list without a type is atomic.
+/// Finds the paths and keywords that differ. Doesn't compare descriptions and CEL. A list without a
+/// type is atomic.
 fn differ(druid: &Value, here: &Value, path: &str, differences: &mut Vec<(String, String)>) {
     let empty = serde_json::Map::new();
     let (druid, here) = (druid.as_object().unwrap_or(&empty), here.as_object().unwrap_or(&empty));
@@ -142,16 +153,25 @@ fn differ(druid: &Value, here: &Value, path: &str, differences: &mut Vec<(String
                 };
 
                 let here_only = |name: &String| ADDED.contains(&format!("{path}.{name}").as_str());
-                let shared: Vec<String> = names(other).into_iter().filter(|name| !here_only(name)).collect();
+                let shared: Vec<String> =
+                    names(other).into_iter().filter(|name| !here_only(name)).collect();
                 assert_eq!(names(one), shared, "fields of {path:?}");
 
                 for name in names(one) {
-                    let below = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-                    differ(&druid["properties"][&name], &here["properties"][&name], &below, differences);
+                    let below =
+                        if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+                    differ(
+                        &druid["properties"][&name],
+                        &here["properties"][&name],
+                        &below,
+                        differences,
+                    );
                 }
             }
             "items" => differ(&druid[key], &here[key], &format!("{path}[]"), differences),
-            "additionalProperties" => differ(&druid[key], &here[key], &format!("{path}{{}}"), differences),
+            "additionalProperties" => {
+                differ(&druid[key], &here[key], &format!("{path}{{}}"), differences)
+            }
             "pattern" if path.contains(".resources.") => {
                 assert!(one.is_some(), "{path}: a quantity without a pattern");
                 assert!(other.is_some(), "{path}: a quantity without a pattern");
@@ -164,8 +184,12 @@ fn differ(druid: &Value, here: &Value, path: &str, differences: &mut Vec<(String
 
 fn same(key: &str, one: Option<&Value>, other: Option<&Value>) -> bool {
     let sorted = |value: Option<&Value>| {
-        let mut words: Vec<String> =
-            value.and_then(Value::as_array).into_iter().flatten().map(ToString::to_string).collect();
+        let mut words: Vec<String> = value
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+            .map(ToString::to_string)
+            .collect();
         words.sort();
         words
     };

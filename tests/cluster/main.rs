@@ -1,4 +1,5 @@
-//! Scenarios on real clusters. Each one names the tier of `tests/run` that runs it. `tests/cluster/README.md` explains more.
+//! Scenarios on real clusters. Each one names the tier of `tests/run` that runs it.
+//! `tests/cluster/README.md` explains more.
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 // Clippy recognizes helpers as test code only under this attribute.

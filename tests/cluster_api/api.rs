@@ -1,5 +1,6 @@
-//! A small API server in memory: objects by path, resource versions, watches, labels, apply (of CA bundles, and of what
-//! a controller renders), deletion with finalizers, and permissions that a test can revoke.
+//! A small API server in memory: objects by path, resource versions, watches, labels, apply (of CA
+//! bundles, and of what a controller renders), deletion with finalizers, and permissions that a
+//! test can revoke.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -109,7 +110,8 @@ impl Api {
         state.version += 1;
         if let Some(mut object) = state.objects.remove(path) {
             object["metadata"]["resourceVersion"] = json!(state.version.to_string());
-            let _ = self.0.events.send((path.to_owned(), json!({"type": "DELETED", "object": object})));
+            let _ =
+                self.0.events.send((path.to_owned(), json!({"type": "DELETED", "object": object})));
         }
     }
 
@@ -135,21 +137,33 @@ impl Api {
         self.writes_since(0, part).len()
     }
 
-    /// Returns verb, path and body of accepted writes to paths that contain `part`, without the first `count` ones.
+    /// Returns verb, path and body of accepted writes to paths that contain `part`, without the
+    /// first `count` ones.
     pub fn writes_since(&self, count: usize, part: &str) -> Vec<String> {
-        let of_part = |write: &&String| write.split(": ").next().is_some_and(|path| path.contains(part));
+        let of_part =
+            |write: &&String| write.split(": ").next().is_some_and(|path| path.contains(part));
         self.state().writes.iter().filter(of_part).skip(count).cloned().collect()
     }
 
     /// Returns every object whose path contains `path`, such as the events of a namespace.
     pub fn below(&self, path: &str) -> Vec<Value> {
         let state = self.state();
-        state.objects.iter().filter(|(at, _)| at.contains(path)).map(|(_, object)| object.clone()).collect()
+        state
+            .objects
+            .iter()
+            .filter(|(at, _)| at.contains(path))
+            .map(|(_, object)| object.clone())
+            .collect()
     }
 }
 
 impl Store {
-    fn store(&mut self, path: &str, mut object: Value, events: &broadcast::Sender<(String, Value)>) -> Value {
+    fn store(
+        &mut self,
+        path: &str,
+        mut object: Value,
+        events: &broadcast::Sender<(String, Value)>,
+    ) -> Value {
         self.version += 1;
         let kind = if self.objects.contains_key(path) { "MODIFIED" } else { "ADDED" };
         let uid = self.objects.get(path).map_or_else(
@@ -222,7 +236,9 @@ async fn answer(State(api): State<Api>, request: Request) -> Response {
 
     let body = to_bytes(body, BODY).await.unwrap();
     match verb {
-        "get" => api.get(&place.path).map_or_else(|| failure(404, "not found"), |object| json_of(&object)),
+        "get" => api
+            .get(&place.path)
+            .map_or_else(|| failure(404, "not found"), |object| json_of(&object)),
         "list" => list(&api, &place, &query),
         "watch" => watch(&api, place, &query),
         "delete" => remove(&api, &place, &body),
@@ -255,14 +271,17 @@ fn selected(query: &str, path: &str, object: &Value) -> bool {
     let wanted = wanted.unwrap_or_default().replace("%3D", "=").replace("%2C", ",");
     wanted.split(',').filter_map(|field| field.split_once('=')).all(|(field, value)| match field {
         "metadata.name" => path.ends_with(&format!("/{value}")),
-        _ => object.pointer(&format!("/{}", field.replace('.', "/"))).is_some_and(|found| found == value),
+        _ => object
+            .pointer(&format!("/{}", field.replace('.', "/")))
+            .is_some_and(|found| found == value),
     })
 }
 
 /// Whether an object matches the label selector of a query.
 fn labelled(query: &str, object: &Value) -> bool {
     let wanted = query.split('&').find_map(|pair| pair.strip_prefix("labelSelector="));
-    let wanted = wanted.unwrap_or_default().replace("%3D", "=").replace("%2C", ",").replace("%2F", "/");
+    let wanted =
+        wanted.unwrap_or_default().replace("%3D", "=").replace("%2C", ",").replace("%2F", "/");
     wanted
         .split(',')
         .filter_map(|label| label.split_once('='))
@@ -288,7 +307,10 @@ fn list(api: &Api, place: &Place, query: &str) -> Response {
         .collect();
 
     json_of(&json!({
-        "kind": "List", "apiVersion": "v1", "metadata": {"resourceVersion": state.version.to_string()}, "items": items
+        "kind": "List",
+        "apiVersion": "v1",
+        "metadata": {"resourceVersion": state.version.to_string()},
+        "items": items
     }))
 }
 
@@ -315,26 +337,30 @@ fn watch(api: &Api, place: Place, query: &str) -> Response {
         (api.0.events.subscribe(), missed)
     };
 
-    let events = stream::unfold((missed.into_iter(), receiver), move |(mut missed, mut receiver)| {
-        let (place, query) = (Place::of(&place.path), query.clone());
-        async move {
-            loop {
-                let (path, event) = match missed.next() {
-                    Some(event) => event,
-                    None => receiver.recv().await.ok()?,
-                };
-                if place.lists(&path)
-                    && selected(&query, &path, &event["object"])
-                    && labelled(&query, &event["object"])
-                {
-                    // Like a real API server, sends the type first.
-                    let line = format!("{{\"type\":{},\"object\":{}}}\n", event["type"], event["object"]);
-                    let line = Bytes::from(line);
-                    return Some((Ok::<_, std::io::Error>(line), (missed, receiver)));
+    let events =
+        stream::unfold((missed.into_iter(), receiver), move |(mut missed, mut receiver)| {
+            let (place, query) = (Place::of(&place.path), query.clone());
+            async move {
+                loop {
+                    let (path, event) = match missed.next() {
+                        Some(event) => event,
+                        None => receiver.recv().await.ok()?,
+                    };
+                    if place.lists(&path)
+                        && selected(&query, &path, &event["object"])
+                        && labelled(&query, &event["object"])
+                    {
+                        // Like a real API server, sends the type first.
+                        let line = format!(
+                            "{{\"type\":{},\"object\":{}}}\n",
+                            event["type"], event["object"]
+                        );
+                        let line = Bytes::from(line);
+                        return Some((Ok::<_, std::io::Error>(line), (missed, receiver)));
+                    }
                 }
             }
-        }
-    });
+        });
     Body::from_stream(events).into_response()
 }
 
@@ -384,7 +410,8 @@ fn differs(sent: &Value, stored: &Value) -> bool {
     })
 }
 
-/// Performs the server-side apply of what this project applies, or the merge patch of a repeated event.
+/// Performs the server-side apply of what this project applies, or the merge patch of a repeated
+/// event.
 fn applied(mut stored: Value, sent: &Value) -> Value {
     if sent["webhooks"].is_null() {
         json_patch::merge(&mut stored, sent);
@@ -407,7 +434,12 @@ fn failure(code: u16, message: &str) -> Response {
         _ => "Conflict",
     };
     let status = json!({
-        "kind": "Status", "apiVersion": "v1", "status": "Failure", "message": message, "reason": reason, "code": code
+        "kind": "Status",
+        "apiVersion": "v1",
+        "status": "Failure",
+        "message": message,
+        "reason": reason,
+        "code": code
     });
     (StatusCode::from_u16(code).unwrap(), json_of(&status)).into_response()
 }

@@ -22,16 +22,23 @@ impl Drop for Running {
     }
 }
 
-/// Runs `backup list` with credentials of its own, and returns its error. It must not connect to the tenant's server.
-async fn list_without_contact(server: &TcpListener, mut store: Value, secret: &[(&str, &str)]) -> String {
+/// Runs `backup list` with credentials of its own, and returns its error. It must not connect to
+/// the tenant's server.
+async fn list_without_contact(
+    server: &TcpListener,
+    mut store: Value,
+    secret: &[(&str, &str)],
+) -> String {
     let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
     let kubeconfig = kubeconfig(directory.path(), port.address());
     let api = port.listen();
     if !secret.is_empty() {
         store["secretRef"] = json!({"name": "store"});
-        let data: Value = secret.iter().map(|(key, value)| (*key, STANDARD.encode(value))).collect();
+        let data: Value =
+            secret.iter().map(|(key, value)| (*key, STANDARD.encode(value))).collect();
         let metadata = json!({"name": "store", "namespace": "shop"});
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data});
+        let secret =
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data});
         api.put("/api/v1/namespaces/shop/secrets/store", secret);
     }
     json_patch::merge(&mut store, &json!({"container": "backups", "prefix": "main"}));
@@ -45,10 +52,15 @@ async fn list_without_contact(server: &TcpListener, mut store: Value, secret: &[
     let log = directory.path().join("log");
     let mut list = command(directory.path());
     list.args(["backup", "list", "main", "-n", "shop"]).env("KUBECONFIG", kubeconfig);
-    list.env("NO_PROXY", "127.0.0.1").stdout(Stdio::null()).stderr(std::fs::File::create(&log).unwrap());
-    for name in
-        ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_TOKEN"]
-    {
+    list.env("NO_PROXY", "127.0.0.1")
+        .stdout(Stdio::null())
+        .stderr(std::fs::File::create(&log).unwrap());
+    for name in [
+        "AWS_ACCESS_KEY_ID",
+        "AWS_SECRET_ACCESS_KEY",
+        "AZURE_STORAGE_ACCOUNT_NAME",
+        "AZURE_STORAGE_TOKEN",
+    ] {
         list.env(name, "madeup");
     }
     let mut list = Running(list.spawn().unwrap());
@@ -82,9 +94,12 @@ async fn own_credentials_never_go_to_an_etcds_endpoint() {
 async fn local_file_that_a_secret_names_is_not_sent() {
     let (server, file) = (server_of_tenant(), tempfile::NamedTempFile::new().unwrap());
     let region = format!("x@{}/", server.local_addr().unwrap());
-    let secret = [("roleARN", "role"), ("token", file.path().to_str().unwrap()), ("region", &region)];
-    let store =
-        json!({"provider": "aws", "endpointOverride": format!("http://{}", server.local_addr().unwrap())});
+    let secret =
+        [("roleARN", "role"), ("token", file.path().to_str().unwrap()), ("region", &region)];
+    let store = json!({
+        "provider": "aws",
+        "endpointOverride": format!("http://{}", server.local_addr().unwrap())
+    });
     let error = list_without_contact(&server, store, &secret).await;
     assert!(error.contains("roleARN works only where it is mounted"), "{error}");
 }
@@ -98,14 +113,24 @@ async fn invalid_store_does_not_end_the_process_in_a_pod() {
         ("s3://backups/team@prod", "http://127.0.0.1:1", "is no store"),
     ] {
         let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
-        let (credentials, log) = (directory.path().join("credentials"), directory.path().join("log"));
+        let (credentials, log) =
+            (directory.path().join("credentials"), directory.path().join("log"));
         std::fs::create_dir(&credentials).unwrap();
-        for (key, value) in [("accessKeyID", "me"), ("secretAccessKey", "hidden"), ("endpoint", endpoint)] {
+        for (key, value) in
+            [("accessKeyID", "me"), ("secretAccessKey", "hidden"), ("endpoint", endpoint)]
+        {
             std::fs::write(credentials.join(key), value).unwrap();
         }
 
         let mut run = command(directory.path());
-        run.args(["backup", "run", url, "--data-dir=data", "--credentials=credentials", "--report"]);
+        run.args([
+            "backup",
+            "run",
+            url,
+            "--data-dir=data",
+            "--credentials=credentials",
+            "--report",
+        ]);
         run.args([
             "--pod-name=main-0",
             "--pod-namespace=shop",

@@ -23,7 +23,8 @@ use super::support::{SOON, STEP, until};
 pub const SECRET: &str = "/api/v1/namespaces/warden/secrets/etcd-warden-ca";
 pub const VALIDATING: &str =
     "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/etcd-warden";
-pub const MUTATING: &str = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/etcd-warden";
+pub const MUTATING: &str =
+    "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/etcd-warden";
 const HOUR: Duration = Duration::from_hours(1);
 
 fn settings() -> Settings {
@@ -43,13 +44,19 @@ pub fn install(api: &Api) {
     for (path, hooks) in [(VALIDATING, ["etcds", "status"].as_slice()), (MUTATING, &["etcds"])] {
         let webhooks: Vec<Value> = hooks
             .iter()
-            .map(|name| json!({"name": name, "clientConfig": {"service": {"name": "etcd-warden", "namespace": "warden"}}}))
+            .map(|name| {
+                json!({
+                    "name": name,
+                    "clientConfig": {"service": {"name": "etcd-warden", "namespace": "warden"}}
+                })
+            })
             .collect();
         api.put(path, json!({"metadata": {"name": "etcd-warden"}, "webhooks": webhooks}));
     }
 }
 
-/// A replica of the server over the API server in memory, with its leaf certificate. A leader also keeps the CA.
+/// A replica of the server over the API server in memory, with its leaf certificate. A leader also
+/// keeps the CA.
 struct Replica {
     status: Arc<Status>,
     served: Arc<Mutex<Vec<Leaf>>>,
@@ -64,8 +71,9 @@ impl Replica {
         let access = Access::new(client, settings, "replica".to_owned());
         let served = Arc::new(Mutex::new(Vec::new()));
         let serve = Arc::clone(&served);
-        let leaves =
-            Leaves::new(access.clone(), Arc::clone(&status), move |leaf| serve.lock().unwrap().push(leaf));
+        let leaves = Leaves::new(access.clone(), Arc::clone(&status), move |leaf| {
+            serve.lock().unwrap().push(leaf)
+        });
         let token = stop.clone();
 
         let mut tasks = vec![tokio::spawn(async move { leaves.run(token).await.unwrap() })];
@@ -115,7 +123,8 @@ impl Fixture {
         hooks
             .flat_map(|object| object["webhooks"].as_array().unwrap().clone())
             .map(|hook| {
-                let bundle = hook["clientConfig"]["caBundle"].as_str().unwrap_or_default().to_owned();
+                let bundle =
+                    hook["clientConfig"]["caBundle"].as_str().unwrap_or_default().to_owned();
                 STANDARD.decode(bundle).unwrap()
             })
             .collect()
@@ -135,7 +144,9 @@ fn trusts(bundle: &[u8], leaf: &Leaf) -> bool {
     }
 
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let Ok(verifier) = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build() else {
+    let Ok(verifier) =
+        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build()
+    else {
         return false;
     };
 
@@ -161,9 +172,14 @@ fn authority(name: &str, from: SystemTime, to: SystemTime) -> (String, String) {
 const OURS: &str = "etcd-warden webhook CA";
 
 fn put_secret(api: &Api, data: &[(&str, &str)]) {
-    let data: serde_json::Map<String, Value> =
-        data.iter().map(|(field, text)| ((*field).to_owned(), json!(STANDARD.encode(text)))).collect();
-    api.put(SECRET, json!({"metadata": {"name": "etcd-warden-ca", "namespace": "warden"}, "data": data}));
+    let data: serde_json::Map<String, Value> = data
+        .iter()
+        .map(|(field, text)| ((*field).to_owned(), json!(STANDARD.encode(text))))
+        .collect();
+    api.put(
+        SECRET,
+        json!({"metadata": {"name": "etcd-warden-ca", "namespace": "warden"}, "data": data}),
+    );
 }
 
 #[tokio::test]
@@ -234,7 +250,10 @@ async fn broken_or_foreign_secret_is_kept_with_a_remedy() {
         assert_eq!(fixture.api.get(SECRET), before);
 
         fixture.api.delete(SECRET);
-        until("it recovers when the Secret is gone", async || replica.status.state() == State::Good).await;
+        until("it recovers when the Secret is gone", async || {
+            replica.status.state() == State::Good
+        })
+        .await;
     }
 }
 
@@ -272,8 +291,12 @@ async fn clock_before_ca_validity_is_reported() {
 async fn deleted_secret_keeps_served_leaf_trusted() {
     let fixture = Fixture::start();
     install(&fixture.api);
-    let replica =
-        Replica::start(&fixture, Settings { leaf_life: Duration::from_secs(20), ..settings() }, true).await;
+    let replica = Replica::start(
+        &fixture,
+        Settings { leaf_life: Duration::from_secs(20), ..settings() },
+        true,
+    )
+    .await;
     replica.until_good().await;
 
     let first = fixture.secret("ca.crt").unwrap();
@@ -289,8 +312,10 @@ async fn deleted_secret_keeps_served_leaf_trusted() {
 
     until("another CA signs", trusted).await;
     let old = replica.leaf().unwrap();
-    until("a leaf of the other CA is served", async || trusted().await && replica.leaf().unwrap() != old)
-        .await;
+    until("a leaf of the other CA is served", async || {
+        trusted().await && replica.leaf().unwrap() != old
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -316,7 +341,8 @@ async fn rotations_never_serve_an_untrusted_leaf() {
     let fixture = Fixture::start();
     install(&fixture.api);
 
-    // Certificates expire by the system's clock, which a test can't stop. So each step has seconds to spare.
+    // Certificates expire by the system's clock, which a test can't stop. So each step has seconds
+    // to spare.
     let settle = Duration::from_secs(2);
     let settings = Settings {
         ca_life: Duration::from_secs(20),
@@ -330,8 +356,10 @@ async fn rotations_never_serve_an_untrusted_leaf() {
         Replica::start(&fixture, settings, false).await,
     ];
     until("both serve", async || replicas.iter().all(|replica| replica.leaf().is_some())).await;
-    until("both are trusted", async || replicas.iter().all(|replica| replica.status.state() == State::Good))
-        .await;
+    until("both are trusted", async || {
+        replicas.iter().all(|replica| replica.status.state() == State::Good)
+    })
+    .await;
 
     let (mut announced, mut signing, mut rotations) =
         (None::<(Vec<u8>, Instant)>, fixture.secret("ca.crt").unwrap(), 0);
@@ -363,7 +391,10 @@ async fn rotations_never_serve_an_untrusted_leaf() {
     })
     .await;
 
-    assert!(fixture.bundles().iter().all(|bundle| number_in(bundle) <= 3), "expired CAs are forgotten");
+    assert!(
+        fixture.bundles().iter().all(|bundle| number_in(bundle) <= 3),
+        "expired CAs are forgotten"
+    );
     for replica in &replicas {
         assert!(replica.served.lock().unwrap().len() > 3, "leaves are renewed");
         replica.stop.cancel();
@@ -374,15 +405,21 @@ async fn rotations_never_serve_an_untrusted_leaf() {
 async fn two_keepers_at_once_leave_one_ca() {
     let fixture = Fixture::start();
     install(&fixture.api);
-    let replicas =
-        [Replica::start(&fixture, settings(), true).await, Replica::start(&fixture, settings(), true).await];
-    until("both are well", async || replicas.iter().all(|replica| replica.status.state() == State::Good))
-        .await;
+    let replicas = [
+        Replica::start(&fixture, settings(), true).await,
+        Replica::start(&fixture, settings(), true).await,
+    ];
+    until("both are well", async || {
+        replicas.iter().all(|replica| replica.status.state() == State::Good)
+    })
+    .await;
 
     assert_eq!(fixture.api.writes("create /api/v1/namespaces/warden/secrets"), 1);
     for replica in &replicas {
         let leaf = replica.leaf().unwrap();
-        assert!(fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf) && number_in(bundle) == 1));
+        assert!(
+            fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf) && number_in(bundle) == 1)
+        );
     }
 }
 
@@ -390,9 +427,14 @@ fn overwrite(api: &Api) {
     let mut object = api.get(VALIDATING).unwrap();
     object["webhooks"][0]["clientConfig"]["caBundle"] = json!(STANDARD.encode("overwritten"));
     object["metadata"]["managedFields"] = json!([{
-        "manager": "argocd", "operation": "Apply", "apiVersion": "v1", "time": "2026-01-01T00:00:00Z",
+        "manager": "argocd",
+        "operation": "Apply",
+        "apiVersion": "v1",
+        "time": "2026-01-01T00:00:00Z",
         "fieldsType": "FieldsV1",
-        "fieldsV1": {"f:webhooks": {"k:{\"name\":\"etcds\"}": {"f:clientConfig": {"f:caBundle": {}}}}}
+        "fieldsV1": {
+            "f:webhooks": {"k:{\"name\":\"etcds\"}": {"f:clientConfig": {"f:caBundle": {}}}}
+        }
     }]);
     api.put(VALIDATING, object);
 }
@@ -419,13 +461,18 @@ async fn overwritten_bundle_is_restored_and_manager_named() {
     })
     .await;
     overwrite(&fixture.api);
-    until("the fight is said", async || replica.state().contains("again and again by field manager")).await;
+    until("the fight is said", async || {
+        replica.state().contains("again and again by field manager")
+    })
+    .await;
 
     assert_ne!(fixture.bundles(), right, "the fourth repair waits");
     until("it is put right later", async || fixture.bundles() == right).await;
     until("an event says so, beside the earlier ones", async || {
         let events = fixture.api.below("/apis/events.k8s.io/v1/namespaces/default/events/");
-        events.iter().any(|event| event["note"].as_str().unwrap_or_default().contains("again and again"))
+        events
+            .iter()
+            .any(|event| event["note"].as_str().unwrap_or_default().contains("again and again"))
     })
     .await;
 }
@@ -439,8 +486,10 @@ async fn webhooks_of_another_installation_are_left_alone() {
     fixture.api.put(VALIDATING, object.clone());
 
     let replica = Replica::start(&fixture, settings(), true).await;
-    until("the other installation is named", async || replica.state().contains("elsewhere/etcd-warden"))
-        .await;
+    until("the other installation is named", async || {
+        replica.state().contains("elsewhere/etcd-warden")
+    })
+    .await;
     assert_eq!(fixture.api.get(VALIDATING).unwrap()["webhooks"], object["webhooks"]);
 
     install(&fixture.api);
@@ -455,13 +504,15 @@ async fn deleted_configuration_is_reported_and_later_filled() {
     replica.until_good().await;
     fixture.api.delete(MUTATING);
     until("it is said", async || {
-        replica.state().contains("Degraded") && replica.state().contains("MutatingWebhookConfiguration")
+        replica.state().contains("Degraded")
+            && replica.state().contains("MutatingWebhookConfiguration")
     })
     .await;
     install(&fixture.api);
 
     let leaf = replica.leaf().unwrap();
-    until("both are filled", async || fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf))).await;
+    until("both are filled", async || fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf)))
+        .await;
     replica.until_good().await;
 }
 
@@ -471,14 +522,16 @@ async fn missing_permission_is_named_and_the_rest_continues() {
         (
             "patch",
             "validatingwebhookconfigurations",
-            "patch validatingwebhookconfigurations.admissionregistration.k8s.io \\\"etcd-warden\\\"",
+            "patch validatingwebhookconfigurations.admissionregistration.k8s.io \
+             \\\"etcd-warden\\\"",
         ),
         ("get", "secrets", "get secrets \\\"etcd-warden-ca\\\" in namespace \\\"warden\\\""),
         ("create", "secrets", "create secrets \\\"etcd-warden-ca\\\" in namespace \\\"warden\\\""),
         (
             "watch",
             "mutatingwebhookconfigurations",
-            "list and watch mutatingwebhookconfigurations.admissionregistration.k8s.io \\\"etcd-warden\\\"",
+            "list and watch mutatingwebhookconfigurations.admissionregistration.k8s.io \
+             \\\"etcd-warden\\\"",
         ),
     ] {
         let fixture = Fixture::start();
@@ -488,8 +541,9 @@ async fn missing_permission_is_named_and_the_rest_continues() {
         until(object, async || replica.state().contains(object)).await;
 
         assert!(replica.state().contains("no permission: grant the verb"), "{}", replica.state());
-        let mutating =
-            || fixture.api.get(MUTATING).unwrap()["webhooks"][0]["clientConfig"]["caBundle"].clone();
+        let mutating = || {
+            fixture.api.get(MUTATING).unwrap()["webhooks"][0]["clientConfig"]["caBundle"].clone()
+        };
         if verb == "patch" {
             until("the other is filled all the same", async || mutating().is_string()).await;
         }

@@ -1,5 +1,6 @@
-//! Workload identity, with stand-ins of the providers' token services that follow their documentation. The pod's variables are
-//! those that each provider's webhook adds, and the Secret has only settings.
+//! Workload identity, with stand-ins of the providers' token services that follow their
+//! documentation. The pod's variables are those that each provider's webhook adds, and the Secret
+//! has only settings.
 
 use std::fs;
 use std::io::{self, BufRead as _, BufReader, Read, Write};
@@ -20,18 +21,29 @@ const LATER: &str = "2099-01-01T00:00:00Z";
 
 /// Answers a request of a token service or a store. `None` denies it.
 fn answer(request: &str) -> Option<String> {
-    let has = |texts: &[&str]| texts.iter().all(|text| request.to_lowercase().contains(&text.to_lowercase()));
-    let bearer = json!({"access_token": "granted", "expires_in": 3599, "token_type": "Bearer"}).to_string();
+    let has = |texts: &[&str]| {
+        texts.iter().all(|text| request.to_lowercase().contains(&text.to_lowercase()))
+    };
+    let bearer =
+        json!({"access_token": "granted", "expires_in": 3599, "token_type": "Bearer"}).to_string();
     Some(
-        if has(&["Action=AssumeRoleWithWebIdentity", "role%2Fbackups", &format!("WebIdentityToken={OF_POD}")])
-        {
+        if has(&[
+            "Action=AssumeRoleWithWebIdentity",
+            "role%2Fbackups",
+            &format!("WebIdentityToken={OF_POD}"),
+        ]) {
             format!(
-                "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>ASIA1</AccessKeyId>\
-             <SecretAccessKey>made-up</SecretAccessKey><SessionToken>granted</SessionToken><Expiration>{LATER}</Expiration>\
-             </Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>"
+                "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>ASIA1</AccessKeyId><SecretAccessKey>made-up</SecretAccessKey><SessionToken>granted</SessionToken><Expiration>{LATER}</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>"
             )
         } else if has(&["GET /v1/credentials", &format!("authorization: {OF_POD}")]) {
-            json!({"AccessKeyId": "ASIA1", "SecretAccessKey": "made-up", "Token": "granted", "AccountId": "1", "Expiration": LATER}).to_string()
+            json!({
+                "AccessKeyId": "ASIA1",
+                "SecretAccessKey": "made-up",
+                "Token": "granted",
+                "AccountId": "1",
+                "Expiration": LATER
+            })
+            .to_string()
         } else if has(&[
             "POST /tenant/oauth2/v2.0/token",
             "client_id=client",
@@ -61,7 +73,8 @@ fn answer(request: &str) -> Option<String> {
 fn serve(stream: impl Read + Write, seen: &Mutex<Vec<(String, bool)>>) -> io::Result<()> {
     let (mut stream, mut request) = (BufReader::new(stream), String::new());
     while !request.ends_with("\r\n\r\n") && stream.read_line(&mut request)? > 0 {}
-    let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    let length =
+        request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     stream.by_ref().take(length.unwrap_or(0)).read_to_string(&mut request)?;
 
     let body = answer(&request);
@@ -82,16 +95,21 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
     let pair = authority.sign_host("localhost");
     let chain = CertificateDer::pem_slice_iter(pair.chain.as_bytes()).flatten().collect();
     let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).unwrap();
-    let config =
-        Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap());
+    let config = Arc::new(
+        ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap(),
+    );
     let (of_plain, of_secure, anywhere) = (seen.clone(), seen.clone(), ([127, 0, 0, 1], 0).into());
     let plain = Listener::start(anywhere, move |stream| serve(stream, &of_plain));
     let secure = Listener::start(anywhere, move |stream| {
         serve(StreamOwned::new(ServerConnection::new(config.clone()).unwrap(), stream), &of_secure)
     });
-    let (node, cloud) = (plain.address.to_string(), format!("https://localhost:{}", secure.address.port()));
-    let (token, ca, agent) =
-        (folder.path().join("token"), folder.path().join("ca.crt"), format!("http://{node}/v1/credentials"));
+    let (node, cloud) =
+        (plain.address.to_string(), format!("https://localhost:{}", secure.address.port()));
+    let (token, ca, agent) = (
+        folder.path().join("token"),
+        folder.path().join("ca.crt"),
+        format!("http://{node}/v1/credentials"),
+    );
     fs::write(&ca, &authority.pem).unwrap();
     let (token, of_node) = (token.to_str().unwrap(), format!("http://{node}"));
 
@@ -100,8 +118,10 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
         ("AWS_WEB_IDENTITY_TOKEN_FILE", token),
         ("AWS_REGION", "us-east-1"),
     ];
-    let pod_identity =
-        [("AWS_CONTAINER_CREDENTIALS_FULL_URI", &*agent), ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", token)];
+    let pod_identity = [
+        ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &*agent),
+        ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", token),
+    ];
     let aks = [
         ("AZURE_CLIENT_ID", "client"),
         ("AZURE_TENANT_ID", "tenant"),
@@ -134,8 +154,10 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
             list.envs([("GCE_METADATA_HOST", &node), ("GCE_METADATA_IP", &node)])
                 .envs(variables.iter().copied());
 
-            let (output, seen) = (list.output().unwrap(), std::mem::take(&mut *seen.lock().unwrap()));
-            let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+            let (output, seen) =
+                (list.output().unwrap(), std::mem::take(&mut *seen.lock().unwrap()));
+            let said =
+                String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
             let is_served = seen.len() > 1 && seen.iter().all(|(_, is_granted)| *is_granted);
             assert_eq!(
                 (is_served, said.contains("403")),

@@ -30,7 +30,8 @@ async fn no_member_joins_before_its_source_has_authentication() {
             .contains("the Etcd shop/old has enabled authentication")
     })
     .await;
-    until("its other objects exist", async || bed.etcd()["status"]["observedGeneration"] == 1).await;
+    until("its other objects exist", async || bed.etcd()["status"]["observedGeneration"] == 1)
+        .await;
 
     assert_eq!(bed.api.get(SET), None);
     bed.api.change(SOURCE, |source| source["status"]["authenticationRevision"] = "1".into());

@@ -1,4 +1,5 @@
-//! Kubeconfigs with a proxy, OIDC or a credential plugin. One HTTPS server is both API server and OIDC provider.
+//! Kubeconfigs with a proxy, OIDC or a credential plugin. One HTTPS server is both API server and
+//! OIDC provider.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -51,10 +52,13 @@ impl Site {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, logins) = (listener.local_addr().unwrap(), Seen::default());
         let reply = |body: Value| ([("content-type", "application/json")], body.to_string());
-        let discovery = async move || reply(json!({"token_endpoint": format!("https://{address}/token")}));
+        let discovery =
+            async move || reply(json!({"token_endpoint": format!("https://{address}/token")}));
         let refresh = async move |form: String| {
             assert!(form.contains("refresh_token=first"), "{form}");
-            reply(json!({"access_token": "a", "id_token": fresh_token(), "refresh_token": "rotated"}))
+            reply(
+                json!({"access_token": "a", "id_token": fresh_token(), "refresh_token": "rotated"}),
+            )
         };
 
         let seen = Arc::clone(&logins);
@@ -69,10 +73,12 @@ impl Site {
         Self { directory, address, logins }
     }
 
-    /// Starts a proxy whose tunnels all lead to this site. Returns its address, and the heads of its requests.
+    /// Starts a proxy whose tunnels all lead to this site. Returns its address, and the heads of
+    /// its requests.
     async fn proxy(&self) -> (SocketAddr, Seen) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, site, heads) = (listener.local_addr().unwrap(), self.address, Seen::default());
+        let (address, site, heads) =
+            (listener.local_addr().unwrap(), self.address, Seen::default());
         let seen = Arc::clone(&heads);
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -81,7 +87,9 @@ impl Site {
                 seen.lock().unwrap().push(head);
                 client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
                 let mut site = TcpStream::connect(site).await.unwrap();
-                tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut site).await });
+                tokio::spawn(
+                    async move { tokio::io::copy_bidirectional(&mut client, &mut site).await },
+                );
             }
         });
         (address, heads)
@@ -93,8 +101,10 @@ impl Site {
 
     /// Runs `status` with such a kubeconfig. Returns its error.
     fn run_status(&self, cluster: &Value, user: &Value, variables: &[(&str, &str)]) -> String {
-        let mut whole =
-            json!({"server": format!("https://{}", self.address), "certificate-authority": "ca.crt"});
+        let mut whole = json!({
+            "server": format!("https://{}", self.address),
+            "certificate-authority": "ca.crt"
+        });
         json_patch::merge(&mut whole, cluster);
         let unused = json!({"server": "https://127.0.0.1:1", "proxy-url": "http://127.0.0.1:1"});
         let kubeconfig = json!({
@@ -120,7 +130,8 @@ impl Site {
 
     fn oidc_user(&self, token: &str) -> Value {
         json!({"auth-provider": {"name": "oidc", "config": {
-            "idp-issuer-url": format!("https://{}", self.address), "idp-certificate-authority": self.file("ca.crt"),
+            "idp-issuer-url": format!("https://{}", self.address),
+            "idp-certificate-authority": self.file("ca.crt"),
             "client-id": "kubernetes", "id-token": token, "refresh-token": "first",
         }}})
     }
@@ -130,7 +141,10 @@ impl Site {
 async fn proxy_url_is_used_with_its_password() {
     let site = Site::start().await;
     let (proxy, heads) = site.proxy().await;
-    let cluster = json!({"server": format!("https://{BEHIND_PROXY}:6443"), "proxy-url": format!("http://me:p@ss@{proxy}")});
+    let cluster = json!({
+        "server": format!("https://{BEHIND_PROXY}:6443"),
+        "proxy-url": format!("http://me:p@ss@{proxy}")
+    });
     assert_eq!(site.log_in(&cluster, &json!({"token": "t"}), &[("NO_PROXY", "*")]), "t");
 
     let head = heads.lock().unwrap().remove(0);
@@ -150,11 +164,17 @@ async fn https_proxy_is_used_though_no_proxy_names_the_proxy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn credential_plugin_gets_the_cluster() {
     let api = "client.authentication.k8s.io/v1";
-    let credential = json!({"apiVersion": api, "kind": "ExecCredential", "status": {"token": "plugin"}});
-    let script =
-        format!("case $KUBERNETES_EXEC_INFO in *certificate-authority-data*) echo '{credential}';; esac");
-    let plugin =
-        json!({"apiVersion": api, "command": "sh", "args": ["-c", script], "provideClusterInfo": true});
+    let credential =
+        json!({"apiVersion": api, "kind": "ExecCredential", "status": {"token": "plugin"}});
+    let script = format!(
+        "case $KUBERNETES_EXEC_INFO in *certificate-authority-data*) echo '{credential}';; esac"
+    );
+    let plugin = json!({
+        "apiVersion": api,
+        "command": "sh",
+        "args": ["-c", script],
+        "provideClusterInfo": true
+    });
     assert_eq!(Site::start().await.log_in(&json!({}), &json!({"exec": plugin}), &[]), "plugin");
 }
 
@@ -172,12 +192,18 @@ async fn oidc_token_is_refreshed_only_once_it_has_expired() {
 async fn kubectl_saves_a_rotated_refresh_token() {
     let bed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/bed");
     let kubectl =
-        String::from_utf8(Command::new(bed).args(["tool", "kubectl"]).output().unwrap().stdout).unwrap();
+        String::from_utf8(Command::new(bed).args(["tool", "kubectl"]).output().unwrap().stdout)
+            .unwrap();
     let path = Path::new(&kubectl).parent().unwrap().to_str().unwrap();
     let site = Site::start().await;
-    assert_eq!(site.log_in(&json!({}), &site.oidc_user(&id_token(1)), &[("PATH", path)]), fresh_token());
+    assert_eq!(
+        site.log_in(&json!({}), &site.oidc_user(&id_token(1)), &[("PATH", path)]),
+        fresh_token()
+    );
     assert!(!site.logins.lock().unwrap().is_empty(), "only kubectl has sent a request");
-    assert!(fs::read_to_string(site.file("kubeconfig")).unwrap().contains("refresh-token: rotated"));
+    assert!(
+        fs::read_to_string(site.file("kubeconfig")).unwrap().contains("refresh-token: rotated")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

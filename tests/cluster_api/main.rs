@@ -1,4 +1,5 @@
-//! Tests the server, the controller and the commands against stand-ins: an API server in memory, and the clouds' token services.
+//! Tests the server, the controller and the commands against stand-ins: an API server in memory,
+//! and the clouds' token services.
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 #[cfg(test)]

@@ -15,8 +15,10 @@ async fn a_task_that_no_controller_has_taken_is_not_repeated() {
     let (api, mut main) = (port.listen(), etcd(3));
     main["metadata"]["finalizers"] = json!(["etcd-warden.dev/leave"]);
     api.put(ETCD, main);
-    let spec =
-        json!({"etcdName": "main", "config": {"replaceMember": {"member": "main-1", "newVolume": false}}});
+    let spec = json!({
+        "etcdName": "main",
+        "config": {"replaceMember": {"member": "main-1", "newVolume": false}}
+    });
     api.put(
         &format!("{TASKS}/first"),
         json!({"metadata": {"name": "first", "namespace": "shop"}, "spec": spec}),

@@ -30,8 +30,16 @@ fn etcd(replicas: i64) -> Value {
         "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
         "metadata": {"name": "main", "namespace": "shop"},
         "spec": {
-            "replicas": replicas, "labels": {"app": "etcd"}, "selector": {"matchLabels": {"app": "etcd"}}, "backup": {},
-            "etcd": {"additionalAdvertisePeerURLs": [{"memberName": "main-2", "urls": ["http://elsewhere:2380"]}]}
+            "replicas": replicas,
+            "labels": {"app": "etcd"},
+            "selector": {"matchLabels": {"app": "etcd"}},
+            "backup": {},
+            "etcd": {
+                "additionalAdvertisePeerURLs": [{
+                    "memberName": "main-2",
+                    "urls": ["http://elsewhere:2380"]
+                }]
+            }
         }
     })
 }
@@ -42,14 +50,29 @@ fn scale(api: &Api, from: i64, to: i64) -> String {
         || json!({"name": "main", "namespace": "shop", "uid": "unknown"}),
         |stored| stored["metadata"].clone(),
     );
-    let scale = |replicas: i64| json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metadata, "spec": {"replicas": replicas}});
+    let scale = |replicas: i64| {
+        json!({
+            "apiVersion": "autoscaling/v1",
+            "kind": "Scale",
+            "metadata": metadata,
+            "spec": {"replicas": replicas}
+        })
+    };
 
     json!({
         "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
         "request": {
-            "uid": "1", "operation": "UPDATE", "name": "main", "namespace": "shop", "subResource": "scale",
+            "uid": "1",
+            "operation": "UPDATE",
+            "name": "main",
+            "namespace": "shop",
+            "subResource": "scale",
             "kind": {"group": "autoscaling", "version": "v1", "kind": "Scale"},
-            "resource": {"group": "druid.gardener.cloud", "version": "v1alpha1", "resource": "etcds"},
+            "resource": {
+                "group": "druid.gardener.cloud",
+                "version": "v1alpha1",
+                "resource": "etcds"
+            },
             "userInfo": {"username": "alice"}, "object": scale(to), "oldObject": scale(from)
         }
     })
@@ -118,7 +141,10 @@ async fn scales_are_validated_with_the_stored_etcd() {
     let api = port.listen();
 
     // The server must ignore malformed objects.
-    api.put(&format!("{ETCDS}/odd"), json!({"metadata": {"name": "odd", "namespace": 3}, "spec": "none"}));
+    api.put(
+        &format!("{ETCDS}/odd"),
+        json!({"metadata": {"name": "odd", "namespace": 3}, "spec": "none"}),
+    );
     api.put(&format!("{ETCDS}/main"), etcd(0));
     let process = start(directory.path(), &kubeconfig, &[]);
     until("it is ready", async || ready(&process).await.contains("[+] etcds: ok")).await;
@@ -132,8 +158,10 @@ async fn scales_are_validated_with_the_stored_etcd() {
     let mut changed = etcd(0);
     changed["spec"]["etcd"] = json!({});
     api.put(&format!("{ETCDS}/main"), changed);
-    until("the change is seen", async || validated(&process, &scale(&api, 0, 1)).await["allowed"] == true)
-        .await;
+    until("the change is seen", async || {
+        validated(&process, &scale(&api, 0, 1)).await["allowed"] == true
+    })
+    .await;
     api.delete(&format!("{ETCDS}/main"));
 
     until("the deletion is seen", async || {
@@ -152,7 +180,9 @@ async fn forbidden_list_of_etcds_is_named_in_readiness() {
 
     let process = start(directory.path(), &kubeconfig, &[]);
     until("it is said", async || {
-        ready(&process).await.contains("[-] etcds: can't list etcds.druid.gardener.cloud: no permission")
+        ready(&process)
+            .await
+            .contains("[-] etcds: can't list etcds.druid.gardener.cloud: no permission")
     })
     .await;
 
@@ -167,7 +197,8 @@ async fn server_stays_ready_without_its_controllers_lease() {
     let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
     let kubeconfig = kubeconfig(directory.path(), port.address());
     port.listen().forbid("create", "leases");
-    let process = start(directory.path(), &kubeconfig, &["--controller", "--agent-image=etcd-warden:test"]);
+    let process =
+        start(directory.path(), &kubeconfig, &["--controller", "--agent-image=etcd-warden:test"]);
 
     until("it is ready, and names the fault", async || {
         let ready = ready(&process).await;

@@ -1,5 +1,5 @@
-//! The controller. The program runs with an API server in memory, and the test takes the place of the StatefulSet
-//! controller, the kubelet and the agents.
+//! The controller. The program runs with an API server in memory, and the test takes the place of
+//! the StatefulSet controller, the kubelet and the agents.
 
 use std::path::Path;
 
@@ -16,7 +16,8 @@ pub const SET: &str = "/apis/apps/v1/namespaces/shop/statefulsets/main";
 const RECORD: &str = "/api/v1/namespaces/shop/configmaps/main-cluster";
 const CLIENT: &str = "/api/v1/namespaces/shop/services/main-client";
 const PEER: &str = "/api/v1/namespaces/shop/services/main-peer";
-pub(super) const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/warden/leases/etcd-warden-loop";
+pub(super) const LEASE: &str =
+    "/apis/coordination.k8s.io/v1/namespaces/warden/leases/etcd-warden-loop";
 const REVISION: &str = "main-1";
 
 pub struct Bed {
@@ -57,10 +58,15 @@ impl Bed {
         let (etcd, set) = (self.etcd(), self.api.get(SET).unwrap());
         let claim = format!("/api/v1/namespaces/shop/persistentvolumeclaims/main-main-{ordinal}");
         if self.api.get(&claim).is_none() {
-            let labels =
-                json!({"app.kubernetes.io/managed-by": "etcd-warden", "app.kubernetes.io/part-of": "main"});
-            let metadata =
-                json!({"name": format!("main-main-{ordinal}"), "namespace": "shop", "labels": labels});
+            let labels = json!({
+                "app.kubernetes.io/managed-by": "etcd-warden",
+                "app.kubernetes.io/part-of": "main"
+            });
+            let metadata = json!({
+                "name": format!("main-main-{ordinal}"),
+                "namespace": "shop",
+                "labels": labels
+            });
 
             self.api.put(
                 &claim,
@@ -75,7 +81,8 @@ impl Bed {
                 "metadata": {
                     "name": format!("main-{ordinal}"), "namespace": "shop",
                     "labels": {
-                        "app.kubernetes.io/managed-by": "etcd-warden", "app.kubernetes.io/part-of": "main",
+                        "app.kubernetes.io/managed-by": "etcd-warden",
+                        "app.kubernetes.io/part-of": "main",
                         "controller-revision-hash": REVISION,
                     },
                     "ownerReferences": [{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "main",
@@ -86,7 +93,11 @@ impl Bed {
             })
         });
 
-        let mut all = json!({"etcd": etcd["metadata"]["uid"], "started": "2026-11-29T20:00:01.5Z", "name": format!("main-{ordinal}")});
+        let mut all = json!({
+            "etcd": etcd["metadata"]["uid"],
+            "started": "2026-11-29T20:00:01.5Z",
+            "name": format!("main-{ordinal}")
+        });
         json_patch::merge(&mut all, report);
         pod["metadata"]["annotations"]["etcd-warden.dev/member-report"] = all.to_string().into();
         pod["status"] = json!({
@@ -99,16 +110,19 @@ impl Bed {
 
     fn permit(&self, ordinal: u32) -> Option<Value> {
         let pod = self.api.get(&pod_path(ordinal))?;
-        serde_json::from_str(pod["metadata"]["annotations"]["etcd-warden.dev/bootstrap-permit"].as_str()?)
-            .ok()
+        serde_json::from_str(
+            pod["metadata"]["annotations"]["etcd-warden.dev/bootstrap-permit"].as_str()?,
+        )
+        .ok()
     }
 
-    /// Returns the writes of a reconciliation after a change that needs none. Changes the pod twice, since the
-    /// reconciliation that ends after the first change may have begun before it.
+    /// Returns the writes of a reconciliation after a change that needs none. Changes the pod
+    /// twice, since the reconciliation that ends after the first change may have begun before it.
     pub async fn writes_of_reconciliation(&self) -> Vec<String> {
         let reconciliations = async || {
             let text = client::plain(self.process.probes, "/metrics").await.body;
-            let line = text.lines().find_map(|line| line.strip_prefix("etcd_warden_reconciles_total "));
+            let line =
+                text.lines().find_map(|line| line.strip_prefix("etcd_warden_reconciles_total "));
             line.unwrap().parse::<u64>().unwrap()
         };
         let writes = self.api.writes("/shop/");
@@ -132,7 +146,8 @@ impl Bed {
     pub async fn form(bed: Self) -> Self {
         bed.observe().await;
         (0..3).for_each(|ordinal| bed.report(ordinal, false, &empty()));
-        until("all have the word", async || (0..3).all(|ordinal| bed.permit(ordinal).is_some())).await;
+        until("all have the word", async || (0..3).all(|ordinal| bed.permit(ordinal).is_some()))
+            .await;
         (0..3).for_each(|ordinal| bed.report(ordinal, true, &voter(ordinal)));
         until("it is recorded", async || bed.api.get(RECORD).is_some()).await;
         until("all is ready", async || bed.etcd()["status"]["ready"] == true).await;
@@ -163,14 +178,22 @@ pub fn etcd(replicas: u32) -> Value {
 }
 
 fn empty() -> Value {
-    json!({"volume": "empty", "waiting": {"why": "AwaitingBootstrap", "message": "no word yet", "since": "2026-11-29T20:00:02Z"}})
+    json!({
+        "volume": "empty",
+        "waiting": {
+            "why": "AwaitingBootstrap",
+            "message": "no word yet",
+            "since": "2026-11-29T20:00:02Z"
+        }
+    })
 }
 
 pub fn voter(ordinal: u32) -> Value {
     let members: Vec<Value> =
         (0..3).map(|at| json!({"id": format!("{at}"), "name": format!("main-{at}")})).collect();
     json!({
-        "volume": {"data": {"member": format!("{ordinal}"), "cluster": "abc", "starts": 1}}, "id": format!("{ordinal}"),
+        "volume": {"data": {"member": format!("{ordinal}"), "cluster": "abc", "starts": 1}},
+        "id": format!("{ordinal}"),
         "cluster": "abc", "role": if ordinal == 0 { "leader" } else { "voter" }, "members": members,
     })
 }
@@ -185,7 +208,10 @@ async fn a_cluster_is_formed_recorded_and_then_left_alone() {
     assert_eq!(bed.etcd()["metadata"]["finalizers"], json!(["etcd-warden.dev/leave"]));
 
     let status = &bed.etcd()["status"];
-    assert_eq!((&status["bootstrapAttempt"], &status["members"].as_array().unwrap().len()), (&json!(1), &3));
+    assert_eq!(
+        (&status["bootstrapAttempt"], &status["members"].as_array().unwrap().len()),
+        (&json!(1), &3)
+    );
     until("it is counted", async || {
         let text = client::plain(bed.process.probes, "/metrics").await.body;
         text.contains("etcd_warden_etcds{phase=\"Running\"} 1\n")
@@ -193,7 +219,8 @@ async fn a_cluster_is_formed_recorded_and_then_left_alone() {
     .await;
 
     assert!(!bed.api.get(LEASE).unwrap()["spec"]["holderIdentity"].as_str().unwrap().is_empty());
-    let reasons: Vec<Value> = bed.api.below("/events/").iter().map(|event| event["reason"].clone()).collect();
+    let reasons: Vec<Value> =
+        bed.api.below("/events/").iter().map(|event| event["reason"].clone()).collect();
     for reason in ["BootstrapStarted", "ClusterRecorded", "MemberAdded"] {
         assert!(reasons.contains(&json!(reason)), "{reason}: {reasons:?}");
     }
@@ -210,16 +237,22 @@ async fn a_cluster_is_formed_recorded_and_then_left_alone() {
 async fn an_event_with_another_text_is_another_event() {
     let bed = Bed::formed().await;
     let losses = || -> Vec<Value> {
-        bed.api.below("/events/").into_iter().filter(|event| event["reason"] == "QuorumLost").collect()
+        bed.api
+            .below("/events/")
+            .into_iter()
+            .filter(|event| event["reason"] == "QuorumLost")
+            .collect()
     };
     let lose = async |message: &str, times: i64| {
         let mut waits = voter(0);
-        waits["waiting"] = json!({"why": "Unhealthy", "message": message, "since": "2026-11-29T20:00:02Z"});
+        waits["waiting"] =
+            json!({"why": "Unhealthy", "message": message, "since": "2026-11-29T20:00:02Z"});
         bed.report(0, false, &waits);
         (1..3).for_each(|ordinal| bed.report(ordinal, false, &voter(ordinal)));
 
-        let total =
-            || losses().iter().map(|event| event["series"]["count"].as_i64().unwrap_or(1)).sum::<i64>();
+        let total = || {
+            losses().iter().map(|event| event["series"]["count"].as_i64().unwrap_or(1)).sum::<i64>()
+        };
         until("the loss is told", async || total() == times).await;
         (0..3).for_each(|ordinal| bed.report(ordinal, true, &voter(ordinal)));
         until("there is quorum again", async || bed.etcd()["status"]["ready"] == true).await;
@@ -228,8 +261,14 @@ async fn an_event_with_another_text_is_another_event() {
     lose("one cause", 1).await;
     lose("another cause", 2).await;
     lose("one cause", 3).await;
-    let counts: Vec<Value> = losses().iter().map(|event| event["series"]["count"].clone()).collect();
-    assert_eq!((counts.len(), counts.iter().filter(|count| **count == 2).count()), (2, 1), "{:#?}", losses());
+    let counts: Vec<Value> =
+        losses().iter().map(|event| event["series"]["count"].clone()).collect();
+    assert_eq!(
+        (counts.len(), counts.iter().filter(|count| **count == 2).count()),
+        (2, 1),
+        "{:#?}",
+        losses()
+    );
     assert_ne!(losses()[0]["note"], losses()[1]["note"]);
 }
 
@@ -261,12 +300,20 @@ async fn changed_and_deleted_objects_are_restored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn foreign_object_of_the_same_name_is_kept_and_named() {
-    let theirs = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "main-peer", "namespace": "shop"}, "spec": {"theirs": true}});
+    let theirs = json!({
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": {"name": "main-peer", "namespace": "shop"},
+        "spec": {"theirs": true}
+    });
     let bed = Bed::start(|api| {
         api.put(PEER, theirs);
         api.put(ETCD, etcd(1));
     });
-    until("it is said", async || bed.etcd()["status"]["lastErrors"][0]["code"] == "ERR_FOREIGN_OBJECT").await;
+    until("it is said", async || {
+        bed.etcd()["status"]["lastErrors"][0]["code"] == "ERR_FOREIGN_OBJECT"
+    })
+    .await;
 
     assert_eq!(bed.api.get(PEER).unwrap()["spec"], json!({"theirs": true}));
     bed.api.delete(PEER);
@@ -293,12 +340,15 @@ async fn unreadable_etcd_is_reported_once_and_runs_when_fixed() {
     })
     .await;
 
-    let events =
-        || bed.api.below("/events/").iter().filter(|event| event["reason"] == "ERR_UNREADABLE").count();
+    let events = || {
+        bed.api.below("/events/").iter().filter(|event| event["reason"] == "ERR_UNREADABLE").count()
+    };
     until("it is told", async || events() == 1).await;
     let (writes, failures) = (bed.api.writes("/shop/"), async || {
         let text = client::plain(bed.process.probes, "/metrics").await.body;
-        let line = text.lines().find_map(|line| line.strip_prefix("etcd_warden_reconcile_failures_total "));
+        let line = text
+            .lines()
+            .find_map(|line| line.strip_prefix("etcd_warden_reconcile_failures_total "));
         line.unwrap().parse::<u64>().unwrap()
     });
 
@@ -335,7 +385,9 @@ async fn forbidden_watch_is_named_in_readiness() {
     });
     until("it is said", async || {
         let ready = client::plain(bed.process.probes, "/readyz?verbose").await.body;
-        ready.contains("[!] controller: degraded: can't list pods: no permission: grant the verb \"list\"")
+        ready.contains(
+            "[!] controller: degraded: can't list pods: no permission: grant the verb \"list\"",
+        )
     })
     .await;
 
@@ -347,12 +399,14 @@ async fn forbidden_watch_is_named_in_readiness() {
 #[tokio::test(flavor = "multi_thread")]
 async fn deleted_etcd_goes_after_its_objects() {
     let bed = Bed::formed().await;
-    bed.api.change(ETCD, |etcd| etcd["metadata"]["deletionTimestamp"] = "2026-11-29T21:00:00Z".into());
+    bed.api
+        .change(ETCD, |etcd| etcd["metadata"]["deletionTimestamp"] = "2026-11-29T21:00:00Z".into());
     until("its pods are ended", async || bed.api.get(SET).is_none()).await;
     (0..3).for_each(|ordinal| bed.api.delete(&pod_path(ordinal)));
     until("it is gone", async || bed.api.get(ETCD).is_none()).await;
 
-    let left = bed.api.below("/namespaces/shop/").into_iter().filter(|object| object["reason"].is_null());
+    let left =
+        bed.api.below("/namespaces/shop/").into_iter().filter(|object| object["reason"].is_null());
     let names: Vec<Value> = left.map(|object| object["metadata"]["name"].clone()).collect();
 
     // The claims stay, because they contain the data.
@@ -381,22 +435,26 @@ async fn server_without_controller_flag_writes_nothing() {
     let api = port.listen();
     api.put(ETCD, etcd(3));
 
-    let process = spawn(directory.path(), &["--kubeconfig", kubeconfig.to_str().unwrap(), "--audit=off"]);
+    let process =
+        spawn(directory.path(), &["--kubeconfig", kubeconfig.to_str().unwrap(), "--audit=off"]);
     until("it is ready", async || {
         client::plain(process.probes, "/readyz?verbose").await.body.contains("[+] etcds: ok")
     })
     .await;
 
     assert_eq!(api.writes(""), 0);
-    assert!(!client::plain(process.probes, "/metrics").await.body.contains("etcd_warden_controller"));
+    assert!(
+        !client::plain(process.probes, "/metrics").await.body.contains("etcd_warden_controller")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn controller_without_its_lease_is_unready_and_says_why() {
     for verb in ["get", "create", "update"] {
         let bed = Bed::start(|api| api.forbid(verb, "leases"));
-        let why =
-            format!("[-] controller-lease: can't {verb} leases.coordination.k8s.io \"etcd-warden-loop\"");
+        let why = format!(
+            "[-] controller-lease: can't {verb} leases.coordination.k8s.io \"etcd-warden-loop\""
+        );
         let ready = async || client::plain(bed.process.probes, "/readyz?verbose").await;
         until(&why, async || ready().await.body.contains(&why)).await;
 

@@ -28,7 +28,11 @@ impl Drop for Watch {
 
 fn status(directory: &Path, arguments: &[&str]) -> Shown {
     let mut command = command(directory);
-    let done = command.arg("status").args(arguments).env("KUBECONFIG", directory.join("kubeconfig")).output();
+    let done = command
+        .arg("status")
+        .args(arguments)
+        .env("KUBECONFIG", directory.join("kubeconfig"))
+        .output();
     let done = done.unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Shown { code: done.status.code(), out: text(done.stdout), error: text(done.stderr) }
@@ -53,7 +57,10 @@ async fn a_formed_cluster_is_shown_to_a_person_and_to_a_program() {
     assert!(!shown.out.contains('\u{1b}'), "no colours where it is no terminal");
     let shown = status(bed.directory.path(), &["main", "-n", "shop", "--output", "json"]);
     let json: Value = serde_json::from_str(&shown.out).unwrap();
-    assert_eq!((&json["votes"]["needed"], &json["members"][0]["role"]), (&2.into(), &"leader".into()));
+    assert_eq!(
+        (&json["votes"]["needed"], &json["members"][0]["role"]),
+        (&2.into(), &"leader".into())
+    );
     assert_eq!(json["uid"], bed.etcd()["metadata"]["uid"]);
 
     bed.api.forbid("list", "events");
@@ -66,18 +73,24 @@ async fn a_formed_cluster_is_shown_to_a_person_and_to_a_program() {
 async fn all_etcds_are_listed_with_the_troubled_ones_first() {
     let bed = Bed::formed().await;
     until("it rests", async || bed.etcd()["status"]["phase"] == "Running").await;
-    let unreadable = json!({"metadata": {"name": "main", "namespace": "zoo"}, "spec": {"replicas": "three"}});
+    let unreadable =
+        json!({"metadata": {"name": "main", "namespace": "zoo"}, "spec": {"replicas": "three"}});
     bed.api.put(&ETCD.replace("shop", "zoo"), unreadable);
 
     let shown = |arguments| status(bed.directory.path(), arguments).out;
     let table = shown(&["-A"]);
-    let rows: Vec<String> =
-        table.lines().map(|row| row.split_whitespace().take(3).collect::<Vec<_>>().join(" ")).collect();
+    let rows: Vec<String> = table
+        .lines()
+        .map(|row| row.split_whitespace().take(3).collect::<Vec<_>>().join(" "))
+        .collect();
     assert_eq!(rows, ["NAMESPACE NAME STATE", "zoo main Degraded", "shop main Healthy"], "{table}");
 
     let json: Value = serde_json::from_str(&shown(&["-n", "shop", "-o", "json"])).unwrap();
     assert_eq!((&json[0]["ready"], &json[1]), (&json!("3/3"), &Value::Null));
-    assert_eq!(serde_saphyr::from_str::<Value>(&shown(&["-n", "shop", "-o", "yaml"])).unwrap(), json);
+    assert_eq!(
+        serde_saphyr::from_str::<Value>(&shown(&["-n", "shop", "-o", "yaml"])).unwrap(),
+        json
+    );
 
     let advised = command(bed.directory.path())
         .args(["recommendations", "-A", "--kubeconfig", "kubeconfig"])
@@ -115,7 +128,8 @@ async fn nothing_is_called_healthy_while_no_controller_runs() {
     assert!(!shown(&["main", "-n", "shop"]).contains("NoController"));
 
     bed.api.forbid("update", "leases");
-    bed.api.change(LEASE, |lease| lease["spec"]["renewTime"] = json!("2026-01-02T03:04:05.000000Z"));
+    bed.api
+        .change(LEASE, |lease| lease["spec"]["renewTime"] = json!("2026-01-02T03:04:05.000000Z"));
     let (table, one) = (shown(&["-A"]), shown(&["main", "-n", "shop"]));
     assert!(table.contains(" Unknown "), "{table}");
     assert!(table.contains("kubectl get pods -n warden"), "{table}");
@@ -125,14 +139,18 @@ async fn nothing_is_called_healthy_while_no_controller_runs() {
     assert!(shown(&["-A"]).contains(" Healthy "));
 }
 
-/// Events of the StatefulSet and of pods in which no agent has started are shown, too, but not those of running pods.
+/// Events of the StatefulSet and of pods in which no agent has started are shown, too, but not
+/// those of running pods.
 #[tokio::test(flavor = "multi_thread")]
 async fn why_a_pod_is_not_there_or_does_not_start_is_shown() {
     let bed = Bed::formed().await;
     // Later than all events of the controller, since only the last events are shown.
     let warn = |name: &str, kind: &str, uid: &Value, reason: &str| {
         let event = json!({
-            "metadata": {"name": name}, "type": "Warning", "reason": reason, "note": "told by Kubernetes",
+            "metadata": {"name": name},
+            "type": "Warning",
+            "reason": reason,
+            "note": "told by Kubernetes",
             "deprecatedCount": 4, "deprecatedLastTimestamp": "2126-11-29T20:00:00Z",
             "regarding": {"kind": kind, "name": "main", "uid": uid},
         });
@@ -159,7 +177,8 @@ async fn why_a_pod_is_not_there_or_does_not_start_is_shown() {
     }
     until("it is said where to look", async || {
         let conditions = bed.etcd()["status"]["conditions"].to_string();
-        conditions.contains("main-2 has no pod yet; if it lasts, see etcd-warden status main -n shop")
+        conditions
+            .contains("main-2 has no pod yet; if it lasts, see etcd-warden status main -n shop")
     })
     .await;
 }
@@ -185,7 +204,8 @@ async fn status_errors_are_printed() {
 async fn a_kubeconfig_of_the_environment_that_is_missing_is_named() {
     let directory = tempfile::tempdir().unwrap();
     let run = |variable: &Path| {
-        let done = command(directory.path()).args(["status", "main"]).env("KUBECONFIG", variable).output();
+        let done =
+            command(directory.path()).args(["status", "main"]).env("KUBECONFIG", variable).output();
         let done = done.unwrap();
         (done.status.code(), String::from_utf8(done.stderr).unwrap())
     };
@@ -208,7 +228,17 @@ async fn a_watch_ends_with_its_reader_also_where_nothing_changes() {
     let bed = Bed::formed().await;
     for output in ["text", "json"] {
         let mut command = command(bed.directory.path());
-        command.args(["status", "main", "-n", "shop", "--watch", "--interval", "100ms", "--output", output]);
+        command.args([
+            "status",
+            "main",
+            "-n",
+            "shop",
+            "--watch",
+            "--interval",
+            "100ms",
+            "--output",
+            output,
+        ]);
         command.env("KUBECONFIG", bed.directory.path().join("kubeconfig")).stdout(Stdio::piped());
         let mut watch = Watch(command.spawn().unwrap());
         let mut first = String::new();
@@ -236,11 +266,20 @@ async fn a_watch_shows_what_changes_until_the_etcd_is_gone() {
     until("it is shown", async || shown().contains("Etcd shop/main: ")).await;
     let cluster = "cluster  abc";
     let mut ends = voter(1);
-    ends["waiting"] = serde_json::json!({"why": "EtcdCrashLooping", "message": "no space left", "since": "2026-11-29T20:00:02Z"});
+    ends["waiting"] = serde_json::json!({
+        "why": "EtcdCrashLooping",
+        "message": "no space left",
+        "since": "2026-11-29T20:00:02Z"
+    });
     bed.report(1, false, &ends);
     until("the change is shown", async || shown().contains("no space left")).await;
 
-    assert_eq!(shown().matches(cluster).count(), 1, "what hasn't changed isn't repeated: {}", shown());
+    assert_eq!(
+        shown().matches(cluster).count(),
+        1,
+        "what hasn't changed isn't repeated: {}",
+        shown()
+    );
     // Otherwise the controller would restore the object from its cache.
     bed.process.child.kill().unwrap();
     bed.api.delete(ETCD);

@@ -45,7 +45,8 @@ async fn secrets_are_polled_without_the_permission_to_watch() {
 #[tokio::test(flavor = "multi_thread")]
 async fn own_account_and_claim_cost_no_request_while_idle() {
     let bed = Bed::start_with(&["--service-accounts=own"], |api| {
-        let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "own"}});
+        let account =
+            json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "own"}});
         api.put("/api/v1/namespaces/shop/serviceaccounts/own", account);
         let mut main = etcd(3);
         main["spec"]["serviceAccountName"] = "own".into();
@@ -81,8 +82,12 @@ async fn missing_namespace_delays_no_other_and_is_picked_up() {
     assert_eq!(ready.matches("the namespace billing is missing").count(), 1, "{ready}");
 
     bed.api.allow_all();
-    until("billing is managed", async || bed.api.get(&SET.replace("shop", "billing")).is_some()).await;
+    until("billing is managed", async || bed.api.get(&SET.replace("shop", "billing")).is_some())
+        .await;
     for request in bed.api.take_requests() {
-        assert!(request.contains("/namespaces/billing") || request.contains("/namespaces/shop"), "{request}");
+        assert!(
+            request.contains("/namespaces/billing") || request.contains("/namespaces/shop"),
+            "{request}"
+        );
     }
 }

@@ -1,6 +1,7 @@
-//! Tests that this release reads everything that earlier releases have stored or sent. Never delete a folder in
-//! `tests/compat`. If a format has changed, `BLESS=1 cargo test --test compat` writes it to a folder that is named
-//! after this release. `tests/webhook/audit/sample.log` covers the format of the audit log.
+//! Tests that this release reads everything that earlier releases have stored or sent. Never delete
+//! a folder in `tests/compat`. If a format has changed, `BLESS=1 cargo test --test compat` writes
+//! it to a folder that is named after this release. `tests/webhook/audit/sample.log` covers the
+//! format of the audit log.
 
 #[cfg(test)]
 #[allow(deprecated, reason = "earlier releases wrote these types")]
@@ -19,10 +20,10 @@ mod tests {
     use etcd_warden::etcd_client::endpoint::KeyHash;
     use etcd_warden::member::format::{decode, encode};
     use etcd_warden::member::{
-        Alarm, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, Config, Endpoints, EtcdSettings,
-        Eviction, EvictionRequest, Listed, MemberId, Owner, Progress, RemovalRequest, Report, RestoreRequest,
-        Role, Scheme, SeenStarts, SnapshotRequest, Source, Starts, Task, TaskRequest, TaskResult, Volume,
-        WaitReason, Waiting,
+        Alarm, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, Config, Endpoints,
+        EtcdSettings, Eviction, EvictionRequest, Listed, MemberId, Owner, Progress, RemovalRequest,
+        Report, RestoreRequest, Role, Scheme, SeenStarts, SnapshotRequest, Source, Starts, Task,
+        TaskRequest, TaskResult, Volume, WaitReason, Waiting,
     };
 
     use etcd_warden::pb::backuppb::record::Content;
@@ -32,8 +33,9 @@ mod tests {
     const MEMBER: MemberId = MemberId(0x8e9e_05c5_2164_694d);
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);
 
-    /// What else a release's folder may contain. `controller::tests::released`, `tests/backup/released.rs` and
-    /// `tests/webhook/audit/` read it, and `agent::volume` the folder `volume`.
+    /// What else a release's folder may contain. `controller::tests::released`,
+    /// `tests/backup/released.rs` and `tests/webhook/audit/` read it, and `agent::volume` the
+    /// folder `volume`.
     const READ_ELSEWHERE: [&str; 7] = [
         "README.md",
         "controller",
@@ -157,14 +159,24 @@ mod tests {
             id: Some(MEMBER),
             cluster: Some(CLUSTER),
             role: Some(Role::Learner),
-            members: vec![Listed { id: MEMBER, name: text("main-0"), learner: true, unhealthy: true }],
+            members: vec![Listed {
+                id: MEMBER,
+                name: text("main-0"),
+                learner: true,
+                unhealthy: true,
+            }],
             alarms: vec![Alarm { kind: text("NOSPACE"), member: MEMBER }],
             used_permit: Some(text("5d1c/2")),
             ca_changed: true,
             holds_v2: Some(false),
             left: true,
             waiting: Some(waiting),
-            progress: Some(Progress { revision: 5, leader_revision: 90, bytes: 4096, leader_bytes: 20_480 }),
+            progress: Some(Progress {
+                revision: 5,
+                leader_revision: 90,
+                bytes: 4096,
+                leader_bytes: 20_480,
+            }),
             ..Report::new(text("5d1c"), text("2026-12-17T08:00:00Z"), text("main-0"))
         }
     }
@@ -184,7 +196,8 @@ mod tests {
     }
 
     fn backup_report_of_request() -> BackupReport {
-        let (kind, occasion, message) = (text("full"), snapshot_request().occasion, text("no space"));
+        let (kind, occasion, message) =
+            (text("full"), snapshot_request().occasion, text("no space"));
         BackupReport {
             requested: Some(TaskResult { kind, occasion, message, failed: true }),
             ..backup_report()
@@ -207,11 +220,12 @@ mod tests {
 
     /// A part of a cluster's log.
     fn part() -> PartContent {
-        let header = Header { version: 1, cluster: CLUSTER.0, member: MEMBER.0, etcd: text("3.6.16") };
+        let header =
+            Header { version: 1, cluster: CLUSTER.0, member: MEMBER.0, etcd: text("3.6.16") };
         let entry = Entry { r#type: 0, term: 2, index: 813, data: vec![7, 8, 9] };
         let mark = Mark { time: 1_766_224_000_000, index: 813, revision: 641 };
-        let records =
-            [Content::Entry(entry), Content::Mark(mark)].map(|content| Record { content: Some(content) });
+        let records = [Content::Entry(entry), Content::Mark(mark)]
+            .map(|content| Record { content: Some(content) });
         PartContent { header, records: records.into() }
     }
 
@@ -239,15 +253,18 @@ mod tests {
             ("left", MembershipState::Left { id, cluster }),
         ];
 
-        let rolled_back =
-            VolumeRecord { rolled_back: Some(id), ..record(MembershipState::Running { id, cluster }) };
+        let rolled_back = VolumeRecord {
+            rolled_back: Some(id),
+            ..record(MembershipState::Running { id, cluster })
+        };
         let records = memberships.into_iter().map(|(name, membership)| (name, record(membership)));
         records.chain([("rolled-back", rolled_back)]).collect()
     }
 
     /// Returns the text of every format as this release writes it, by file name.
     fn written() -> BTreeMap<String, String> {
-        let cluster = serde_json::to_string_pretty(&ClusterRecord { cluster: CLUSTER }.data()).unwrap();
+        let cluster =
+            serde_json::to_string_pretty(&ClusterRecord { cluster: CLUSTER }.data()).unwrap();
         let mut files = BTreeMap::from([
             (text("member.json"), config().text()),
             (text("starts.json"), starts().text()),
@@ -268,14 +285,19 @@ mod tests {
         ]);
 
         let records = records().into_iter();
-        files.extend(records.map(|(name, record)| (format!("etcd-warden-{name}.json"), encode(&record))));
+        files.extend(
+            records.map(|(name, record)| (format!("etcd-warden-{name}.json"), encode(&record))),
+        );
         files
     }
 
-    /// Reads a file as this release does, and compares the result with the expected value. Fails if this release has
-    /// no format of that name.
+    /// Reads a file as this release does, and compares the result with the expected value. Fails if
+    /// this release has no format of that name.
     fn read(name: &str, text: &str) -> Result<(), String> {
-        fn same<T: PartialEq + std::fmt::Debug>(read: Result<T, String>, expected: &T) -> Result<(), String> {
+        fn same<T: PartialEq + std::fmt::Debug>(
+            read: Result<T, String>,
+            expected: &T,
+        ) -> Result<(), String> {
             let read = read?;
             if read == *expected { Ok(()) } else { Err(format!("it is read as {read:#?}")) }
         }
@@ -312,13 +334,16 @@ mod tests {
             // Each object has a key of its own, and is bound to its name.
             "backup-encrypted.base64" => {
                 let sealed = STANDARD.decode(text).map_err(|error| error.to_string())?;
-                let key = STANDARD.encode([7; 32]).parse().map_err(|error: NoKey| error.to_string())?;
+                let key =
+                    STANDARD.encode([7; 32]).parse().map_err(|error: NoKey| error.to_string())?;
                 let mut opener = Opener::new(Some(&key), "v2/x");
-                let plain = opener.update(&sealed).and_then(|begin| Ok([begin, opener.finish()?].concat()));
+                let plain =
+                    opener.update(&sealed).and_then(|begin| Ok([begin, opener.finish()?].concat()));
                 same(plain.map_err(|error| error.to_string()), &b"the whole backup".to_vec())
             }
             _ => {
-                let kind = name.strip_prefix("etcd-warden-").and_then(|name| name.strip_suffix(".json"));
+                let kind =
+                    name.strip_prefix("etcd-warden-").and_then(|name| name.strip_suffix(".json"));
                 let record = records().into_iter().find(|(name, _)| Some(*name) == kind);
                 let (_, record) = record.ok_or("no format of this name is known")?;
                 let failed = |error: std::io::Error| error.to_string();
@@ -341,7 +366,8 @@ mod tests {
                 }
 
                 let content = fs::read_to_string(&file).unwrap();
-                read(&name, content.trim_end()).unwrap_or_else(|fault| panic!("{}: {fault}", file.display()));
+                read(&name, content.trim_end())
+                    .unwrap_or_else(|fault| panic!("{}: {fault}", file.display()));
 
                 // Readers must ignore fields that a later release adds.
                 if name != "cluster.json" {
@@ -363,13 +389,18 @@ mod tests {
         for (name, text) in written() {
             let is_kept = || {
                 let releases = fs::read_dir(folder()).into_iter().flatten().flatten();
-                let mut files = releases.map(|release| fs::read_to_string(release.path().join(&name)));
+                let mut files =
+                    releases.map(|release| fs::read_to_string(release.path().join(&name)));
                 files.any(|kept| kept.is_ok_and(|kept| kept.trim_end() == text))
             };
             let file = own.join(&name);
 
             if std::env::var_os("BLESS").is_some() && !is_kept() {
-                assert!(!file.exists(), "{} was released: give this release another version", file.display());
+                assert!(
+                    !file.exists(),
+                    "{} was released: give this release another version",
+                    file.display()
+                );
                 fs::create_dir_all(&own).unwrap();
                 fs::write(&file, format!("{text}\n")).unwrap();
             }

@@ -55,8 +55,8 @@ fn histories_that_no_register_has_are_found() {
     }
 }
 
-/// Whether the remaining operations can happen one after the other, each at one moment, if the register has this
-/// value before them.
+/// Whether the remaining operations can happen one after the other, each at one moment, if the
+/// register has this value before them.
 fn can_happen(rest: &[Operation], value: Value) -> bool {
     if rest.iter().all(|operation| operation.is_write && operation.end.is_none()) {
         return true;
@@ -64,7 +64,8 @@ fn can_happen(rest: &[Operation], value: Value) -> bool {
 
     let ends = rest.iter().filter_map(|operation| operation.end);
     let first_end = ends.min().unwrap_or(Duration::MAX);
-    let may_be_next = |next: &&Operation| next.begin <= first_end && (next.is_write || next.value == value);
+    let may_be_next =
+        |next: &&Operation| next.begin <= first_end && (next.is_write || next.value == value);
     rest.iter().filter(may_be_next).any(|next| {
         let others: Vec<Operation> = rest.iter().filter(|other| *other != next).copied().collect();
         can_happen(&others, next.value)

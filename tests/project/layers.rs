@@ -1,4 +1,5 @@
-//! Tests that the parts and their modules depend on each other as `src/lib.rs` says, and that no files import each other in a cycle.
+//! Tests that the parts and their modules depend on each other as `src/lib.rs` says, and that no
+//! files import each other in a cycle.
 
 #[cfg(test)]
 mod tests {
@@ -25,7 +26,8 @@ mod tests {
     /// The file that keeps released paths into another part. Its re-exports don't count as imports.
     const RELEASED_PATHS: &str = "kubernetes::compat";
 
-    /// The segments of a path, such as `["super", "plan", "Write"]`. That of a module begins below the crate.
+    /// The segments of a path, such as `["super", "plan", "Write"]`. That of a module begins below
+    /// the crate.
     type Segments = Vec<String>;
 
     fn segments(path: &str) -> Segments {
@@ -47,7 +49,8 @@ mod tests {
             let mut lines = code.lines().map(str::trim).filter(|line| !line.starts_with("//"));
             let mut file = Self::default();
             while let Some(line) = lines.next() {
-                let restricted = line.strip_prefix("pub(").and_then(|rest| Some(rest.split_once(") ")?.1));
+                let restricted =
+                    line.strip_prefix("pub(").and_then(|rest| Some(rest.split_once(") ")?.1));
                 let line = restricted.or_else(|| line.strip_prefix("pub ")).unwrap_or(line);
                 if let Some(tree) = line.strip_prefix("use ") {
                     let mut tree = tree.to_owned();
@@ -72,9 +75,11 @@ mod tests {
                 if end == "{" {
                     groups.push(item);
                 } else if !item.is_empty() {
-                    let (item, alias) = item.split_once(" as ").map_or((item, None), |(a, b)| (a, Some(b)));
+                    let (item, alias) =
+                        item.split_once(" as ").map_or((item, None), |(a, b)| (a, Some(b)));
                     let path = segments((groups.concat() + item).trim_end_matches("::self"));
-                    self.uses.insert(alias.unwrap_or(&path[path.len() - 1]).to_owned(), path.clone());
+                    self.uses
+                        .insert(alias.unwrap_or(&path[path.len() - 1]).to_owned(), path.clone());
                     self.paths.push(path);
                 }
 
@@ -98,7 +103,8 @@ mod tests {
                 let path = file.path().strip_prefix(&root).unwrap().to_str().unwrap();
                 let Some(path) = path.strip_suffix(".rs") else { continue };
                 let module = segments(&path.trim_end_matches("/mod").replace('/', "::"));
-                if !["lib", "main"].contains(&path) && !module.iter().any(|part| FOR_TESTS.contains(&&**part))
+                if !["lib", "main"].contains(&path)
+                    && !module.iter().any(|part| FOR_TESTS.contains(&&**part))
                 {
                     files.insert(module, File::read(&fs::read_to_string(file.path()).unwrap()));
                 }
@@ -128,9 +134,13 @@ mod tests {
 
         /// Lists each file with each file that it imports from.
         fn imports(&self, follows_exports: bool) -> BTreeSet<(&Segments, Segments)> {
-            let paths =
-                self.0.iter().flat_map(|(module, file)| file.paths.iter().map(move |path| (module, path)));
-            paths.map(|(module, path)| (module, self.resolve(module, path, follows_exports))).collect()
+            let paths = self
+                .0
+                .iter()
+                .flat_map(|(module, file)| file.paths.iter().map(move |path| (module, path)));
+            paths
+                .map(|(module, path)| (module, self.resolve(module, path, follows_exports)))
+                .collect()
         }
     }
 
@@ -167,7 +177,8 @@ mod tests {
 
     #[test]
     fn parts_import_only_the_parts_that_they_may_use() {
-        let part_of: BTreeMap<_, _> = documented().iter().map(|row| (row.module, row.part)).collect();
+        let part_of: BTreeMap<_, _> =
+            documented().iter().map(|row| (row.module, row.part)).collect();
         let may_use: BTreeMap<_, _> = MAY_USE.iter().copied().collect();
         for (from, to) in SOURCE.imports(false) {
             let Some(imported) = to.first() else { continue };
@@ -201,8 +212,12 @@ mod tests {
         assert_eq!(rows.len(), source.0.keys().filter(|module| module.len() == 1).count());
         let imports = source.imports(false);
         for Row { module, named, .. } in rows.iter().filter(|row| row.module != "cli") {
-            let used = imports.iter().filter(|(from, _)| from[0] == *module).filter_map(|(_, to)| to.first());
-            let found = used.map(String::as_str).filter(|other| other != module && *other != "text");
+            let used = imports
+                .iter()
+                .filter(|(from, _)| from[0] == *module)
+                .filter_map(|(_, to)| to.first());
+            let found =
+                used.map(String::as_str).filter(|other| other != module && *other != "text");
             assert_eq!(&found.collect::<BTreeSet<_>>(), named, "{module}");
         }
     }
@@ -218,10 +233,14 @@ mod tests {
 
     /// Checks a module whose comment has a table of its parts.
     fn assert_parts_import_only_those_above_them(name: &str, source_of_module: &str) {
-        let cells = source_of_module.lines().filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
+        let cells = source_of_module
+            .lines()
+            .filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
         let order: Vec<&str> = cells.flat_map(names).collect();
         let rank = |module: &[String]| match module {
-            [top, part, ..] if top == name => Some(order.iter().position(|name| name == part).expect(part)),
+            [top, part, ..] if top == name => {
+                Some(order.iter().position(|name| name == part).expect(part))
+            }
             _ => None,
         };
 
@@ -233,7 +252,10 @@ mod tests {
 
     #[test]
     fn parts_of_the_controller_import_only_those_above_them() {
-        assert_parts_import_only_those_above_them("controller", include_str!("../../src/controller/mod.rs"));
+        assert_parts_import_only_those_above_them(
+            "controller",
+            include_str!("../../src/controller/mod.rs"),
+        );
     }
 
     #[test]
@@ -261,14 +283,17 @@ mod tests {
         }
     }
 
-    /// A directory counts as one with all that is in it, so a cycle that passes through it is found too. Imports between a
-    /// module and its own parts don't count: `mod.rs` has what its parts share, and it puts them together.
+    /// A directory counts as one with all that is in it, so a cycle that passes through it is found
+    /// too. Imports between a module and its own parts don't count: `mod.rs` has what its parts
+    /// share, and it puts them together.
     #[test]
     fn no_files_import_each_other_in_a_cycle() {
         let source = &*SOURCE;
         let mut left = BTreeMap::new();
         for (from, to) in source.imports(true) {
-            let Some(shared) = from.iter().zip(&to).position(|(from, to)| from != to) else { continue };
+            let Some(shared) = from.iter().zip(&to).position(|(from, to)| from != to) else {
+                continue;
+            };
             let import = format!("{} imports {}", from.join("::"), to.join("::"));
             left.insert((from[..=shared].to_vec(), to[..=shared].to_vec()), import);
         }
@@ -296,9 +321,11 @@ mod tests {
             ("c::d", "use crate::{\n    a::{Renamed},\n    c::{self},\n};"),
         ];
 
-        let source = Source(files.map(|(module, text)| (segments(module), File::read(text))).into());
+        let source =
+            Source(files.map(|(module, text)| (segments(module), File::read(text))).into());
         let imports = source.imports(true).into_iter().filter(|(from, to)| *from != to);
-        let imports: Vec<String> = imports.map(|(from, to)| [from.concat(), to.concat()].join(" ")).collect();
+        let imports: Vec<String> =
+            imports.map(|(from, to)| [from.concat(), to.concat()].join(" ")).collect();
         assert_eq!(imports, ["a ab", "ab cd", "cd ab", "cd c"]);
     }
 }

@@ -7,14 +7,17 @@ use std::path::{Path, PathBuf};
 /// Returns the pages at the root, and all below `docs/`.
 fn pages() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut pages = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"]
-        .map(|page| root.join(page))
-        .to_vec();
+    let mut pages =
+        ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"]
+            .map(|page| root.join(page))
+            .to_vec();
     pages.push(root.join("benches/README.md"));
 
     let mut folders = vec![root.join("docs")];
     while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
+        for entry in
+            fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path())
+        {
             if entry.is_dir() {
                 folders.push(entry);
             } else if entry.extension().is_some_and(|extension| extension == "md") {
@@ -35,11 +38,13 @@ fn links(text: &str) -> Vec<&str> {
         !in_code && !fence && !line.starts_with("    ")
     };
     let lines = text.lines().filter(is_text);
-    lines.flat_map(|line| line.split("](").skip(1).filter_map(|rest| rest.split(')').next())).collect()
+    lines
+        .flat_map(|line| line.split("](").skip(1).filter_map(|rest| rest.split(')').next()))
+        .collect()
 }
 
-/// Returns the anchors that GitHub creates for a page's headings: in lower case, with `-` for spaces, and without
-/// other special characters.
+/// Returns the anchors that GitHub creates for a page's headings: in lower case, with `-` for
+/// spaces, and without other special characters.
 fn anchors(text: &str) -> BTreeSet<String> {
     let headings = text.lines().filter_map(|line| line.strip_prefix('#'));
     headings.map(|heading| anchor(heading.trim_start_matches('#').trim())).collect()
@@ -57,8 +62,11 @@ fn every_link_has_a_target() {
         let text = fs::read_to_string(&page).expect("a page");
         for link in links(&text).into_iter().filter(|link| !link.contains("://")) {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
-            let target =
-                if file.is_empty() { page.clone() } else { page.parent().expect("a folder").join(file) };
+            let target = if file.is_empty() {
+                page.clone()
+            } else {
+                page.parent().expect("a folder").join(file)
+            };
             assert!(target.exists(), "{}: {link}: no such file", page.display());
 
             if !heading.is_empty() {

@@ -1,4 +1,5 @@
-//! Tests that the repository agrees with the program: the manual, the manifests, and what releases have promised.
+//! Tests that the repository agrees with the program: the manual, the manifests, and what releases
+//! have promised.
 #![cfg(test)]
 #![allow(unreachable_pub, reason = "the crate is a test")]
 

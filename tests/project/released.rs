@@ -31,13 +31,17 @@ mod tests {
     #[test]
     fn commands_and_flags_stay() {
         for words in released("command").into_iter().step_by(stride(8)) {
-            let (command, flags) = words.split_at(words.partition_point(|word| !word.starts_with('-')));
+            let (command, flags) =
+                words.split_at(words.partition_point(|word| !word.starts_with('-')));
             assert!(run(&[command, &["--help"]].concat()).status.success(), "{command:?}");
             for flag in flags {
                 // Nothing runs: the last flag is unknown. The error names the first one that is.
                 let error = run(&[command, &[flag, "--no-such-flag"]].concat()).stderr;
                 let error = String::from_utf8(error).unwrap();
-                assert!(!error.contains(&format!("unexpected argument '{flag}'")), "{command:?}: {error}");
+                assert!(
+                    !error.contains(&format!("unexpected argument '{flag}'")),
+                    "{command:?}: {error}"
+                );
             }
         }
     }
@@ -61,7 +65,10 @@ mod tests {
         }
         // `tests/project/documentation` holds this page against a server.
         for metric in released("metric").concat() {
-            assert!(include_str!("../../docs/metrics.md").contains(&format!("\n| `{metric}` |")), "{metric}");
+            assert!(
+                include_str!("../../docs/metrics.md").contains(&format!("\n| `{metric}` |")),
+                "{metric}"
+            );
         }
     }
 
@@ -85,7 +92,9 @@ mod tests {
     fn has(value: &Value, path: &[&str]) -> bool {
         match path {
             [] => true,
-            ["*", rest @ ..] => value.as_array().is_some_and(|all| all.iter().any(|entry| has(entry, rest))),
+            ["*", rest @ ..] => {
+                value.as_array().is_some_and(|all| all.iter().any(|entry| has(entry, rest)))
+            }
             [key, rest @ ..] => value.get(key).is_some_and(|field| has(field, rest)),
         }
     }
@@ -93,10 +102,14 @@ mod tests {
     #[test]
     fn json_keys_stay() {
         for words in released("json") {
-            let (command, paths) = words.split_at(words.partition_point(|word| !word.starts_with('.')));
+            let (command, paths) =
+                words.split_at(words.partition_point(|word| !word.starts_with('.')));
             let printed: Value = serde_json::from_slice(&run(command).stdout).unwrap();
             for path in paths {
-                assert!(has(&printed, &path.split('.').skip(1).collect::<Vec<_>>()), "{command:?}: {path}");
+                assert!(
+                    has(&printed, &path.split('.').skip(1).collect::<Vec<_>>()),
+                    "{command:?}: {path}"
+                );
             }
         }
     }

@@ -46,9 +46,12 @@ fn every_tier_runs_in_a_workflow() {
     let tiers = read_tiers();
     let mut run = BTreeSet::new();
     for file in fs::read_dir(Path::new(ROOT).join(".github/workflows")).unwrap() {
-        let workflow = serde_saphyr::from_str(&fs::read_to_string(file.unwrap().path()).unwrap()).unwrap();
+        let workflow =
+            serde_saphyr::from_str(&fs::read_to_string(file.unwrap().path()).unwrap()).unwrap();
         for call in list_calls(&workflow) {
-            for word in call.split(' ').take_while(|word| *word != "--").filter(|word| *word != "--long") {
+            for word in
+                call.split(' ').take_while(|word| *word != "--").filter(|word| *word != "--long")
+            {
                 let named: Vec<_> =
                     tiers.iter().filter(|tier| tier.name == word || tier.group == word).collect();
                 assert!(!named.is_empty(), "there is no tier {word}");
@@ -72,19 +75,23 @@ fn check_tests(program: &str, sources: &Path) -> usize {
         }
 
         let text = fs::read_to_string(&file).unwrap();
-        let find =
-            |start: &'static str| text.lines().map(str::trim).filter(move |line| line.starts_with(start));
+        let find = |start: &'static str| {
+            text.lines().map(str::trim).filter(move |line| line.starts_with(start))
+        };
         let remedy = format!(
             r#"{}: write #[ignore = "needs …: tests/run TIER"], with a tier of {program}"#,
             file.display()
         );
 
         for attribute in find("#[ignore") {
-            let named =
-                tiers.iter().find(|tier| attribute.ends_with(&format!(": tests/run {}\"]", tier.name)));
+            let named = tiers
+                .iter()
+                .find(|tier| attribute.ends_with(&format!(": tests/run {}\"]", tier.name)));
             // The tier `essentials` only repeats tests of others.
             assert!(
-                named.is_some_and(|tier| tier.name != "essentials" && tier.programs.contains(&program)),
+                named.is_some_and(
+                    |tier| tier.name != "essentials" && tier.programs.contains(&program)
+                ),
                 "{remedy}"
             );
         }
@@ -100,7 +107,9 @@ fn check_tests(program: &str, sources: &Path) -> usize {
 #[test]
 fn every_test_runs_in_a_tier() {
     let mut count = check_tests("etcd_warden", &Path::new(ROOT).join("src"));
-    for path in fs::read_dir(Path::new(ROOT).join("tests")).unwrap().map(|entry| entry.unwrap().path()) {
+    for path in
+        fs::read_dir(Path::new(ROOT).join("tests")).unwrap().map(|entry| entry.unwrap().path())
+    {
         count += check_tests(path.file_stem().unwrap().to_str().unwrap(), &path);
     }
     assert!(count > 1500, "{count}");

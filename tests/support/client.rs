@@ -1,4 +1,5 @@
-//! A client for tests that sees the same as a webhook's client: TLS by tokio-rustls, HTTP/1.1 written by hand.
+//! A client for tests that sees the same as a webhook's client: TLS by tokio-rustls, HTTP/1.1
+//! written by hand.
 
 use std::io;
 use std::net::SocketAddr;
@@ -27,7 +28,10 @@ pub struct Answer {
 impl Answer {
     pub fn header(&self, name: &str) -> Option<&str> {
         let lines = self.head.lines().skip(1).filter_map(|line| line.split_once(": "));
-        lines.into_iter().find(|(found, _)| found.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+        lines
+            .into_iter()
+            .find(|(found, _)| found.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value)
     }
 
     pub fn closes(&self) -> bool {
@@ -51,7 +55,13 @@ pub struct Options<'a> {
 
 impl<'a> Options<'a> {
     pub fn new(ca: &'a Path) -> Self {
-        Self { ca, name: "localhost", versions: rustls::ALL_VERSIONS, alpn: &["http/1.1"], identity: None }
+        Self {
+            ca,
+            name: "localhost",
+            versions: rustls::ALL_VERSIONS,
+            alpn: &["http/1.1"],
+            identity: None,
+        }
     }
 
     pub fn config(&self) -> ClientConfig {
@@ -68,8 +78,11 @@ impl<'a> Options<'a> {
         let mut config = match self.identity {
             None => builder.with_no_client_auth(),
             Some((chain, key)) => {
-                let chain = CertificateDer::pem_file_iter(chain).unwrap().map(Result::unwrap).collect();
-                builder.with_client_auth_cert(chain, PrivateKeyDer::from_pem_file(key).unwrap()).unwrap()
+                let chain =
+                    CertificateDer::pem_file_iter(chain).unwrap().map(Result::unwrap).collect();
+                builder
+                    .with_client_auth_cert(chain, PrivateKeyDer::from_pem_file(key).unwrap())
+                    .unwrap()
             }
         };
         config.alpn_protocols = self.alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
@@ -81,14 +94,19 @@ impl<'a> Options<'a> {
     }
 }
 
-pub async fn connect_with(config: Arc<ClientConfig>, name: &str, address: SocketAddr) -> io::Result<Client> {
+pub async fn connect_with(
+    config: Arc<ClientConfig>,
+    name: &str,
+    address: SocketAddr,
+) -> io::Result<Client> {
     let name = ServerName::try_from(name.to_owned()).unwrap();
     let connecting = async {
         let socket = TcpStream::connect(address).await?;
         socket.set_nodelay(true)?;
         TlsConnector::from(config).connect(name, socket).await
     };
-    let stream = timeout(SOON, connecting).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+    let stream =
+        timeout(SOON, connecting).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
     Ok(Client { stream })
 }
 
@@ -103,8 +121,12 @@ pub async fn connect(address: SocketAddr, ca: &Path) -> Client {
 }
 
 /// Opens connections that trust `ca`, and runs `work` on all of them at once.
-pub async fn on_each<F>(address: SocketAddr, ca: &Path, connections: usize, work: impl Fn(usize, Client) -> F)
-where
+pub async fn on_each<F>(
+    address: SocketAddr,
+    ca: &Path,
+    connections: usize,
+    work: impl Fn(usize, Client) -> F,
+) where
     F: Future<Output = ()> + Send + 'static,
 {
     let tls = Arc::new(Options::new(ca).config());
@@ -160,7 +182,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let body = body.as_ref();
         let length = body.len();
         let head = format!(
-            "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: {content_type}\r\nContent-Length: {length}\r\n\r\n"
+            "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: {content_type}\r\n\
+             Content-Length: {length}\r\n\r\n"
         );
         self.send(&[head.as_bytes(), body].concat()).await?;
         self.answer().await
@@ -168,7 +191,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 
     /// Reads one response. Returns an error if the connection ends before.
     pub async fn answer(&mut self) -> io::Result<Answer> {
-        timeout(SOON, self.read_answer()).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
+        timeout(SOON, self.read_answer())
+            .await
+            .map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
     }
 
     async fn read_answer(&mut self) -> io::Result<Answer> {

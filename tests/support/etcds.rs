@@ -20,5 +20,10 @@ pub fn part(name: &str) -> PathBuf {
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         PathBuf::from(String::from_utf8(output.stdout).unwrap().trim_end())
     };
-    FOUND.lock().unwrap_or_else(PoisonError::into_inner).entry(name.to_owned()).or_insert_with(find).clone()
+    FOUND
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .entry(name.to_owned())
+        .or_insert_with(find)
+        .clone()
 }

@@ -1,10 +1,11 @@
-//! Checks whether what clients saw of a register is linearizable: as if each operation had happened at one moment
-//! between its begin and its end.
+//! Checks whether what clients saw of a register is linearizable: as if each operation had happened
+//! at one moment between its begin and its end.
 //!
-//! Each value is written only once. So, for each value, it is enough to compare the first end and the last begin of its
-//! operations (Gibbons and Korach, *Testing Shared Memories*, 1997). If the end comes first, the register had this
-//! value at least between the two, and no other one. If the begin comes first, all operations with the value may have
-//! happened at one moment between the two.
+//! Each value is written only once. So, for each value, it is enough to compare the first end and
+//! the last begin of its operations (Gibbons and Korach, *Testing Shared Memories*, 1997). If the
+//! end comes first, the register had this value at least between the two, and no other one. If the
+//! begin comes first, all operations with the value may have happened at one moment between the
+//! two.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,8 +19,8 @@ pub struct Operation {
     pub value: Value,
     pub is_write: bool,
     pub begin: Duration,
-    /// `None` for a write without a response, which may take effect at any time, or never. Reads without a response are
-    /// left out.
+    /// `None` for a write without a response, which may take effect at any time, or never. Reads
+    /// without a response are left out.
     pub end: Option<Duration>,
 }
 
@@ -64,12 +65,15 @@ pub fn fault(history: &[Operation]) -> Option<String> {
         spans.into_iter().partition(|span| span.first_end < span.last_begin);
     held.sort_by_key(|span| span.first_end);
 
-    if let Some([one, other]) = held.array_windows().find(|[one, other]| other.first_end < one.last_begin) {
+    if let Some([one, other]) =
+        held.array_windows().find(|[one, other]| other.first_end < one.last_begin)
+    {
         return Some(format!("{one} and {other}"));
     }
 
-    let within =
-        |moment: &Span, held: &Span| held.first_end < moment.last_begin && moment.first_end < held.last_begin;
+    let within = |moment: &Span, held: &Span| {
+        held.first_end < moment.last_begin && moment.first_end < held.last_begin
+    };
     let find = |moment: &Span| {
         held.iter().find(|held| within(moment, held)).map(|held| format!("{held}, and {moment}"))
     };
@@ -88,7 +92,10 @@ impl std::fmt::Display for Span {
         if first_end < last_begin {
             write!(formatter, "{value:?} was there from {first_end:?} to {last_begin:?}")
         } else {
-            write!(formatter, "{value:?} was there for a moment between {last_begin:?} and {first_end:?}")
+            write!(
+                formatter,
+                "{value:?} was there for a moment between {last_begin:?} and {first_end:?}"
+            )
         }
     }
 }

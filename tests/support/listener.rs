@@ -19,10 +19,13 @@ impl Listener {
         serve: impl Fn(TcpStream) -> io::Result<()> + Send + Sync + 'static,
     ) -> Self {
         let (listener, serve) = (TcpListener::bind(address).unwrap(), Arc::new(serve));
-        let (address, is_closed) = (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));
+        let (address, is_closed) =
+            (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));
         let closed = is_closed.clone();
         let thread = std::thread::spawn(move || {
-            for client in listener.incoming().flatten().take_while(|_| !closed.load(Ordering::Relaxed)) {
+            for client in
+                listener.incoming().flatten().take_while(|_| !closed.load(Ordering::Relaxed))
+            {
                 let serve = serve.clone();
                 // A client that has gone needs no answer.
                 std::thread::spawn(move || serve(client).ok());

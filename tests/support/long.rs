@@ -6,7 +6,8 @@ pub(crate) fn is_long() -> bool {
     std::env::var_os("ETCD_WARDEN_LONG").is_some()
 }
 
-/// Chooses for `cargo test`, for the tiers `cases` and `model`, which set `ETCD_WARDEN_DEEP`, or for the long form.
+/// Chooses for `cargo test`, for the tiers `cases` and `model`, which set `ETCD_WARDEN_DEEP`, or
+/// for the long form.
 pub(crate) fn by_depth<T>(short: T, deep: T, long: T) -> T {
     if is_long() {
         long
@@ -17,7 +18,8 @@ pub(crate) fn by_depth<T>(short: T, deep: T, long: T) -> T {
     }
 }
 
-/// Returns the step by which a test goes through its cases: `short` in `cargo test`, and otherwise 1.
+/// Returns the step by which a test goes through its cases: `short` in `cargo test`, and
+/// otherwise 1.
 pub(crate) fn stride(short: usize) -> usize {
     by_depth(short, 1, 1)
 }

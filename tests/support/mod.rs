@@ -1,4 +1,5 @@
-//! Helpers of the tests with real sockets: servers in this process or as a child process, and a small client.
+//! Helpers of the tests with real sockets: servers in this process or as a child process, and a
+//! small client.
 #![allow(dead_code, unreachable_pub, reason = "each test program uses its part of what is shared")]
 
 pub mod client;
@@ -57,7 +58,10 @@ pub fn config(directory: &Path) -> Config {
             poll: Duration::from_millis(50),
         },
         audit: Some(Audit {
-            target: Target::File(directory.join("audit.log"), Rotation { max_bytes: 1 << 30, max_files: 1 }),
+            target: Target::File(
+                directory.join("audit.log"),
+                Rotation { max_bytes: 1 << 30, max_files: 1 },
+            ),
             format: Format::Json,
             required: false,
         }),
@@ -65,14 +69,19 @@ pub fn config(directory: &Path) -> Config {
         drain_time: Duration::ZERO,
         shutdown_grace: SOON,
         #[allow(deprecated)]
-        validate: Arc::new(etcd_warden::server::Rules::new(Settings::default(), Audited::Rejections)),
+        validate: Arc::new(etcd_warden::server::Rules::new(
+            Settings::default(),
+            Audited::Rejections,
+        )),
         attached: Attached::default(),
     }
 }
 
-/// Starts a server in this process, with the released adapter. `change` can change its configuration before.
+/// Starts a server in this process, with the released adapter. `change` can change its
+/// configuration before.
 ///
-/// Prefer [`serving::serve`], unless the test needs a stopped clock, a test double, or a setting that has no flag.
+/// Prefer [`serving::serve`], unless the test needs a stopped clock, a test double, or a setting
+/// that has no flag.
 pub fn start(change: impl FnOnce(&mut Config)) -> Running {
     start_in(tempfile::tempdir().unwrap(), change)
 }
@@ -100,7 +109,8 @@ impl Running {
 
     /// Waits until one request to a webhook is in flight.
     pub async fn until_in_flight(&self, webhook: &str) {
-        let series = format!("controller_runtime_webhook_requests_in_flight{{webhook=\"{webhook}\"}}");
+        let series =
+            format!("controller_runtime_webhook_requests_in_flight{{webhook=\"{webhook}\"}}");
         until("a request is in flight", async || self.metric(&series).await == 1).await;
     }
 
@@ -112,7 +122,9 @@ impl Running {
 
 async fn metric(probes: SocketAddr, series: &str) -> u64 {
     let text = client::plain(probes, "/metrics").await.body;
-    let line = text.lines().find(|line| line.strip_prefix(series).is_some_and(|rest| rest.starts_with(' ')));
+    let line = text
+        .lines()
+        .find(|line| line.strip_prefix(series).is_some_and(|rest| rest.starts_with(' ')));
     let line = line.unwrap_or_else(|| panic!("no {series} in {text}"));
     line.rsplit(' ').next().unwrap().parse().unwrap()
 }

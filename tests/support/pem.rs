@@ -36,7 +36,8 @@ impl Authority {
         Self { pem, issuer: Issuer::new(params, key) }
     }
 
-    /// Signs a certificate for localhost with a common name. It is valid from an hour ago until an hour from now.
+    /// Signs a certificate for localhost with a common name. It is valid from an hour ago until an
+    /// hour from now.
     pub fn sign(&self, common_name: &str) -> Pair {
         let now = SystemTime::now();
         self.sign_for(common_name, now - HOUR, now + HOUR)
@@ -57,7 +58,13 @@ impl Authority {
         self.issue(hosts, &hosts[0], now - HOUR, now + HOUR)
     }
 
-    pub fn issue(&self, hosts: &[String], common_name: &str, from: SystemTime, to: SystemTime) -> Pair {
+    pub fn issue(
+        &self,
+        hosts: &[String],
+        common_name: &str,
+        from: SystemTime,
+        to: SystemTime,
+    ) -> Pair {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(hosts).unwrap();
         params.distinguished_name.push(DnType::CommonName, common_name);
@@ -86,8 +93,8 @@ impl Pair {
     }
 }
 
-/// A directory like the one in which the kubelet mounts a Secret: files are links through `..data` to a directory
-/// that is replaced as a whole.
+/// A directory like the one in which the kubelet mounts a Secret: files are links through `..data`
+/// to a directory that is replaced as a whole.
 pub struct Volume {
     pub directory: PathBuf,
     version: u32,
@@ -99,7 +106,8 @@ impl Volume {
         let mut volume = Self { directory, version: 0 };
         volume.swap(pair);
         for name in ["tls.crt", "tls.key"] {
-            std::os::unix::fs::symlink(format!("..data/{name}"), volume.directory.join(name)).unwrap();
+            std::os::unix::fs::symlink(format!("..data/{name}"), volume.directory.join(name))
+                .unwrap();
         }
         volume
     }

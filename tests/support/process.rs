@@ -30,15 +30,21 @@ pub fn program() -> Command {
     command(Path::new(env!("CARGO_MANIFEST_DIR")))
 }
 
-/// Returns the command that runs any program in `directory`, without the user's variables and configuration files.
+/// Returns the command that runs any program in `directory`, without the user's variables and
+/// configuration files.
 pub fn isolated(program: impl AsRef<OsStr>, directory: &Path) -> Command {
     const KEPT: [&str; 4] = ["PATH", "TMPDIR", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE"];
 
     let mut command = Command::new(program);
-    command.env_clear().envs(std::env::vars_os().filter(|(name, _)| KEPT.iter().any(|kept| name == kept)));
-    command.env("HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/home")).env("GIT_CONFIG_NOSYSTEM", "1");
+    command
+        .env_clear()
+        .envs(std::env::vars_os().filter(|(name, _)| KEPT.iter().any(|kept| name == kept)));
+    command
+        .env("HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/home"))
+        .env("GIT_CONFIG_NOSYSTEM", "1");
 
-    // The program's clients must use no proxy for loopback and for the beds. A connection to this one would fail.
+    // The program's clients must use no proxy for loopback and for the beds. A connection to this
+    // one would fail.
     for name in ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY"] {
         command.env(name, "http://127.0.0.1:1");
     }
@@ -51,8 +57,9 @@ pub fn isolated(program: impl AsRef<OsStr>, directory: &Path) -> Command {
 /// Returns the server's flags for a folder of fixtures. Their paths are relative to the repository.
 pub fn fixture_flags(folder: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
-    let absolute =
-        |word: &str| word.replacen("fixtures/", concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/"), 1);
+    let absolute = |word: &str| {
+        word.replacen("fixtures/", concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/"), 1)
+    };
     text.split_whitespace().map(absolute).collect()
 }
 
@@ -66,8 +73,9 @@ pub fn spawn_program(program: &Path, directory: &Path, arguments: &[&str]) -> Pr
     listen(isolated(program, directory), directory, "127.0.0.1", arguments)
 }
 
-/// Starts the program on another address of this machine. The process ends together with the thread that starts it,
-/// in any case: a server that other machines can reach must not outlive a test that was killed.
+/// Starts the program on another address of this machine. The process ends together with the thread
+/// that starts it, in any case: a server that other machines can reach must not outlive a test that
+/// was killed.
 pub fn spawn_on(host: &str, directory: &Path, arguments: &[&str]) -> Process {
     let mut command = isolated("setpriv", directory);
     command.args(["--pdeathsig", "KILL", "--", env!("CARGO_BIN_EXE_etcd-warden")]);
@@ -77,14 +85,18 @@ pub fn spawn_on(host: &str, directory: &Path, arguments: &[&str]) -> Process {
 /// Starts a controller and waits until it listens. It only listens for probes.
 pub fn spawn_controller(directory: &Path, arguments: &[&str]) -> Process {
     let mut command = command(directory);
-    command.args(["controller", "--probes-listen", "127.0.0.1:0", "--log-format", "json"]).args(arguments);
+    command
+        .args(["controller", "--probes-listen", "127.0.0.1:0", "--log-format", "json"])
+        .args(arguments);
     started(command, directory)
 }
 
 /// Starts a command that runs the server, such as a profiler.
 pub fn listen(mut command: Command, directory: &Path, host: &str, arguments: &[&str]) -> Process {
     let address = format!("{host}:0");
-    command.args(["--listen", &address, "--probes-listen", &address, "--log-format", "json"]).args(arguments);
+    command
+        .args(["--listen", &address, "--probes-listen", &address, "--log-format", "json"])
+        .args(arguments);
     started(command, directory)
 }
 
@@ -99,7 +111,8 @@ fn started(mut command: Command, directory: &Path) -> Process {
         for line in log.lines().map_while(Result::ok) {
             let Ok(line) = serde_json::from_str::<serde_json::Value>(&line) else { continue };
             if line["message"] == "listening" {
-                let address = |name: &str| Some(line[name].as_str()?.parse::<SocketAddr>().unwrap());
+                let address =
+                    |name: &str| Some(line[name].as_str()?.parse::<SocketAddr>().unwrap());
                 let probes = address("probes").unwrap();
                 // The test may have ended already.
                 let _ = sender.send((address("https").unwrap_or(probes), probes));
@@ -110,17 +123,26 @@ fn started(mut command: Command, directory: &Path) -> Process {
     Process { child, https, probes, ca: directory.join("certs/ca.crt") }
 }
 
-/// Starts the program with a given file as its standard error. The server prints its addresses to standard output.
+/// Starts the program with a given file as its standard error. The server prints its addresses to
+/// standard output.
 pub fn spawn_with_log(directory: &Path, log: std::fs::File, arguments: &[&str]) -> Process {
     let mut command = command(directory);
-    command.args(["--listen", "127.0.0.1:0", "--probes-listen", "127.0.0.1:0", "--audit-log", "audit.log"]);
+    command.args([
+        "--listen",
+        "127.0.0.1:0",
+        "--probes-listen",
+        "127.0.0.1:0",
+        "--audit-log",
+        "audit.log",
+    ]);
     let mut child = command.args(arguments).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
     let (sender, receiver) = mpsc::channel();
     let mut banner = BufReader::new(child.stdout.take().unwrap());
     std::thread::spawn(move || {
         let mut line = String::new();
         banner.read_line(&mut line).unwrap();
-        let address = |scheme: &str| line.split_once(scheme)?.1.split([' ', ',', '/']).next()?.parse().ok();
+        let address =
+            |scheme: &str| line.split_once(scheme)?.1.split([' ', ',', '/']).next()?.parse().ok();
         // The test may have ended already.
         let _ = sender.send(address("https://").zip(address("http://")));
         std::io::copy(&mut banner, &mut std::io::sink())

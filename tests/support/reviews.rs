@@ -28,9 +28,13 @@ pub(crate) fn joining() -> Value {
             ],
             "clientEndpoints": ["http://10.0.0.1:2379", "http://10.0.0.2:2379"],
         },
-        "additionalAdvertisePeerURLs": [{"memberName": "main-0", "urls": ["http://203.0.113.7:2380"]}],
+        "additionalAdvertisePeerURLs": [{
+            "memberName": "main-0",
+            "urls": ["http://203.0.113.7:2380"]
+        }],
     });
-    object["spec"]["backup"] = json!({"garbageCollectionPeriod": "12h", "deltaSnapshotPeriod": "5m"});
+    object["spec"]["backup"] =
+        json!({"garbageCollectionPeriod": "12h", "deltaSnapshotPeriod": "5m"});
     object
 }
 
@@ -58,7 +62,11 @@ pub(crate) fn review(operation: &str, object: Option<&Value>, old_object: Option
         "request": {
             "uid": "705ab4f5-6393-11e8-b7cc-42010a800002",
             "kind": {"group": "druid.gardener.cloud", "version": "v1alpha1", "kind": "Etcd"},
-            "resource": {"group": "druid.gardener.cloud", "version": "v1alpha1", "resource": "etcds"},
+            "resource": {
+                "group": "druid.gardener.cloud",
+                "version": "v1alpha1",
+                "resource": "etcds"
+            },
             "name": named["metadata"]["name"],
             "namespace": named["metadata"]["namespace"],
             "operation": operation,

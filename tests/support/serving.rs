@@ -1,4 +1,5 @@
-//! Runs `etcd-warden serve` in a temporary directory, so that reviews take the same path as in production.
+//! Runs `etcd-warden serve` in a temporary directory, so that reviews take the same path as in
+//! production.
 
 use std::path::PathBuf;
 
@@ -29,7 +30,8 @@ pub fn serve_in(directory: TempDir, flags: &[&str]) -> Serving {
 }
 
 impl Serving {
-    /// Waits until so many records are written. On a busy machine, a response may give up waiting for its record.
+    /// Waits until so many records are written. On a busy machine, a response may give up waiting
+    /// for its record.
     pub async fn until_audited(&self, records: u64) {
         let written = "etcd_warden_audit_records_written_total";
         until("the records are written", async || self.metric(written).await >= records).await;

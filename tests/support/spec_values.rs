@@ -23,8 +23,11 @@ pub(crate) struct Group {
 
 pub(crate) static FILE: LazyLock<File> = LazyLock::new(|| {
     serde_saphyr::from_str(
-        &std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/spec-values.yaml"))
-            .unwrap(),
+        &std::fs::read_to_string(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/tests/support/spec-values.yaml"
+        ))
+        .unwrap(),
     )
     .unwrap()
 });
@@ -40,7 +43,9 @@ pub(crate) struct Sample {
 impl Sample {
     /// Returns the sample that leaves the field as the base has it.
     pub(crate) fn unchanged(&self) -> Self {
-        self.with_value(self.field.split('.').fold(&FILE.base, |parent, name| &parent[name]).clone())
+        self.with_value(
+            self.field.split('.').fold(&FILE.base, |parent, name| &parent[name]).clone(),
+        )
     }
 
     pub(crate) fn with_value(&self, value: Value) -> Self {
@@ -64,7 +69,8 @@ impl Group {
 
 /// Lists the `values` or the `edges` of all groups, a list for each field of a group.
 pub(crate) fn samples(kind: fn(&Group) -> &BTreeMap<String, Vec<Value>>) -> Vec<Vec<Sample>> {
-    let fields = FILE.groups.iter().flat_map(|group| kind(group).iter().map(move |field| (group, field)));
+    let fields =
+        FILE.groups.iter().flat_map(|group| kind(group).iter().map(move |field| (group, field)));
     fields
         .map(|(group, (field, values))| {
             values.iter().map(|value| group.sample(field, value.clone())).collect()

@@ -10,7 +10,9 @@ pub struct Known(pub Vec<Value>);
 
 impl Stored for Known {
     fn etcd(&self, asked: &Asked<'_>) -> Lookup {
-        let json = |etcd: &Value| (etcd["metadata"]["name"] == asked.name).then(|| etcd.to_string().into());
+        let json = |etcd: &Value| {
+            (etcd["metadata"]["name"] == asked.name).then(|| etcd.to_string().into())
+        };
         let found = self.0.iter().find_map(json);
         found.map_or_else(|| Lookup::NotYet("there is no such Etcd".to_owned()), Lookup::Found)
     }
@@ -25,7 +27,11 @@ impl Stored for Known {
 }
 
 impl Known {
-    fn find(&self, is_wanted: impl Fn(&BackupPlace) -> bool, except: (&str, &str)) -> Option<String> {
+    fn find(
+        &self,
+        is_wanted: impl Fn(&BackupPlace) -> bool,
+        except: (&str, &str),
+    ) -> Option<String> {
         self.0.iter().find_map(|etcd| {
             let text = |field: &str| etcd["metadata"][field].as_str().unwrap_or_default();
             let (namespace, name, json) = (text("namespace"), text("name"), etcd.to_string());

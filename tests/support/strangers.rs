@@ -1,5 +1,5 @@
-//! An untrusted client that occupies connections without sending valid reviews, and an API server that uses the same
-//! server.
+//! An untrusted client that occupies connections without sending valid reviews, and an API server
+//! that uses the same server.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -16,11 +16,12 @@ use tokio_rustls::client::TlsStream;
 use super::SOON;
 use super::client::Client;
 
-/// How long an API server waits for the response to a review, and the kubelet for the response to a probe.
+/// How long an API server waits for the response to a review, and the kubelet for the response to a
+/// probe.
 pub const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Opens one connection after another and keeps each open for as long as the server allows it, with a pause in
-/// between. `number` determines what the client sends. Never returns.
+/// Opens one connection after another and keeps each open for as long as the server allows it, with
+/// a pause in between. `number` determines what the client sends. Never returns.
 pub async fn stranger(number: usize, https: SocketAddr, tls: Arc<ClientConfig>, pause: Duration) {
     loop {
         // Opens the next connection, whatever has ended this one.
@@ -30,14 +31,16 @@ pub async fn stranger(number: usize, https: SocketAddr, tls: Arc<ClientConfig>, 
 }
 
 async fn occupy(number: usize, https: SocketAddr, tls: Arc<ClientConfig>) -> io::Result<()> {
-    const HEAD: &str = "POST /validate?timeout=30s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
+    const HEAD: &str =
+        "POST /validate?timeout=30s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
 
     let mut socket = TcpStream::connect(https).await?;
     if number.is_multiple_of(5) {
         return until_closed(&mut socket).await;
     }
 
-    let mut stream = TlsConnector::from(tls).connect("localhost".try_into().unwrap(), socket).await?;
+    let mut stream =
+        TlsConnector::from(tls).connect("localhost".try_into().unwrap(), socket).await?;
     match number % 5 {
         1 => {}
         2 => stream.write_all(b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n").await?,
@@ -108,7 +111,8 @@ pub async fn connect(https: SocketAddr, tls: Arc<ClientConfig>) -> io::Result<Cl
     Ok(Client { stream })
 }
 
-/// Sends a review every `pause` until `time` is over. With `again`, opens a new connection for each one.
+/// Sends a review every `pause` until `time` is over. With `again`, opens a new connection for each
+/// one.
 pub async fn api_server(
     https: SocketAddr,
     tls: Arc<ClientConfig>,

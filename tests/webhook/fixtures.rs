@@ -42,7 +42,9 @@ mod tests {
 
     impl Folder {
         fn read(path: &Path) -> Self {
-            let line = |file: &str| fs::read_to_string(path.join(file)).unwrap_or_default().trim().to_owned();
+            let line = |file: &str| {
+                fs::read_to_string(path.join(file)).unwrap_or_default().trim().to_owned()
+            };
             let is_fixture = |path: &PathBuf| {
                 let name = path.file_name().unwrap().to_string_lossy().into_owned();
                 name.starts_with("accepted-") || name.starts_with("rejected-")
@@ -63,7 +65,8 @@ mod tests {
         }
 
         fn count(&self, kind: &str) -> usize {
-            let is_kind = |path: &&PathBuf| path.file_name().unwrap().to_string_lossy().starts_with(kind);
+            let is_kind =
+                |path: &&PathBuf| path.file_name().unwrap().to_string_lossy().starts_with(kind);
             self.fixtures.iter().filter(is_kind).count()
         }
     }
@@ -102,14 +105,19 @@ mod tests {
         assert_eq!(answer.allowed(), accepted, "{shown}: {}", answer.body);
         let review: Value = serde_json::from_str(&answer.body).unwrap();
 
-        // Fixtures may contain numbers that exceed 64-bit floating point, in fields that no rule reads.
+        // Fixtures may contain numbers that exceed 64-bit floating point, in fields that no rule
+        // reads.
         if let Ok(sent) = serde_json::from_slice::<Value>(&fs::read(fixture).unwrap()) {
             assert_eq!(review["response"]["uid"], sent["request"]["uid"], "{shown}");
         }
 
         if RULES.iter().any(|rule| rule.id == folder.name) && !accepted {
-            let rules = review["response"]["auditAnnotations"]["rules"].as_str().unwrap_or_default();
-            assert!(rules.split(',').any(|rule| rule == folder.name), "{shown} is rejected by {rules:?}");
+            let rules =
+                review["response"]["auditAnnotations"]["rules"].as_str().unwrap_or_default();
+            assert!(
+                rules.split(',').any(|rule| rule == folder.name),
+                "{shown} is rejected by {rules:?}"
+            );
         }
 
         if WARNINGS.iter().any(|warning| warning.id == folder.name) && accepted {
@@ -131,7 +139,9 @@ mod tests {
 
         match fs::read_to_string(&path) {
             Ok(expected) if expected == text => Ok(()),
-            Ok(expected) => Err(format!("{}: expected\n{expected}\ngot\n{text}", fixture.display())),
+            Ok(expected) => {
+                Err(format!("{}: expected\n{expected}\ngot\n{text}", fixture.display()))
+            }
             Err(error) => Err(format!("{}: {error}; got\n{text}", path.display())),
         }
     }
@@ -146,7 +156,8 @@ mod tests {
         let (mut posted, mut wrong) = (0, Vec::new());
         let directory = tempfile::tempdir().unwrap();
         for (flags, folders) in by_server {
-            let server = spawn(directory.path(), &flags.iter().map(String::as_str).collect::<Vec<_>>());
+            let server =
+                spawn(directory.path(), &flags.iter().map(String::as_str).collect::<Vec<_>>());
             let mut connection = client::connect(server.https, &server.ca).await;
             for folder in &folders {
                 for fixture in &folder.fixtures {
@@ -159,7 +170,12 @@ mod tests {
             }
         }
 
-        assert!(wrong.is_empty(), "{} of {posted} answers differ:\n{}", wrong.len(), wrong.join("\n"));
+        assert!(
+            wrong.is_empty(),
+            "{} of {posted} answers differ:\n{}",
+            wrong.len(),
+            wrong.join("\n")
+        );
         println!("{posted} fixtures posted, {} rules, {} warnings", RULES.len(), WARNINGS.len());
     }
 
@@ -170,17 +186,25 @@ mod tests {
         for rule in RULES {
             let folder = folder(rule.id).unwrap_or_else(|| panic!("no fixtures of {}", rule.id));
             assert!(folder.count("accepted-") >= 1, "no accepted fixture of {}", rule.id);
-            assert!(folder.count("rejected-") >= 2, "fewer than two rejected fixtures of {}", rule.id);
+            assert!(
+                folder.count("rejected-") >= 2,
+                "fewer than two rejected fixtures of {}",
+                rule.id
+            );
         }
 
         for warning in WARNINGS {
-            let folder = folder(warning.id).unwrap_or_else(|| panic!("no fixtures of {}", warning.id));
+            let folder =
+                folder(warning.id).unwrap_or_else(|| panic!("no fixtures of {}", warning.id));
             assert!(folder.count("accepted-") >= 1, "no accepted fixture of {}", warning.id);
         }
 
         let known: BTreeSet<&str> = etcd_warden::rules::ids().chain(FOLDERS_OF_NO_RULE).collect();
-        let unknown: Vec<&str> =
-            folders.iter().map(|folder| folder.name.as_str()).filter(|name| !known.contains(name)).collect();
+        let unknown: Vec<&str> = folders
+            .iter()
+            .map(|folder| folder.name.as_str())
+            .filter(|name| !known.contains(name))
+            .collect();
         assert!(unknown.is_empty(), "folders that belong to no rule: {unknown:?}");
     }
 
@@ -188,7 +212,9 @@ mod tests {
     fn every_operation_and_subresource_occurs() {
         let mut seen = BTreeSet::new();
         for fixture in folders().iter().flat_map(|folder| &folder.fixtures) {
-            let Ok(review) = serde_json::from_slice::<Value>(&fs::read(fixture).unwrap()) else { continue };
+            let Ok(review) = serde_json::from_slice::<Value>(&fs::read(fixture).unwrap()) else {
+                continue;
+            };
             let request = &review["request"];
             let text = |field: &str| request[field].as_str().unwrap_or_default().to_owned();
             seen.insert((text("operation"), text("subResource")));

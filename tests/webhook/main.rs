@@ -1,4 +1,5 @@
-//! Tests the admission server and what shares its rules: fixtures over HTTPS, `lint`, and the audit log.
+//! Tests the admission server and what shares its rules: fixtures over HTTPS, `lint`, and the audit
+//! log.
 #![cfg(test)]
 #![allow(unreachable_pub, reason = "the crate is a test")]
 

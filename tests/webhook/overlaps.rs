@@ -1,5 +1,5 @@
-//! Tests how rules work together: one mistake causes one violation, existing violations don't count, and immutable
-//! fields stay protected when other rules don't apply.
+//! Tests how rules work together: one mistake causes one violation, existing violations don't
+//! count, and immutable fields stay protected when other rules don't apply.
 
 use etcd_warden::admission::{Audited, Policy, review};
 use etcd_warden::audit::Stage;
@@ -10,19 +10,23 @@ use crate::support::reviews::{create, delete, etcd, joining, update};
 
 fn answer(stage: Stage, review: &Value, settings: &Settings) -> Value {
     let body = review.to_string();
-    let outcome =
-        self::review(stage, body.as_bytes(), &Policy::new(settings, Audited::Rejections)).expect("a review");
+    let outcome = self::review(stage, body.as_bytes(), &Policy::new(settings, Audited::Rejections))
+        .expect("a review");
     assert!(outcome.body.len() < 64 * 1024, "{} bytes", outcome.body.len());
     serde_json::from_slice(&outcome.body).expect("JSON")
 }
 
-/// Returns the violations in a response as `rule@field`. Returns none if the response allows the request.
+/// Returns the violations in a response as `rule@field`. Returns none if the response allows the
+/// request.
 fn violations(review: &Value) -> Vec<String> {
     let answer = answer(Stage::Validate, review, &Settings::default());
-    let causes = answer["response"]["status"]["details"]["causes"].as_array().cloned().unwrap_or_default();
+    let causes =
+        answer["response"]["status"]["details"]["causes"].as_array().cloned().unwrap_or_default();
     assert_eq!(answer["response"]["allowed"], json!(causes.is_empty()), "{answer}");
 
-    let rule = |message: &str| message.rsplit_once('[').expect("a rule").1.trim_end_matches(']').to_owned();
+    let rule = |message: &str| {
+        message.rsplit_once('[').expect("a rule").1.trim_end_matches(']').to_owned()
+    };
     causes
         .iter()
         .map(|cause| {
@@ -37,7 +41,8 @@ fn violations(review: &Value) -> Vec<String> {
 
 /// Returns the warnings in the response, without the hint that follows them in a rejection.
 fn warnings(review: &Value, settings: &Settings) -> Vec<String> {
-    let warnings = answer(Stage::Validate, review, settings)["response"]["warnings"].as_array().cloned();
+    let warnings =
+        answer(Stage::Validate, review, settings)["response"]["warnings"].as_array().cloned();
     let warnings = warnings.unwrap_or_default();
     let texts = warnings.iter().map(|text| text.as_str().expect("text").to_owned());
     texts.filter(|text| !text.starts_with("etcd-warden rejected this: ")).collect()
@@ -86,7 +91,10 @@ fn one_mistake_is_one_violation_on_create() {
             "a name that is too long isn't too long twice",
             with(
                 etcd(),
-                &[("/metadata/name", json!("n".repeat(60))), ("/spec/memberNamePrefix", json!("p"))],
+                &[
+                    ("/metadata/name", json!("n".repeat(60))),
+                    ("/spec/memberNamePrefix", json!("p")),
+                ],
             ),
             vec!["name@metadata.name"],
         ),
@@ -102,7 +110,9 @@ fn one_mistake_is_one_violation_on_create() {
                     ),
                 ],
             ),
-            vec!["bootstrap-peer-url-own@spec.etcd.bootstrapWithExistingCluster.members[0].peerUrls[0]"],
+            vec![
+                "bootstrap-peer-url-own@spec.etcd.bootstrapWithExistingCluster.members[0].peerUrls[0]",
+            ],
         ),
     ] {
         assert_eq!(violations(&create(&object)), expected, "{what}");
@@ -111,7 +121,8 @@ fn one_mistake_is_one_violation_on_create() {
 
 #[test]
 fn first_answer_names_the_conflict_that_its_fix_would_bring() {
-    let object = |backup| with(etcd(), &[("/spec/backup", backup), ("/spec/etcd/serverPort", json!(8080))]);
+    let object =
+        |backup| with(etcd(), &[("/spec/backup", backup), ("/spec/etcd/serverPort", json!(8080))]);
 
     assert_eq!(violations(&create(&object(json!({})))), ["ports@spec.etcd.serverPort"]);
     assert_eq!(
@@ -191,11 +202,14 @@ fn invalid_value_causes_no_further_warnings() {
 
 #[test]
 fn rejected_deletion_has_no_warnings() {
-    let snapshot =
-        json!({"joinedAt": "2026-01-01T00:00:00Z", "members": [{"name": "a"}, {"name": "b"}, {"name": "c"}]});
+    let snapshot = json!({
+        "joinedAt": "2026-01-01T00:00:00Z",
+        "members": [{"name": "a"}, {"name": "b"}, {"name": "c"}]
+    });
     let guarded = json!({"etcd-warden.dev/deletion-protection": "true"});
     let joined = with(complete(etcd()), &[("/status/bootstrapWithExistingCluster", snapshot)]);
-    let leaving = with(joined.clone(), &[("/metadata/finalizers", json!(["etcd-warden.dev/leave"]))]);
+    let leaving =
+        with(joined.clone(), &[("/metadata/finalizers", json!(["etcd-warden.dev/leave"]))]);
     let settings = Settings { controller_user: Some("loop".to_owned()), ..Settings::default() };
 
     for object in [joined, leaving, joining()] {
@@ -208,9 +222,11 @@ fn rejected_deletion_has_no_warnings() {
 
 #[test]
 fn terminating_object_gets_all_rules_for_a_changed_spec() {
-    let terminating =
-        |object: Value| with(object, &[("/metadata/deletionTimestamp", json!("2026-01-01T00:00:00Z"))]);
-    let plain = with(etcd(), &[("/spec/replicas", json!(3)), ("/spec/storageClass", json!("fast"))]);
+    let terminating = |object: Value| {
+        with(object, &[("/metadata/deletionTimestamp", json!("2026-01-01T00:00:00Z"))])
+    };
+    let plain =
+        with(etcd(), &[("/spec/replicas", json!(3)), ("/spec/storageClass", json!("fast"))]);
     for (old, change) in [
         (joining(), ("/spec/replicas", Value::Null)),
         (joining(), ("/spec/replicas", json!("x"))),
@@ -227,7 +243,9 @@ fn terminating_object_gets_all_rules_for_a_changed_spec() {
         (joining(), ("/spec/etcd/serverPort", json!("x"))),
         (joining(), ("/spec/etcd/additionalAdvertisePeerURLs", json!("x"))),
     ] {
-        let of = |old: Value| violations(&update(&old, &with(old.clone(), std::slice::from_ref(&change))));
+        let of = |old: Value| {
+            violations(&update(&old, &with(old.clone(), std::slice::from_ref(&change))))
+        };
         let expected = of(old.clone());
         assert_eq!(expected.len(), 1, "{change:?}: {expected:?}");
         assert_eq!(of(terminating(old)), expected, "{change:?}");
@@ -236,11 +254,15 @@ fn terminating_object_gets_all_rules_for_a_changed_spec() {
 
 #[test]
 fn invalid_value_may_only_move_within_its_list() {
-    let labels = |one: &str, two: &str| with(etcd(), &[("/spec/labels", json!({"1": one, "2": two}))]);
+    let labels =
+        |one: &str, two: &str| with(etcd(), &[("/spec/labels", json!({"1": one, "2": two}))]);
     let emptied = |first: Value, second: Value| {
         with(
             complete(joining()),
-            &[(&format!("{B}/members/0/peerUrls"), first), (&format!("{B}/members/1/peerUrls"), second)],
+            &[
+                (&format!("{B}/members/0/peerUrls"), first),
+                (&format!("{B}/members/1/peerUrls"), second),
+            ],
         )
     };
 
@@ -268,7 +290,10 @@ fn invalid_value_may_only_move_within_its_list() {
 #[test]
 fn new_violation_is_rejected_among_thousands_of_old() {
     let labels = |from: usize| -> Value {
-        (from..2005).map(|i| (format!("bad{i:04}"), json!("a b"))).collect::<serde_json::Map<_, _>>().into()
+        (from..2005)
+            .map(|i| (format!("bad{i:04}"), json!("a b")))
+            .collect::<serde_json::Map<_, _>>()
+            .into()
     };
     let old = with(etcd(), &[("/spec/labels", labels(0))]);
     let fixed = with(etcd(), &[("/spec/labels", labels(1))]);
@@ -281,7 +306,8 @@ fn new_violation_is_rejected_among_thousands_of_old() {
 #[test]
 fn mutation_keeps_values_that_an_update_keeps() {
     let members = |last: Value| with(joining(), &[(&format!("{B}/members/1"), last)]);
-    let endpoints: Vec<String> = (0..12).chain([0]).map(|i| format!("http://10.0.1.{i}:2379")).collect();
+    let endpoints: Vec<String> =
+        (0..12).chain([0]).map(|i| format!("http://10.0.1.{i}:2379")).collect();
     for old in [
         members(json!({"name": "src-0", "peerUrls": ["HTTP://LOCALHOST:2380"]})),
         members(json!({"peerUrls": ["HTTP://LOCALHOST:2380"]})),
@@ -291,7 +317,10 @@ fn mutation_keeps_values_that_an_update_keeps() {
         ),
         members(json!({"name": 5, "peerUrls": ["http://h:2380/"]})),
         with(complete(joining()), &[(&format!("{B}/clientEndpoints"), json!(endpoints))]),
-        with(joining(), &[("/spec/etcd/additionalAdvertisePeerURLs", json!([{"urls": ["HTTP://A:1"]}]))]),
+        with(
+            joining(),
+            &[("/spec/etcd/additionalAdvertisePeerURLs", json!([{"urls": ["HTTP://A:1"]}]))],
+        ),
     ] {
         let labelled = with(old.clone(), &[("/metadata/labels", json!({"team": "storage"}))]);
         let review = update(&old, &labelled);
@@ -303,10 +332,18 @@ fn mutation_keeps_values_that_an_update_keeps() {
 
 #[test]
 fn scale_with_an_invalid_spec_is_no_hibernation() {
-    let scale = |spec: Value| json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": "main"}, "spec": spec});
+    let scale = |spec: Value| {
+        json!({
+            "apiVersion": "autoscaling/v1",
+            "kind": "Scale",
+            "metadata": {"name": "main"},
+            "spec": spec
+        })
+    };
     let scale_to = |spec: Value| {
         let mut review = update(&scale(json!({"replicas": 3})), &scale(spec));
-        review["request"]["kind"] = json!({"group": "autoscaling", "version": "v1", "kind": "Scale"});
+        review["request"]["kind"] =
+            json!({"group": "autoscaling", "version": "v1", "kind": "Scale"});
         review["request"]["subResource"] = json!("scale");
         review
     };
@@ -322,7 +359,10 @@ fn untrusted_text_is_escaped_in_every_message() {
         &[
             ("/spec/memberNamePrefix", json!("p\u{1b}[31m\n\u{202e}")),
             ("/spec/etcd/defragmentationSchedule", json!("\u{1b}[31m\u{202e} 1 1 1 1")),
-            (&format!("{B}/clientEndpoints"), json!(["http://h\u{202e}:2379", "http://h\u{200b}:2379"])),
+            (
+                &format!("{B}/clientEndpoints"),
+                json!(["http://h\u{202e}:2379", "http://h\u{200b}:2379"]),
+            ),
         ],
     );
 
@@ -344,7 +384,8 @@ fn responses_stay_below_their_maximum_size() {
     let rejected = answer(Stage::Validate, &create(&object), &Settings::default());
     assert_eq!(rejected["response"]["allowed"], json!(false));
 
-    let upper: Vec<String> = (0..1000).map(|i| format!("HTTP://{}{i}:1", "A".repeat(200))).collect();
+    let upper: Vec<String> =
+        (0..1000).map(|i| format!("HTTP://{}{i}:1", "A".repeat(200))).collect();
     let many = with(joining(), &[(&format!("{B}/clientEndpoints"), json!(upper))]);
     answer(Stage::Mutate, &create(&many), &Settings::default());
 }

@@ -98,13 +98,18 @@ fn damaged() -> impl Strategy<Value = Value> {
 
 /// Generates the same, but only replaces a value within `spec` or `status`.
 fn damaged_below_the_root() -> impl Strategy<Value = Value> {
-    (prop::collection::vec(any::<usize>(), 0..6), any_json(), any::<bool>()).prop_map(|(path, anything, below)| {
-        let mut object = joining();
-        object["status"] = json!({"conditions": [{"type": "BootstrappedWithExistingCluster", "status": "False"}],
+    (prop::collection::vec(any::<usize>(), 0..6), any_json(), any::<bool>()).prop_map(
+        |(path, anything, below)| {
+            let mut object = joining();
+            object["status"] = json!({"conditions": [{
+            "type": "BootstrappedWithExistingCluster",
+            "status": "False"
+        }],
             "members": [{"name": "main-0"}]});
-        *place(&mut object[if below { "spec" } else { "status" }], &path) = anything;
-        object
-    })
+            *place(&mut object[if below { "spec" } else { "status" }], &path) = anything;
+            object
+        },
+    )
 }
 
 /// Generates a URL in one of its many spellings.
@@ -183,7 +188,8 @@ fn perhaps(
     prop_oneof![Just(None), prop::sample::select(values).prop_map(move |value| Some((path, value)))]
 }
 
-/// Generates a manifest for etcd-druid that breaks no rule. Each field is missing or has a valid value.
+/// Generates a manifest for etcd-druid that breaks no rule. Each field is missing or has a valid
+/// value.
 fn druid_manifest() -> impl Strategy<Value = Value> {
     let tls = json!({
         "tlsCASecretRef": {"name": "ca", "dataKey": "bundle.crt"},
@@ -192,58 +198,146 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
     });
     let fields: Vec<BoxedStrategy<Option<(&'static str, Value)>>> = vec![
         perhaps("/spec/replicas", &[json!(0), json!(1), json!(3), json!(5), json!(2.0)]).boxed(),
-        perhaps("/spec/annotations", &[json!({}), json!({"a.b/c": "any \u{e4}\n"}), Value::Null]).boxed(),
+        perhaps("/spec/annotations", &[json!({}), json!({"a.b/c": "any \u{e4}\n"}), Value::Null])
+            .boxed(),
         perhaps("/spec/selector", &[Value::Null, json!({"matchLabels": {"a": "b"}})]).boxed(),
         perhaps("/spec/memberNamePrefix", &[json!("p"), json!("0-a")]).boxed(),
         perhaps("/spec/storageClass", &[json!(""), json!("fast")]).boxed(),
-        perhaps("/spec/storageCapacity", &[json!("25Gi"), json!(21_474_836_480_i64), json!("5e10")]).boxed(),
+        perhaps(
+            "/spec/storageCapacity",
+            &[json!("25Gi"), json!(21_474_836_480_i64), json!("5e10")],
+        )
+        .boxed(),
         perhaps("/spec/volumeClaimTemplate", &[json!("main-etcd")]).boxed(),
         perhaps("/spec/priorityClassName", &[json!("high")]).boxed(),
         perhaps("/spec/runAsRoot", &[json!(true)]).boxed(),
-        perhaps("/spec/schedulingConstraints", &[json!({"affinity": {"nodeAffinity": {}}})]).boxed(),
-        perhaps("/spec/sharedConfig", &[
-            json!({}), json!({"autoCompactionMode": "periodic"}), json!({"autoCompactionRetention": "30m"}),
-            json!({"autoCompactionMode": "revision", "autoCompactionRetention": "1000"}),
-            json!({"autoCompactionMode": "periodic", "autoCompactionRetention": "24"}),
-        ]).boxed(),
+        perhaps(
+            "/spec/schedulingConstraints",
+            &[json!({
+                "affinity": {"nodeAffinity": {}}
+            })],
+        )
+        .boxed(),
+        perhaps(
+            "/spec/sharedConfig",
+            &[
+                json!({}),
+                json!({
+                    "autoCompactionMode": "periodic"
+                }),
+                json!({"autoCompactionRetention": "30m"}),
+                json!({"autoCompactionMode": "revision", "autoCompactionRetention": "1000"}),
+                json!({"autoCompactionMode": "periodic", "autoCompactionRetention": "24"}),
+            ],
+        )
+        .boxed(),
         perhaps("/spec/etcd/quota", &[json!("8Gi"), json!("500M"), json!(1_000_000)]).boxed(),
         perhaps("/spec/etcd/snapshotCount", &[json!(1), json!(75_000)]).boxed(),
         perhaps("/spec/etcd/enableGRPCGateway", &[json!(true)]).boxed(),
-        perhaps("/spec/etcd/defragmentationSchedule", &[json!("0 */24 * * *"), json!("*/57 23 30/31 6-12 2/7")]).boxed(),
+        perhaps(
+            "/spec/etcd/defragmentationSchedule",
+            &[json!("0 */24 * * *"), json!("*/57 23 30/31 6-12 2/7")],
+        )
+        .boxed(),
         perhaps("/spec/etcd/serverPort", &[json!(2380), json!(12_380), json!(2380.0)]).boxed(),
         perhaps("/spec/etcd/clientPort", &[json!(2379), json!(65_535)]).boxed(),
         perhaps("/spec/etcd/wrapperPort", &[json!(9095), json!(1)]).boxed(),
-        perhaps("/spec/etcd/image", &[json!("europe-docker.example/etcd-wrapper:v0.6.2"), json!("etcd@sha256:abc")]).boxed(),
+        perhaps(
+            "/spec/etcd/image",
+            &[json!("europe-docker.example/etcd-wrapper:v0.6.2"), json!("etcd@sha256:abc")],
+        )
+        .boxed(),
         perhaps("/spec/etcd/metrics", &[json!("basic"), json!("extensive")]).boxed(),
         perhaps("/spec/etcd/resources", &[json!({"requests": {"cpu": "50m"}})]).boxed(),
         perhaps("/spec/etcd/clientUrlTls", std::slice::from_ref(&tls)).boxed(),
-        perhaps("/spec/etcd/peerUrlTls", &[tls.clone(), json!({
-            "tlsCASecretRef": {"name": "ca", "namespace": "test"}, "serverTLSSecretRef": {"name": "server", "namespace": ""},
-            "skipClientSANVerification": true,
-        })]).boxed(),
-        perhaps("/spec/etcd/etcdDefragTimeout", &[json!("10h5m6m"), json!("1.5h"), json!("1\u{b5}s")]).boxed(),
+        perhaps(
+            "/spec/etcd/peerUrlTls",
+            &[
+                tls.clone(),
+                json!({
+                    "tlsCASecretRef": {"name": "ca", "namespace": "test"},
+                    "serverTLSSecretRef": {"name": "server", "namespace": ""},
+                    "skipClientSANVerification": true,
+                }),
+            ],
+        )
+        .boxed(),
+        perhaps(
+            "/spec/etcd/etcdDefragTimeout",
+            &[json!("10h5m6m"), json!("1.5h"), json!("1\u{b5}s")],
+        )
+        .boxed(),
         perhaps("/spec/etcd/heartbeatDuration", &[json!("10s")]).boxed(),
-        perhaps("/spec/etcd/clientService", &[
-            json!({}), json!({"labels": {"a": ""}, "annotations": {"Upper.Case/k": "v"}, "trafficDistribution": "PreferClose"}),
-        ]).boxed(),
+        perhaps(
+            "/spec/etcd/clientService",
+            &[
+                json!({}),
+                json!({
+                    "labels": {"a": ""},
+                    "annotations": {"Upper.Case/k": "v"},
+                    "trafficDistribution": "PreferClose"
+                }),
+            ],
+        )
+        .boxed(),
         perhaps("/spec/etcd/backendBboltFreelistType", &[json!("array"), json!("map")]).boxed(),
         perhaps("/spec/backup/port", &[json!(8080), json!(18_080)]).boxed(),
         perhaps("/spec/backup/tls", &[tls]).boxed(),
-        perhaps("/spec/backup/store", &[
-            json!({"prefix": ""}), json!({"prefix": "p", "provider": "stackit", "container": "a..b", "secretRef": {"name": "s"}}),
-            json!({"prefix": "p", "provider": "local", "endpointOverride": "http://minio:9000/base"}),
-        ]).boxed(),
-        perhaps("/spec/backup/snapshotCompaction", &[json!({"eventsThreshold": 1, "triggerFullSnapshotThreshold": 3_000_000})]).boxed(),
-        perhaps("/spec/backup/fullSnapshotSchedule", &[json!("* * * * 7"), json!("59-1 5-3 25-12 3-1 3-1")]).boxed(),
-        perhaps("/spec/backup/garbageCollectionPolicy", &[json!("Exponential"), json!("LimitBased")]).boxed(),
+        perhaps(
+            "/spec/backup/store",
+            &[
+                json!({"prefix": ""}),
+                json!({
+                    "prefix": "p",
+                    "provider": "stackit",
+                    "container": "a..b",
+                    "secretRef": {"name": "s"}
+                }),
+                json!({
+                    "prefix": "p",
+                    "provider": "local",
+                    "endpointOverride": "http://minio:9000/base"
+                }),
+            ],
+        )
+        .boxed(),
+        perhaps(
+            "/spec/backup/snapshotCompaction",
+            &[json!({
+                "eventsThreshold": 1,
+                "triggerFullSnapshotThreshold": 3_000_000
+            })],
+        )
+        .boxed(),
+        perhaps(
+            "/spec/backup/fullSnapshotSchedule",
+            &[json!("* * * * 7"), json!("59-1 5-3 25-12 3-1 3-1")],
+        )
+        .boxed(),
+        perhaps(
+            "/spec/backup/garbageCollectionPolicy",
+            &[json!("Exponential"), json!("LimitBased")],
+        )
+        .boxed(),
         perhaps("/spec/backup/maxBackupsLimitBasedGC", &[json!(1)]).boxed(),
         perhaps("/spec/backup/garbageCollectionPeriod", &[json!("12h"), json!("0s")]).boxed(),
         perhaps("/spec/backup/deltaSnapshotPeriod", &[json!("300s"), json!("0h0m")]).boxed(),
         perhaps("/spec/backup/deltaSnapshotRetentionPeriod", &[json!("0s"), json!("24h")]).boxed(),
         perhaps("/spec/backup/deltaSnapshotMemoryLimit", &[json!("100Mi")]).boxed(),
         perhaps("/spec/backup/etcdSnapshotTimeout", &[json!("8m")]).boxed(),
-        perhaps("/spec/backup/compression", &[json!({"enabled": false}), json!({"policy": "zlib"})]).boxed(),
-        perhaps("/spec/backup/leaderElection", &[json!({"reelectionPeriod": "5s", "etcdConnectionTimeout": "5s"})]).boxed(),
+        perhaps(
+            "/spec/backup/compression",
+            &[json!({"enabled": false}), json!({"policy": "zlib"})],
+        )
+        .boxed(),
+        perhaps(
+            "/spec/backup/leaderElection",
+            &[json!({
+                "reelectionPeriod": "5s",
+                "etcdConnectionTimeout": "5s"
+            })],
+        )
+        .boxed(),
     ];
 
     fields.prop_map(|fields| {
@@ -257,7 +351,11 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: by_depth(32, 512, 512), failure_persistence: None, ..ProptestConfig::default() })]
+    #![
+        proptest_config(ProptestConfig {
+            cases: by_depth(32, 512, 512), failure_persistence: None, ..ProptestConfig::default()
+        })
+    ]
 
     /// Arbitrary bytes cause no panic, and are never allowed.
     #[test]
@@ -267,9 +365,12 @@ proptest! {
         }
     }
 
-    /// If a review is truncated or one of its bytes changes, the server rejects it or answers with its UID.
+    /// If a review is truncated or one of its bytes changes, the server rejects it or answers with
+    /// its UID.
     #[test]
-    fn damaged_review_is_rejected_or_keeps_its_uid(at in any::<prop::sample::Index>(), byte in any::<u8>(), cut in any::<bool>()) {
+    fn damaged_review_is_rejected_or_keeps_its_uid(
+        at in any::<prop::sample::Index>(), byte in any::<u8>(), cut in any::<bool>()
+    ) {
         let mut body = create(&joining()).to_string().into_bytes();
         let at = at.index(body.len());
         if cut { body.truncate(at) } else { body[at] = byte }
@@ -280,8 +381,8 @@ proptest! {
         }
     }
 
-    /// Whatever an object contains, the response is a complete review with the right UID and less than 64 KiB. A
-    /// rejection names a reason and a field.
+    /// Whatever an object contains, the response is a complete review with the right UID and less
+    /// than 64 KiB. A rejection names a reason and a field.
     #[test]
     fn damaged_object_gets_a_complete_response(object in damaged(), old in damaged()) {
         for review in [create(&object), update(&old, &object)] {
@@ -300,16 +401,24 @@ proptest! {
             let warnings = response["warnings"].as_array().cloned().unwrap_or_default();
             for warning in &warnings {
                 let text = warning.as_str().expect("text");
-                prop_assert!(text.chars().count() <= 256 && !text.chars().any(char::is_control), "{}", text);
+                prop_assert!(
+                    text.chars().count() <= 256 && !text.chars().any(char::is_control),
+                    "{}",
+                    text
+                );
                 let is_hint = text.starts_with("etcd-warden rejected this: ");
                 prop_assert!(text.ends_with(']') || is_hint, "{}", text);
             }
         }
     }
 
-    /// `/mutate` always allows the request. Its patch can be applied, and a second call changes nothing.
+    /// `/mutate` always allows the request. Its patch can be applied, and a second call changes
+    /// nothing.
     #[test]
-    fn a_patch_applies_and_is_idempotent(object in prop_oneof![damaged(), oddly_spelled()], old in oddly_spelled()) {
+    fn a_patch_applies_and_is_idempotent(
+        object in prop_oneof![damaged(), oddly_spelled()],
+        old in oddly_spelled()
+    ) {
         for review in [create(&object), update(&old, &object)] {
             let first = answer(Stage::Mutate, &review);
             prop_assert_eq!(&first["response"]["allowed"], &json!(true));
@@ -321,10 +430,14 @@ proptest! {
 
     /// Our own implementation applies a patch with the same result as the other library.
     #[test]
-    fn patch_has_the_same_result_in_both_libraries(object in oddly_spelled(), old in oddly_spelled()) {
+    fn patch_has_the_same_result_in_both_libraries(
+        object in oddly_spelled(), old in oddly_spelled()
+    ) {
         let review = update(&old, &object);
         let body = review.to_string();
-        let record = ask(Stage::Mutate, body.as_bytes()).expect("a review").record.expect("all are audited");
+        let record = ask(
+            Stage::Mutate, body.as_bytes()
+        ).expect("a review").record.expect("all are audited");
         prop_assert_eq!(record.manifest.map(|manifest| manifest.value()), Some(mutated(&review)));
     }
 
@@ -332,16 +445,24 @@ proptest! {
     #[test]
     fn unknown_fields_are_kept(mut object in oddly_spelled(), anything in any_json()) {
         object["spec"]["etcd"]["someday"] = anything.clone();
-        object["spec"]["etcd"]["bootstrapWithExistingCluster"]["members"][1]["~/"] = anything.clone();
+        object["spec"]["etcd"][
+            "bootstrapWithExistingCluster"
+        ]["members"][1]["~/"] = anything.clone();
         let after = mutated(&create(&object));
         prop_assert_eq!(&after["spec"]["etcd"]["someday"], &anything);
-        prop_assert_eq!(&after["spec"]["etcd"]["bootstrapWithExistingCluster"]["members"][1]["~/"], &anything);
+        prop_assert_eq!(
+            &after["spec"]["etcd"]["bootstrapWithExistingCluster"]["members"][1]["~/"],
+            &anything
+        );
     }
 
-    /// A manifest that was accepted can be applied again during the join, in any spelling: the server accepts it, and
-    /// nothing changes. This also applies if server-side apply adds the new spelling to the stored one.
+    /// A manifest that was accepted can be applied again during the join, in any spelling: the
+    /// server accepts it, and nothing changes. This also applies if server-side apply adds the new
+    /// spelling to the stored one.
     #[test]
-    fn an_accepted_manifest_can_be_applied_again([first, second] in spelled_twice(), merged in any::<bool>()) {
+    fn an_accepted_manifest_can_be_applied_again(
+        [first, second] in spelled_twice(), merged in any::<bool>()
+    ) {
         let stored = mutated(&create(&first));
         prop_assert!(allowed(&create(&stored)), "{}", answer(Stage::Validate, &create(&stored)));
         let mut manifest = second;
@@ -349,12 +470,16 @@ proptest! {
             merge_sets(&mut manifest, &stored);
         }
         let applied = mutated(&update(&stored, &manifest));
-        prop_assert!(allowed(&update(&stored, &applied)), "{}", answer(Stage::Validate, &update(&stored, &applied)));
+        prop_assert!(
+            allowed(&update(&stored, &applied)),
+            "{}",
+            answer(Stage::Validate, &update(&stored, &applied))
+        );
         prop_assert_eq!(applied["spec"].clone(), stored["spec"].clone());
     }
 
-    /// A manifest for etcd-druid that breaks no rule is accepted and not changed, on creation and on an update
-    /// without changes.
+    /// A manifest for etcd-druid that breaks no rule is accepted and not changed, on creation and
+    /// on an update without changes.
     #[test]
     fn a_druid_manifest_is_accepted_unchanged(object in druid_manifest()) {
         for review in [create(&object), update(&object, &object)] {
@@ -365,8 +490,8 @@ proptest! {
         prop_assert_eq!(unchanged["response"].get("warnings"), None);
     }
 
-    /// Existing violations of an object don't prevent changes to its labels. If an object is terminating, its
-    /// finalizers can always be removed.
+    /// Existing violations of an object don't prevent changes to its labels. If an object is
+    /// terminating, its finalizers can always be removed.
     #[test]
     fn a_broken_object_can_be_labelled_and_deleted(mut object in damaged_below_the_root()) {
         let mut labelled = object.clone();
@@ -388,12 +513,15 @@ proptest! {
     #[test]
     fn causes_keep_their_order(object in damaged()) {
         let review = create(&object).to_string();
-        let answers: Vec<Vec<u8>> = (0..4).filter_map(|_| ask(Stage::Validate, review.as_bytes()).ok()).map(|o| o.body).collect();
+        let answers: Vec<Vec<u8>> = (0..4).filter_map(|_| ask(
+            Stage::Validate, review.as_bytes()
+        ).ok()).map(|o| o.body).collect();
         prop_assert!(answers.windows(2).all(|pair| pair[0] == pair[1]));
     }
 }
 
-/// Merges lists that are sets, like server-side apply: first the stored items, then the new ones of the manifest.
+/// Merges lists that are sets, like server-side apply: first the stored items, then the new ones of
+/// the manifest.
 fn merge_sets(manifest: &mut Value, stored: &Value) {
     let lists = [
         "/spec/etcd/bootstrapWithExistingCluster/clientEndpoints",
@@ -416,11 +544,18 @@ fn merge_sets(manifest: &mut Value, stored: &Value) {
 fn causes_keep_their_order_over_100_runs() {
     let mut object = etcd();
     object["spec"] = json!({
-        "replicas": "x", "labels": {"b b": "c c", "a a": "", "ok": "?"}, "annotations": {"~": "", "!": ""},
+        "replicas": "x",
+        "labels": {"b b": "c c", "a a": "", "ok": "?"},
+        "annotations": {"~": "", "!": ""},
         "etcd": {"serverPort": 0, "clientPort": -1, "wrapperPort": 70000, "metrics": "m", "quota": "q",
                  "heartbeatDuration": "h", "etcdDefragTimeout": "d", "snapshotCount": 0,
                  "bootstrapWithExistingCluster": {}},
-        "backup": {"port": 0, "store": {}, "compression": {"policy": "p"}, "deltaSnapshotPeriod": "d"},
+        "backup": {
+            "port": 0,
+            "store": {},
+            "compression": {"policy": "p"},
+            "deltaSnapshotPeriod": "d"
+        },
         "sharedConfig": {"autoCompactionMode": "m"},
     });
 
@@ -430,13 +565,17 @@ fn causes_keep_their_order_over_100_runs() {
     assert!(bodies.iter().all(|body| *body == bodies[0]));
 
     let answer: Value = serde_json::from_slice(&bodies[0]).expect("JSON");
-    assert_eq!(answer["response"]["status"]["details"]["causes"].as_array().expect("causes").len(), 22);
+    assert_eq!(
+        answer["response"]["status"]["details"]["causes"].as_array().expect("causes").len(),
+        22
+    );
 }
 
 #[test]
 fn ten_thousand_violations_are_answered_below_64_kib() {
-    let members: Vec<Value> =
-        (0..10_000).map(|i| json!({"name": format!("UPPER-{i}\u{1b}\""), "peerUrls": ["x"]})).collect();
+    let members: Vec<Value> = (0..10_000)
+        .map(|i| json!({"name": format!("UPPER-{i}\u{1b}\""), "peerUrls": ["x"]}))
+        .collect();
     let mut object = joining();
     object["spec"]["etcd"]["bootstrapWithExistingCluster"]["members"] = json!(members);
 

@@ -16,7 +16,10 @@ fn recording(name: &str) -> String {
 }
 
 fn manifest(spec: &str) -> String {
-    format!("apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: {spec}\n")
+    format!(
+        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: \
+         {spec}\n"
+    )
 }
 
 fn run(words: &str, texts: &[&str]) -> Output {
@@ -62,7 +65,8 @@ fn hold_on_evictions_is_released() {
     let mut stored: Value = serde_saphyr::from_str(&recording("3-joined")).unwrap();
     let mut items = stored["items"].as_array_mut().unwrap().iter_mut();
     let budget = items.find(|item| item["kind"] == "PodDisruptionBudget").unwrap();
-    budget["metadata"]["annotations"]["etcd-warden.dev/evictions-held"] = json!("member-of-another-etcd");
+    budget["metadata"]["annotations"]["etcd-warden.dev/evictions-held"] =
+        json!("member-of-another-etcd");
     budget["spec"]["minAvailable"] = json!(2);
 
     let rendered = render(&[&stored.to_string()]);
@@ -73,25 +77,34 @@ fn hold_on_evictions_is_released() {
 #[test]
 fn default_images_are_those_of_the_manifests() {
     let rendered = render(&[&manifest("{replicas: 1}")]).to_string();
-    let images: Vec<&str> =
-        rendered.split(r#""image":""#).skip(1).map(|rest| rest.split('"').next().unwrap()).collect();
+    let images: Vec<&str> = rendered
+        .split(r#""image":""#)
+        .skip(1)
+        .map(|rest| rest.split('"').next().unwrap())
+        .collect();
 
     assert_eq!(images.len(), 2);
     for image in images {
-        assert!(read("manifests/standalone/controller.yaml").contains(&format!(" {image}\n")), "{image}");
+        assert!(
+            read("manifests/standalone/controller.yaml").contains(&format!(" {image}\n")),
+            "{image}"
+        );
     }
 }
 
 #[test]
 fn random_keys_are_hidden_and_change_no_output() {
     let secure = manifest(
-        "{replicas: 3, security: {tls: {}, authentication: {users: [{name: app, readWrite: [/app/]}]}}}",
+        "{replicas: 3, security: {tls: {}, authentication: {users: [{name: app, readWrite: \
+         [/app/]}]}}}",
     );
-    let [first, second] = [(); 2].map(|()| run("render -o json --now 2026-11-28T12:00:00Z", &[&secure]));
+    let [first, second] =
+        [(); 2].map(|()| run("render -o json --now 2026-11-28T12:00:00Z", &[&secure]));
 
     assert_eq!(first, second);
     let rendered: Value = serde_json::from_slice(&first.stdout).unwrap();
-    let secrets = rendered["objects"].as_array().unwrap().iter().filter(|object| object["kind"] == "Secret");
+    let secrets =
+        rendered["objects"].as_array().unwrap().iter().filter(|object| object["kind"] == "Secret");
     let mut values: Vec<&Value> =
         secrets.flat_map(|secret| secret["data"].as_object().unwrap().values()).collect();
     values.dedup();
@@ -136,7 +149,9 @@ fn edit_keeps_the_annotations_of_others() {
 #[test]
 fn unusable_files_are_named_and_give_no_output() {
     let good = manifest("{replicas: 1}");
-    let object = |kind, field| format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: main-0}}\n{field}\n");
+    let object = |kind, field| {
+        format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: main-0}}\n{field}\n")
+    };
     for (other, message) in [
         (String::new(), "1.yaml:1: there is no object"),
         ("kind: Pod".to_owned(), "1.yaml:1: this is no whole object"),
@@ -169,12 +184,14 @@ fn edited_copy_of_a_stored_etcd_is_told_to_drop_its_uid() {
 #[test]
 fn lint_passes_over_no_join_outside_an_etcd() {
     let bare = "spec: {etcd: {bootstrapWithExistingCluster: {members: []}}}\n";
-    let other_kind = format!("apiVersion: druid.gardener.cloud/v1alpha1\nkind: EtcdCluster\n{bare}");
+    let other_kind =
+        format!("apiVersion: druid.gardener.cloud/v1alpha1\nkind: EtcdCluster\n{bare}");
 
     assert_eq!(run("lint", &[bare]).status.code(), Some(0));
     assert_eq!(run("lint --deny warnings", &[bare]).status.code(), Some(1));
     assert_eq!(run("lint", &[&other_kind]).status.code(), Some(1));
-    let template = format!("apiVersion: example.com/v1\nkind: EtcdCluster\nspec:\n  template:\n    {bare}");
+    let template =
+        format!("apiVersion: example.com/v1\nkind: EtcdCluster\nspec:\n  template:\n    {bare}");
     assert_eq!(run("lint --deny warnings", &[&template]).status.code(), Some(1));
 }
 
@@ -188,7 +205,8 @@ fn time_after_any_certificate_is_refused() {
 #[test]
 fn no_message_shows_a_secret_of_the_input() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {p: SEKRET}}";
-    let etcd = "{spec: {replicas: 2}, apiVersion: druid.gardener.cloud/v1alpha1, kind: Etcd, metadata: {name: main}}";
+    let etcd = "{spec: {replicas: 2}, apiVersion: druid.gardener.cloud/v1alpha1, kind: Etcd, \
+                metadata: {name: main}}";
     let list = format!("kind: List\nitems: [{secret}, {etcd}]");
 
     for text in [list.replace("SEKRET", "*SEKRET"), list] {

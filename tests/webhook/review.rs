@@ -18,16 +18,26 @@ fn files() -> TempDir {
     };
     let status = json!({
         "conditions": [{"type": "BootstrappedWithExistingCluster", "status": "True"}],
-        "bootstrapWithExistingCluster": {"joinedAt": "2026-01-01T00:00:00Z", "members": [{"name": "src-0"}, {"name": "src-1"}]},
+        "bootstrapWithExistingCluster": {
+            "joinedAt": "2026-01-01T00:00:00Z",
+            "members": [{"name": "src-0"}, {"name": "src-1"}]
+        },
     });
 
-    let edit =
-        json!({"etcd": {"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.9:2379"]}}});
+    let edit = json!({
+        "etcd": {"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.9:2379"]}}
+    });
     let other = yaml(etcd(), json!({"metadata": {"name": "other"}, "spec": {"replicas": -1}}));
     for (name, text) in [
         ("joining", yaml(joining(), json!({}))),
         ("joined", yaml(joining(), json!({"status": status}))),
-        ("edited", yaml(joining(), json!({"metadata": {"namespace": null}, "spec": edit, "status": status}))),
+        (
+            "edited",
+            yaml(
+                joining(),
+                json!({"metadata": {"namespace": null}, "spec": edit, "status": status}),
+            ),
+        ),
         ("two", format!("\u{feff}kind: Secret\r\n---\r\n{other}---\n{}", etcd())),
         ("glued", other.repeat(2)),
         ("other", other),
@@ -93,7 +103,9 @@ fn unclear_input_gets_an_error_and_no_review() {
 async fn posted_manifest_gets_the_command_as_its_tip() {
     let folder = tempfile::tempdir().unwrap();
     let server = spawn(folder.path(), &[]);
-    for body in [include_str!("../../examples/join-broken.yaml").replace('\n', ""), etcd().to_string()] {
+    for body in
+        [include_str!("../../examples/join-broken.yaml").replace('\n', ""), etcd().to_string()]
+    {
         let answer = post(server.https, &server.ca, "/validate", &body).await;
         assert_eq!(answer.status, 400, "{}", answer.body);
         assert!(answer.body.contains("etcd-warden review FILE"), "{}", answer.body);

@@ -4,7 +4,9 @@
 mod tests {
     use std::sync::Arc;
 
-    use etcd_warden::admission::{Asked, Audited, Enforcement, Lookup, Outcome, Policy, Stored, review};
+    use etcd_warden::admission::{
+        Asked, Audited, Enforcement, Lookup, Outcome, Policy, Stored, review,
+    };
     use etcd_warden::audit::{Decision, Stage};
     use etcd_warden::etcd::BackupPlace;
     use etcd_warden::rules::Settings;
@@ -75,16 +77,29 @@ mod tests {
         let scale = |replicas: &Value| {
             json!({
                 "apiVersion": "autoscaling/v1", "kind": "Scale",
-                "metadata": {"name": "main", "namespace": "shop", "uid": "u", "resourceVersion": "7"},
+                "metadata": {
+                    "name": "main",
+                    "namespace": "shop",
+                    "uid": "u",
+                    "resourceVersion": "7"
+                },
                 "spec": {"replicas": replicas}
             })
         };
         json!({
             "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
             "request": {
-                "uid": "1", "operation": "UPDATE", "name": "main", "namespace": "shop", "subResource": "scale",
+                "uid": "1",
+                "operation": "UPDATE",
+                "name": "main",
+                "namespace": "shop",
+                "subResource": "scale",
                 "kind": {"group": "autoscaling", "version": "v1", "kind": "Scale"},
-                "resource": {"group": "druid.gardener.cloud", "version": "v1alpha1", "resource": "etcds"},
+                "resource": {
+                    "group": "druid.gardener.cloud",
+                    "version": "v1alpha1",
+                    "resource": "etcds"
+                },
                 "userInfo": {"username": "alice"},
                 "object": scale(to), "oldObject": scale(from)
             }
@@ -92,10 +107,18 @@ mod tests {
         .to_string()
     }
 
-    fn validated(stage: Stage, stored: &Known, enforcement: Enforcement, body: &str) -> (Outcome, Value) {
+    fn validated(
+        stage: Stage,
+        stored: &Known,
+        enforcement: Enforcement,
+        body: &str,
+    ) -> (Outcome, Value) {
         let settings = Settings::default();
-        let policy =
-            Policy { stored: Some(stored), enforcement, ..Policy::new(&settings, Audited::Rejections) };
+        let policy = Policy {
+            stored: Some(stored),
+            enforcement,
+            ..Policy::new(&settings, Audited::Rejections)
+        };
         let outcome = review(stage, body.as_bytes(), &policy).expect("a review");
         let answer: Value = serde_json::from_slice(&outcome.body).expect("JSON");
         (outcome, answer["response"].clone())
@@ -105,8 +128,8 @@ mod tests {
         validated(Stage::Validate, stored, Enforcement::Deny, &scale(&json!(from), &json!(to))).1
     }
 
-    /// Returns the rules that a request breaks. Checks that each names `spec.replicas`, the only field that a Scale
-    /// has.
+    /// Returns the rules that a request breaks. Checks that each names `spec.replicas`, the only
+    /// field that a Scale has.
     fn broken(stored: &Known, from: i32, to: i32) -> String {
         let response = response(stored, from, to);
         for cause in response["status"]["details"]["causes"].as_array().into_iter().flatten() {
@@ -122,9 +145,10 @@ mod tests {
                 {"memberName": "main-2", "urls": ["http://elsewhere:2380"]}
             ]}}
         }));
-        let hibernated = etcd(
-            &json!({"spec": {"replicas": 0}, "status": {"members": [{"name": "a"}, {"name": "b"}, {"name": "c"}]}}),
-        );
+        let hibernated = etcd(&json!({
+            "spec": {"replicas": 0},
+            "status": {"members": [{"name": "a"}, {"name": "b"}, {"name": "c"}]}
+        }));
         for (situation, stored, from, to, rules) in [
             ("plain", etcd(&json!({})), 3, 5, ""),
             ("plain, hibernated", etcd(&json!({})), 3, 0, ""),
@@ -161,18 +185,32 @@ mod tests {
     #[test]
     fn violation_of_another_field_names_that_field() {
         let advertising = etcd(&json!({
-            "spec": {"etcd": {"additionalAdvertisePeerURLs": [{"memberName": "main-2", "urls": ["http://elsewhere:2380"]}]}}
+            "spec": {
+                "etcd": {
+                    "additionalAdvertisePeerURLs": [{
+                        "memberName": "main-2",
+                        "urls": ["http://elsewhere:2380"]
+                    }]
+                }
+            }
         }));
         let response = response(&known(&advertising), 0, 1);
-        let message = response["status"]["details"]["causes"][0]["message"].as_str().unwrap().to_owned();
-        assert!(message.starts_with("the Etcd's spec.etcd.additionalAdvertisePeerURLs[0]"), "{message}");
+        let message =
+            response["status"]["details"]["causes"][0]["message"].as_str().unwrap().to_owned();
+        assert!(
+            message.starts_with("the Etcd's spec.etcd.additionalAdvertisePeerURLs[0]"),
+            "{message}"
+        );
     }
 
     #[test]
     fn unknown_etcd_is_answered_with_try_again() {
         let stored = Known(Err("this server has not seen the Etcd yet"));
         let status = response(&stored, 3, 5)["status"].clone();
-        assert_eq!((&status["code"], &status["reason"]), (&json!(503), &json!("ServiceUnavailable")));
+        assert_eq!(
+            (&status["code"], &status["reason"]),
+            (&json!(503), &json!("ServiceUnavailable"))
+        );
         assert_eq!(status["details"]["retryAfterSeconds"], 1);
 
         let message = status["message"].as_str().unwrap();
@@ -196,8 +234,12 @@ mod tests {
     #[test]
     fn scale_of_the_wrong_type_breaks_only_that_rule() {
         let stored = known(&etcd(&json!({})));
-        let (_, answer) =
-            validated(Stage::Validate, &stored, Enforcement::Deny, &scale(&json!(3), &json!("five")));
+        let (_, answer) = validated(
+            Stage::Validate,
+            &stored,
+            Enforcement::Deny,
+            &scale(&json!(3), &json!("five")),
+        );
         assert_eq!(answer["auditAnnotations"]["rules"], "type");
     }
 

@@ -39,8 +39,11 @@ const DERIVABLE: [&str; 20] = [
 ];
 
 fn respond(review: &Value, settings: &Settings) -> Value {
-    let outcome =
-        ask(Stage::Validate, review.to_string().as_bytes(), &Policy::new(settings, Audited::Nothing));
+    let outcome = ask(
+        Stage::Validate,
+        review.to_string().as_bytes(),
+        &Policy::new(settings, Audited::Nothing),
+    );
     serde_json::from_slice::<Value>(&outcome.unwrap().body).unwrap()["response"].take()
 }
 
@@ -49,11 +52,14 @@ fn answer(review: &Value) -> Value {
 }
 
 fn fixtures() -> Vec<(PathBuf, Value)> {
-    let files = walkdir::WalkDir::new(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures")).sort_by_file_name();
+    let files =
+        walkdir::WalkDir::new(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures")).sort_by_file_name();
     let files = files.into_iter().map(|entry| entry.unwrap().into_path());
     let reviews = files.filter(|file| file.with_extension("answer.json").exists());
     reviews
-        .filter_map(|file| Some((file.clone(), serde_json::from_slice(&fs::read(file).ok()?).ok()?)))
+        .filter_map(|file| {
+            Some((file.clone(), serde_json::from_slice(&fs::read(file).ok()?).ok()?))
+        })
         .collect()
 }
 
@@ -80,7 +86,8 @@ fn lost_field(review: &Value) -> Option<&'static str> {
 
     let has_resource = !values(&["/resource/resource", "/requestResource/resource"]).is_empty();
     if !has_resource
-        && values(&["/kind/kind", "/requestKind/kind", "/object/kind", "/oldObject/kind"]).contains(&"Scale")
+        && values(&["/kind/kind", "/requestKind/kind", "/object/kind", "/oldObject/kind"])
+            .contains(&"Scale")
     {
         Some("request.resource")
     } else if values(&["/namespace", "/object/metadata/namespace", "/oldObject/metadata/namespace"])
@@ -88,7 +95,11 @@ fn lost_field(review: &Value) -> Option<&'static str> {
     {
         Some("request.namespace")
     } else if values(&["/name", "/object/metadata/name", "/oldObject/metadata/name"]).is_empty() {
-        Some(if review["request"]["operation"] == "CREATE" { "metadata.name" } else { "request.name " })
+        Some(if review["request"]["operation"] == "CREATE" {
+            "metadata.name"
+        } else {
+            "request.name "
+        })
     } else {
         None
     }
@@ -124,7 +135,11 @@ fn verdict_stays_or_the_missing_field_is_named() {
             } else if lost_field(&short).is_some_and(|field| response.to_string().contains(field)) {
                 named += 1;
             } else {
-                wrong.push(format!("{} without {removed:?}: {:.300}", file.display(), response.to_string()));
+                wrong.push(format!(
+                    "{} without {removed:?}: {:.300}",
+                    file.display(),
+                    response.to_string()
+                ));
             }
         }
     }
@@ -137,7 +152,8 @@ fn verdict_stays_or_the_missing_field_is_named() {
 
 #[test]
 fn one_field_that_names_another_resource_is_enough() {
-    let short = without(&create(&joining()), &["/kind", "/resource", "/requestKind", "/requestResource"]);
+    let short =
+        without(&create(&joining()), &["/kind", "/resource", "/requestKind", "/requestResource"]);
     assert_eq!(answer(&short)["allowed"], true);
     for other in [
         json!({"resource": {"resource": "pods"}}),
@@ -161,10 +177,11 @@ fn with_field(path: &str) -> Value {
     let mut etcd = joining();
     etcd["status"] = json!({});
     let mut review = update(&etcd, &etcd);
-    let field = path.split('.').fold(&mut review["request"], |parent, name| match name.parse::<usize>() {
-        Ok(index) => &mut parent[index],
-        Err(_) => &mut parent[name],
-    });
+    let field =
+        path.split('.').fold(&mut review["request"], |parent, name| match name.parse::<usize>() {
+            Ok(index) => &mut parent[index],
+            Err(_) => &mut parent[name],
+        });
     *field = json!("x");
     review
 }
@@ -200,7 +217,8 @@ fn typo_gets_its_fix_from_the_server_and_from_lint() {
         assert!(warning.ends_with(&format!("{fix} [review-typo]")), "{path}: {response}");
 
         let text = review.to_string();
-        let linted = Lint::default().text(Source::new("review.json", text.as_str()), &Stored::default());
+        let linted =
+            Lint::default().text(Source::new("review.json", text.as_str()), &Stored::default());
         let [finding] = linted.report.findings.as_slice() else { panic!("{path}: {linted:?}") };
         assert_eq!(finding.help.as_deref(), Some(fix));
         assert!(path.ends_with(finding.place.unwrap().span.of(&text).trim_matches('"')), "{path}");
@@ -230,9 +248,11 @@ fn fields_of_newer_releases_get_no_warning() {
 
 #[test]
 fn violation_for_only_one_operator_names_it() {
-    let with_controller = Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
-    let causes =
-        |response: Value| response["status"]["details"]["causes"].as_array().cloned().unwrap_or_default();
+    let with_controller =
+        Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
+    let causes = |response: Value| {
+        response["status"]["details"]["causes"].as_array().cloned().unwrap_or_default()
+    };
     let text = |cause: &Value| cause["message"].as_str().unwrap().to_owned();
     let place = |cause: &Value| format!("{} {:?}", cause["field"], text(cause).rsplit('[').next());
 
@@ -255,7 +275,8 @@ fn violation_for_only_one_operator_names_it() {
 
 #[test]
 fn omitted_block_gets_the_verdict_of_an_empty_one() {
-    let with_controller = Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
+    let with_controller =
+        Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
     let mut compared = 0;
     for (file, review) in fixtures() {
         for block in ["/object/spec/etcd", "/object/spec/backup"] {
@@ -266,8 +287,14 @@ fn omitted_block_gets_the_verdict_of_an_empty_one() {
                 continue;
             }
 
-            let rules = |review: &Value| respond(review, &with_controller)["auditAnnotations"].take();
-            assert_eq!(rules(&without(&review, &[block])), rules(&emptied), "{}: {block}", file.display());
+            let rules =
+                |review: &Value| respond(review, &with_controller)["auditAnnotations"].take();
+            assert_eq!(
+                rules(&without(&review, &[block])),
+                rules(&emptied),
+                "{}: {block}",
+                file.display()
+            );
             compared += 1;
         }
     }

@@ -6,10 +6,12 @@ use crate::admission::review::{GroupVersionKind, GroupVersionResource, Request, 
 use crate::etcd::crd::{self, METADATA, Strength};
 use crate::text::known_fields::KnownFields;
 
-/// The fields of an AdmissionReview: those that the server reads, and the others of `admission.k8s.io/v1`.
+/// The fields of an AdmissionReview: those that the server reads, and the others of
+/// `admission.k8s.io/v1`.
 pub(super) static REVIEW: LazyLock<KnownFields> = LazyLock::new(|| {
     let schema = crd::schema(Strength::Structural, /* with_cel */ false).unwrap_or_default();
-    let etcd = KnownFields::from_schema(&schema).with_field("metadata", KnownFields::from_names(METADATA));
+    let etcd =
+        KnownFields::from_schema(&schema).with_field("metadata", KnownFields::from_names(METADATA));
 
     let request = struct_fields(Request::FIELDS, &["options", "requestSubResource"])
         .with_field("kind", struct_fields(GroupVersionKind::FIELDS, &[]))
@@ -20,7 +22,8 @@ pub(super) static REVIEW: LazyLock<KnownFields> = LazyLock::new(|| {
     struct_fields(Review::FIELDS, &["response"]).with_field("request", request)
 });
 
-/// Returns the fields that the server reads into a struct, together with the fields that the server ignores.
+/// Returns the fields that the server reads into a struct, together with the fields that the server
+/// ignores.
 fn struct_fields(read: &[(&str, &str)], unread: &[&str]) -> KnownFields {
     KnownFields::from_names(read.iter().map(|(_, name)| name).chain(unread).copied())
 }

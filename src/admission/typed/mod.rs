@@ -1,4 +1,5 @@
-//! Warns of the mistakes that only a person makes in a review, since an API server never sends such a review.
+//! Warns of the mistakes that only a person makes in a review, since an API server never sends such
+//! a review.
 
 mod known;
 mod typos;
@@ -10,19 +11,28 @@ use crate::etcd::{Etcd, Path};
 use crate::rules::{Finding, REVIEW_INCOMPLETE, REVIEW_TYPO, View, warning};
 use crate::text::phrase::{phrase, plain};
 
-/// Returns the warnings about a review. Each warning's field is a path in the review, not in the reviewed object.
+/// Returns the warnings about a review. Each warning's field is a path in the review, not in the
+/// reviewed object.
 pub(super) fn check(case: &Case<'_>, context: &ReviewContext<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
 
     if context.namespace.is_empty() {
         let problem = "request.namespace is missing, and some rules and levels depend on it";
-        found.push(incomplete("request.namespace", problem, "write one, such as \"namespace\": \"default\""));
+        found.push(incomplete(
+            "request.namespace",
+            problem,
+            "write one, such as \"namespace\": \"default\"",
+        ));
     }
 
     // For a new Etcd, a rule requires the name.
     if context.name.is_empty() && !matches!(case, Case::Create(_)) {
         let problem = "request.name is missing, and some rules depend on it";
-        found.push(incomplete("request.name", problem, "write that of the Etcd, such as \"name\": \"main\""));
+        found.push(incomplete(
+            "request.name",
+            problem,
+            "write that of the Etcd, such as \"name\": \"main\"",
+        ));
     }
 
     if is_from_api_server(context.body) {
@@ -39,8 +49,10 @@ pub(super) fn check(case: &Case<'_>, context: &ReviewContext<'_>) -> Vec<Finding
     }
 
     if undoes_unrecorded_join(case) {
-        let problem = "oldObject lacks status.bootstrapWithExistingCluster, and only that record makes the condition final";
-        let fix = r#"add it to both objects, as {"joinedAt": "2026-01-01T00:00:00Z", "members": […]}"#;
+        let problem = "oldObject lacks status.bootstrapWithExistingCluster, and only that record \
+                       makes the condition final";
+        let fix =
+            r#"add it to both objects, as {"joinedAt": "2026-01-01T00:00:00Z", "members": […]}"#;
         found.push(incomplete("request.oldObject.status", problem, fix));
     }
 
@@ -53,8 +65,8 @@ fn incomplete(field: &str, problem: &'static str, fix: &'static str) -> Finding 
     warning(field, problem).fix(fix).with_id(REVIEW_INCOMPLETE)
 }
 
-/// Whether a review has managed fields, without white space. The API server has then pruned all fields that the CRD
-/// lacks, so each field that is unknown here is a newer one.
+/// Whether a review has managed fields, without white space. The API server has then pruned all
+/// fields that the CRD lacks, so each field that is unknown here is a newer one.
 fn is_from_api_server(body: &str) -> bool {
     memchr::memmem::find(body.as_bytes(), br#""managedFields":[{"#).is_some()
 }
@@ -64,19 +76,26 @@ fn changes_only_status(case: &Case<'_>) -> bool {
     old.status != new.status && old.spec == new.spec && old.metadata == new.metadata
 }
 
-/// An operator writes the condition of a complete join together with the join's record. People often write only the condition.
+/// An operator writes the condition of a complete join together with the join's record. People
+/// often write only the condition.
 fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
     let change = match case {
         Case::UpdateStatus(change) => change,
         Case::Update(change) if changes_only_status(case) => change,
         _ => return false,
     };
-    let lacks_record =
-        change.old.status.get().is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
-    lacks_record && View::new(&change.old, "").is_complete() && !View::new(&change.new, "").is_complete()
+    let lacks_record = change
+        .old
+        .status
+        .get()
+        .is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
+    lacks_record
+        && View::new(&change.old, "").is_complete()
+        && !View::new(&change.new, "").is_complete()
 }
 
-/// Finds the first value of a wrong type, such as `true` for `"True"`. No rule reports such a value, since no cluster stores one.
+/// Finds the first value of a wrong type, such as `true` for `"True"`. No rule reports such a
+/// value, since no cluster stores one.
 fn check_stored_status(case: &Case<'_>) -> Option<Finding> {
     let old = match case {
         // No verdict on labels or annotations depends on the status.
@@ -97,9 +116,11 @@ pub(crate) fn find_mistyped_status(old: &Etcd<'_>, name: &'static str) -> Option
         }
 
         let is_condition = matches!(path, Path::Field(_, "status"));
-        let expected = if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
+        let expected =
+            if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
         let problem = phrase!("{} is {}, and is ignored", plain(path), wrong.found);
-        first = Some(warning(path, problem).fix(phrase!("write {}", expected)).with_id(REVIEW_TYPO));
+        first =
+            Some(warning(path, problem).fix(phrase!("write {}", expected)).with_id(REVIEW_TYPO));
     });
     first
 }

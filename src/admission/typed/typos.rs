@@ -1,5 +1,5 @@
-//! Finds the fields of a review that are nearly known ones, or known ones in the wrong place. Any other unknown field may be
-//! one of a newer etcd-druid or Kubernetes.
+//! Finds the fields of a review that are nearly known ones, or known ones in the wrong place. Any
+//! other unknown field may be one of a newer etcd-druid or Kubernetes.
 
 use super::known::REVIEW;
 use crate::etcd::Path;
@@ -9,11 +9,13 @@ use crate::text::phrase::plain;
 use crate::text::typos::count_typos;
 use crate::util::tree::Tree;
 
-/// Most unknown fields that are examined in a review. Each field takes a search in all known fields.
+/// Most unknown fields that are examined in a review. Each field takes a search in all known
+/// fields.
 const UNKNOWN_MAX: usize = 100;
 /// No longer name is similar to a known one.
 const NAME_MAX: usize = 64;
-/// A known name that is longer than this counts as misplaced at any distance: a newer field wouldn't reuse the name.
+/// A known name that is longer than this counts as misplaced at any distance: a newer field
+/// wouldn't reuse the name.
 const GENERIC_NAME_MAX: usize = 10;
 
 pub(super) fn find_typos(body: &str) -> Vec<Finding> {
@@ -72,7 +74,8 @@ impl TypoSearch {
             .or_else(|| advise_place(name, &self.parents, levels_max));
         let Some(fix) = fix else { return };
 
-        let field = if self.parents.is_empty() { name.to_owned() } else { format!("{parent}.{name}") };
+        let field =
+            if self.parents.is_empty() { name.to_owned() } else { format!("{parent}.{name}") };
         let problem = plain(format_args!("{field} is unknown, and is ignored"));
         self.found.push(warning(&field, problem).fix(plain(fix)).with_id(REVIEW_TYPO).at_key());
     }
@@ -129,11 +132,13 @@ fn has_outer_words(known: &str, words: &str) -> bool {
     splits.any(|(start, end)| start.eq_ignore_ascii_case(words) || end.eq_ignore_ascii_case(words))
 }
 
-/// Names the nearest known paths of a field that are at most `levels_max` levels up and down from `parents`.
+/// Names the nearest known paths of a field that are at most `levels_max` levels up and down from
+/// `parents`.
 fn advise_place(name: &str, parents: &[&str], levels_max: usize) -> Option<String> {
     let other_object = if parents.contains(&"oldObject") { "object" } else { "oldObject" };
     let mut places = REVIEW.find_paths(name);
-    places.retain(|place| !matches!(place.as_slice(), [_, object, _, ..] if *object == other_object));
+    places
+        .retain(|place| !matches!(place.as_slice(), [_, object, _, ..] if *object == other_object));
 
     let fewest = places.iter().map(|place| count_levels(parents, place)).min()?;
     if fewest > levels_max {

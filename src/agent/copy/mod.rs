@@ -1,4 +1,5 @@
-//! Watches the snapshot that a learner receives, and the leader that sends the snapshot. `transfer` has the decisions.
+//! Watches the snapshot that a learner receives, and the leader that sends the snapshot. `transfer`
+//! has the decisions.
 
 mod transfer;
 
@@ -22,7 +23,8 @@ const READING_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the leader's writes are counted before another attempt.
 const WRITE_COUNT_DURATION: Duration = Duration::from_secs(10);
 
-/// Watches a learner's snapshot from a separate task, since a check of an etcd that doesn't answer takes seconds.
+/// Watches a learner's snapshot from a separate task, since a check of an etcd that doesn't answer
+/// takes seconds.
 pub(in crate::agent) struct CopyWatch {
     _task: AbortOnDropHandle<()>,
     state: watch::Receiver<Option<Transfer>>,
@@ -31,12 +33,17 @@ pub(in crate::agent) struct CopyWatch {
 }
 
 impl CopyWatch {
-    /// Starts the watch. Without `spares_sender`, the watch only follows the progress, and never raises the alarm.
+    /// Starts the watch. Without `spares_sender`, the watch only follows the progress, and never
+    /// raises the alarm.
     pub(in crate::agent) fn start(observer: Observer, volume: Volume, spares_sender: bool) -> Self {
         let (publish, state) = watch::channel(None);
         let alarm = CancellationToken::new();
-        let task =
-            tokio::spawn(follow_snapshots(observer, volume, publish, spares_sender.then(|| alarm.clone())));
+        let task = tokio::spawn(follow_snapshots(
+            observer,
+            volume,
+            publish,
+            spares_sender.then(|| alarm.clone()),
+        ));
         Self { _task: AbortOnDropHandle::new(task), state, alarm }
     }
 
@@ -69,7 +76,8 @@ impl SnapshotSender {
         Some(Self { quota: client.quota().await.map(i64::unsigned_abs), endpoint: client.endpoint })
     }
 
-    /// Whether another lookup could find a better sender: this one doesn't answer, no longer leads, or shows no quota.
+    /// Whether another lookup could find a better sender: this one doesn't answer, no longer leads,
+    /// or shows no quota.
     async fn is_outdated(&self) -> bool {
         let Ok(status) = self.endpoint.status().await else { return true };
         self.quota.is_none() || status.header.is_none_or(|header| header.member_id != status.leader)
@@ -96,18 +104,25 @@ async fn follow_snapshots(
     // An etcd that was stopped has left an unfinished snapshot behind.
     let leftovers = volume.partial_snapshots();
 
-    // A snapshot can saturate the link, so the leader is looked up before the first snapshot begins.
+    // A snapshot can saturate the link, so the leader is looked up before the first snapshot
+    // begins.
     let mut sender = SnapshotSender::find(&observer).await;
     let mut idle_at = Instant::now();
     let mut earlier = 0;
     loop {
-        let Some(path) = volume.partial_snapshots().into_iter().find(|path| !leftovers.contains(path)) else {
+        let Some(path) =
+            volume.partial_snapshots().into_iter().find(|path| !leftovers.contains(path))
+        else {
             idle_at = Instant::now();
             sleep(READING_INTERVAL).await;
             continue;
         };
 
-        let age = path.metadata().and_then(|file| file.created()).ok().and_then(|time| time.elapsed().ok());
+        let age = path
+            .metadata()
+            .and_then(|file| file.created())
+            .ok()
+            .and_then(|time| time.elapsed().ok());
         let began = age.and_then(|age| Instant::now().checked_sub(age)).unwrap_or(idle_at);
         let mut transfer = Transfer::new(earlier, began);
         if let Some(known) = &sender
@@ -145,8 +160,10 @@ async fn follow_snapshots(
 /// Explains why a learner was withdrawn, and when the member joins again.
 pub(in crate::agent) fn explain_shortage(shortage: Shortage) -> Blocked {
     let message = format!(
-        "its learner is withdrawn, since the leader's database would grow by {} during the copy, and fill its quota. It joins again \
-         once you have raised the source's --quota-backend-bytes, or clients write much less. If the link is faster now, delete this pod",
+        "its learner is withdrawn, since the leader's database would grow by {} during the copy, \
+         and fill its quota. It joins again once you have raised the source's \
+         --quota-backend-bytes, or clients write much less. If the link is faster now, delete this \
+         pod",
         size(shortage.needed_bytes)
     );
     Blocked::new(WaitReason::Unhealthy, message)
@@ -158,7 +175,11 @@ pub(in crate::agent) struct WriteCount(Option<Reading>);
 
 impl WriteCount {
     /// Whether a finished count shows that another copy can succeed.
-    pub(in crate::agent) async fn shows_room(&mut self, observer: &Observer, shortage: Shortage) -> bool {
+    pub(in crate::agent) async fn shows_room(
+        &mut self,
+        observer: &Observer,
+        shortage: Shortage,
+    ) -> bool {
         let Some(sender) = SnapshotSender::find(observer).await else { return false };
         let Some(now) = sender.read().await else { return false };
         let earlier = *self.0.get_or_insert(now);

@@ -1,4 +1,5 @@
-//! Decides whether a snapshot arrives before the sender's quota is full. While etcd sends a snapshot, etcd can't reuse the pages of its database, so every write takes new pages.
+//! Decides whether a snapshot arrives before the sender's quota is full. While etcd sends a
+//! snapshot, etcd can't reuse the pages of its database, so every write takes new pages.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -25,19 +26,25 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    /// Returns how many bytes writes may still take. A fiftieth of the quota is reserved for a burst.
+    /// Returns how many bytes writes may still take. A fiftieth of the quota is reserved for a
+    /// burst.
     pub(super) fn room(&self) -> Option<u64> {
         self.quota.map(|quota| (quota - quota / 50).saturating_sub(self.in_use))
     }
 
     fn revisions_per_minute(&self, earlier: &Self) -> u64 {
-        scale(self.revision.saturating_sub(earlier.revision), self.at - earlier.at, Duration::from_mins(1))
+        scale(
+            self.revision.saturating_sub(earlier.revision),
+            self.at - earlier.at,
+            Duration::from_mins(1),
+        )
     }
 }
 
 /// Extrapolates an `amount` from the `measured` time to the `wanted` time.
 fn scale(amount: u64, measured: Duration, wanted: Duration) -> u64 {
-    u64::try_from(u128::from(amount) * wanted.as_millis() / measured.as_millis().max(1)).unwrap_or(u64::MAX)
+    u64::try_from(u128::from(amount) * wanted.as_millis() / measured.as_millis().max(1))
+        .unwrap_or(u64::MAX)
 }
 
 /// One snapshot that a learner receives.
@@ -65,7 +72,9 @@ impl Transfer {
         self.readings.push_back(reading);
     }
 
-    /// Whether the writes since the snapshot may still be on their way. After a snapshot, the leader repeats the first entries at each heartbeat until they arrive. The slower the link was, the longer these repeats block the link.
+    /// Whether the writes since the snapshot may still be on their way. After a snapshot, the
+    /// leader repeats the first entries at each heartbeat until they arrive. The slower the link
+    /// was, the longer these repeats block the link.
     pub(super) fn awaits_backlog(&self, now: Instant) -> bool {
         self.ended.is_some_and(|ended| now - ended < 3 * (ended - self.began))
     }
@@ -79,12 +88,14 @@ impl Transfer {
         Some(Duration::from_secs(missing.checked_div(self.rate(now))? + 1))
     }
 
-    /// Returns what the whole copy would need, once the learner has to withdraw. If the sender no longer answers, the database is assumed to keep growing at the same rate.
+    /// Returns what the whole copy would need, once the learner has to withdraw. If the sender no
+    /// longer answers, the database is assumed to keep growing at the same rate.
     pub(super) fn shortage(&self, now: Instant) -> Option<Shortage> {
         let first = self.readings.front()?;
         let last = self.readings.back()?;
 
-        let growth = |time| scale(last.in_use.saturating_sub(first.in_use), last.at - first.at, time);
+        let growth =
+            |time| scale(last.in_use.saturating_sub(first.in_use), last.at - first.at, time);
         let remaining = self.remaining(now).unwrap_or(WITHDRAWAL_LEAD_TIME);
         if growth(now - last.at + remaining.min(WITHDRAWAL_LEAD_TIME)) <= last.room()? {
             return None;
@@ -97,15 +108,18 @@ impl Transfer {
     }
 
     pub(super) fn describe(&self, now: Instant) -> String {
-        let total =
-            self.total.map(|total| format!(" of {}", size(total.max(self.received)))).unwrap_or_default();
+        let total = self
+            .total
+            .map(|total| format!(" of {}", size(total.max(self.received))))
+            .unwrap_or_default();
         let mut parts = vec![format!(
             "receives a snapshot: {}{total} at {}/s",
             size(self.received),
             size(self.rate(now))
         )];
 
-        if let Some(left) = self.remaining(now).and_then(|left| SignedDuration::try_from(left).ok()) {
+        if let Some(left) = self.remaining(now).and_then(|left| SignedDuration::try_from(left).ok())
+        {
             parts.push(format!("about {left:#} left"));
         }
 
@@ -117,14 +131,17 @@ impl Transfer {
         }
 
         if self.readings.back().and_then(Reading::room).is_none() {
-            parts.push("the leader's quota can't be read, so watch its database's size yourself".to_owned());
+            parts.push(
+                "the leader's quota can't be read, so watch its database's size yourself"
+                    .to_owned(),
+            );
         }
         parts.join("; ")
     }
 }
 
-/// Whether another copy can succeed: the leader has a quarter more room than the present writes need.
-/// etcd commits in batches, so the need falls only once the writes have more than halved.
+/// Whether another copy can succeed: the leader has a quarter more room than the present writes
+/// need. etcd commits in batches, so the need falls only once the writes have more than halved.
 pub(super) fn has_shortage_ended(shortage: Shortage, earlier: &Reading, now: &Reading) -> bool {
     let before = u128::from(shortage.revisions_per_minute.max(1));
     let present = (2 * u128::from(now.revisions_per_minute(earlier))).min(before);
@@ -145,7 +162,8 @@ mod tests {
         Reading { at, bytes, in_use: bytes, revision: 50 * second, quota: Some(quota * MIB) }
     }
 
-    /// Returns the second in which a copy at 1 MiB/s is withdrawn, if its sender answers for so long.
+    /// Returns the second in which a copy at 1 MiB/s is withdrawn, if its sender answers for so
+    /// long.
     fn withdraw(quota: u64, answers_for: u64) -> Option<(u64, Shortage)> {
         let began = Instant::now();
         let mut transfer = Transfer::new(0, began);

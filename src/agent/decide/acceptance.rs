@@ -1,4 +1,5 @@
-//! Checks whether etcd would accept a membership change now, so that the agent doesn't ask for one in vain.
+//! Checks whether etcd would accept a membership change now, so that the agent doesn't ask for one
+//! in vain.
 
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use crate::member::{MemberId, WaitReason, quorum};
 use crate::agent::decide::entry;
 use crate::agent::decide::facts::{Facts, Live, Member, describe_awaited};
 
-/// How long voters must have been connected before etcd changes the membership (etcd's `HealthInterval`).
+/// How long voters must have been connected before etcd changes the membership (etcd's
+/// `HealthInterval`).
 pub const SETTLED: Duration = Duration::from_secs(5);
 
 /// Explains why an agent waits.
@@ -40,7 +42,8 @@ pub fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
 /// Lists why a cluster accepts no new member now.
 pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocked> {
     let learners = live.members.iter().filter(|member| member.learner).map(other_learner);
-    // A voter needs to be healthy only once: etcd itself rejects an add that comes too early, and a rejected add costs the agent nothing.
+    // A voter needs to be healthy only once: etcd itself rejects an add that comes too early, and a
+    // rejected add costs the agent nothing.
     learners.chain(raised_alarm(live)).chain(too_few_healthy_voters(
         live,
         None,
@@ -49,21 +52,26 @@ pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocked> {
     ))
 }
 
-/// Whether etcd adds a member while a voter is down. The member that gets the request decides that, so only the voters that answer count. The other voters report no release.
+/// Whether etcd adds a member while a voter is down. The member that gets the request decides that,
+/// so only the voters that answer count. The other voters report no release.
 fn adds_with_quorum(live: &Live) -> bool {
-    let mut answering = live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
+    let mut answering =
+        live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
     answering.all(|voter| voter.release.is_some_and(Release::adds_with_quorum))
 }
 
-/// Returns why the agent must not remove its own member, whose data is lost, to join again. Returns `None` if nothing prevents the removal.
+/// Returns why the agent must not remove its own member, whose data is lost, to join again. Returns
+/// `None` if nothing prevents the removal.
 ///
-/// Another learner delays the add, but must not delay the removal. etcd promotes a learner only while enough voters are
-/// healthy, and the member without data counts against that: each would wait for the other. For the same reason, a
-/// quorum is enough even if etcd needs all voters for the add: another voter may have lost its data, too.
+/// Another learner delays the add, but must not delay the removal. etcd promotes a learner only
+/// while enough voters are healthy, and the member without data counts against that: each would
+/// wait for the other. For the same reason, a quorum is enough even if etcd needs all voters for
+/// the add: another voter may have lost its data, too.
 pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocked> {
     let others = without_member(live, own.id);
     if others.voters().next().is_none() {
-        let message = "it is the cluster's only voter, and its data is lost: restore a backup; or delete the Etcd and create it again, to start empty";
+        let message = "it is the cluster's only voter, and its data is lost: restore a backup; or \
+                       delete the Etcd and create it again, to start empty";
         return Some(Blocked::new(WaitReason::DataLost, message));
     }
     if let Some(other) = entry::collision(facts, &others) {
@@ -72,7 +80,8 @@ pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Optio
     }
 
     let quorum_suffices = true;
-    raised_alarm(live).or_else(|| too_few_healthy_voters(live, Some(own.id), SETTLED, quorum_suffices))
+    raised_alarm(live)
+        .or_else(|| too_few_healthy_voters(live, Some(own.id), SETTLED, quorum_suffices))
 }
 
 /// Returns the cluster as it would be after a member's removal.
@@ -87,29 +96,35 @@ fn raised_alarm(live: &Live) -> Option<Blocked> {
         return None;
     }
     let alarms = live.alarms.join(", ");
-    let message = format!("the cluster has raised {alarms}: fix the cause, then run etcdctl alarm disarm");
+    let message =
+        format!("the cluster has raised {alarms}: fix the cause, then run etcdctl alarm disarm");
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
 fn other_learner(learner: &Member) -> Blocked {
     let message = format!(
-        "{} is a learner, and a cluster takes one at a time: wait for its promotion, or remove it if it isn't needed: \
-         etcdctl member remove {}",
+        "{} is a learner, and a cluster takes one at a time: wait for its promotion, or remove it \
+         if it isn't needed: etcdctl member remove {}",
         learner.title(),
         learner.id
     );
     Blocked::new(WaitReason::OtherLearner, message)
 }
 
-/// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as etcd does before an add: etcd needs a quorum of the larger cluster if `quorum_suffices`, and otherwise all voters.
+/// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as
+/// etcd does before an add: etcd needs a quorum of the larger cluster if `quorum_suffices`, and
+/// otherwise all voters.
 fn too_few_healthy_voters(
     live: &Live,
     without: Option<MemberId>,
     healthy_for: Duration,
     quorum_suffices: bool,
 ) -> Option<Blocked> {
-    let voters: Vec<&Member> =
-        live.members.iter().filter(|member| !member.learner && Some(member.id) != without).collect();
+    let voters: Vec<&Member> = live
+        .members
+        .iter()
+        .filter(|member| !member.learner && Some(member.id) != without)
+        .collect();
     let needed = match voters.len() {
         0 | 1 => voters.len(),
         number if quorum_suffices => quorum(number + 1),
@@ -177,7 +192,9 @@ mod tests {
     #[test]
     fn lost_voters_leave_while_the_others_are_a_quorum() {
         for release in ["3.5.29", "3.5.30"] {
-            for (voters, lost, may_leave) in [(5, 2, true), (7, 3, true), (4, 2, false), (5, 3, false)] {
+            for (voters, lost, may_leave) in
+                [(5, 2, true), (7, 3, true), (4, 2, false), (5, 3, false)]
+            {
                 let mut members: Vec<Member> = (1..=voters).map(others).collect();
                 for member in &mut members {
                     member.release = release.parse().ok();
@@ -187,7 +204,11 @@ mod tests {
                 }
 
                 let blocker = blocker_of_replacement(&facts(), &live(members.clone()), &members[0]);
-                assert_eq!(blocker.is_none(), may_leave, "{release}, {lost} of {voters}: {blocker:?}");
+                assert_eq!(
+                    blocker.is_none(),
+                    may_leave,
+                    "{release}, {lost} of {voters}: {blocker:?}"
+                );
             }
         }
     }

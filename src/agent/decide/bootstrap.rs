@@ -1,4 +1,5 @@
-//! Rows for the first start of a new cluster, which needs the controller's permit, and for a start that left no WAL.
+//! Rows for the first start of a new cluster, which needs the controller's permit, and for a start
+//! that left no WAL.
 
 use super::common::wait;
 use super::facts::{Data, Facts, Live, Member};
@@ -6,7 +7,9 @@ use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
 use crate::member::{BootstrapPermit, Owner, WaitReason};
 
-/// Repeats a bootstrap that left no WAL, whatever went wrong, while the permit is valid: etcd has acknowledged nothing. If another pod had the volume before, removes the entry that the other pod added, and forgets that pod's record.
+/// Repeats a bootstrap that left no WAL, whatever went wrong, while the permit is valid: etcd has
+/// acknowledged nothing. If another pod had the volume before, removes the entry that the other pod
+/// added, and forgets that pod's record.
 pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
     if !matches!(facts.data, Data::Half | Data::None) {
         return None;
@@ -31,9 +34,12 @@ pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
     Some(Step::Forget)
 }
 
-/// Returns the step that removes the entry which another pod of this Etcd added, and for which etcd never ran. Only this record shows which pod added the entry. While the entry stays in the member list, no other member can join.
+/// Returns the step that removes the entry which another pod of this Etcd added, and for which etcd
+/// never ran. Only this record shows which pod added the entry. While the entry stays in the member
+/// list, no other member can join.
 fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
-    let (MembershipState::Asked { cluster } | MembershipState::Prepared { cluster, .. }) = record.membership
+    let (MembershipState::Asked { cluster } | MembershipState::Prepared { cluster, .. }) =
+        record.membership
     else {
         return None;
     };
@@ -52,7 +58,8 @@ fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
     Some(Step::RemoveStray(stray.id))
 }
 
-/// Whether an entry belongs to the pod that wrote the record: by the recorded id, or else by the pod's URLs.
+/// Whether an entry belongs to the pod that wrote the record: by the recorded id, or else by the
+/// pod's URLs.
 fn is_entry_of_record(facts: &Facts, record: &Record, member: &Member) -> bool {
     if let Some(id) = record.membership.id() {
         return member.id == id;
@@ -75,14 +82,20 @@ pub(super) fn form(facts: &Facts) -> Option<Step> {
     None
 }
 
-/// Whether this pod may bootstrap by this permit. A pod that sees the permit late finds other pods that have already bootstrapped by the permit, or even serve. Their cluster must then be the only one, and must list this member with the id that follows from the permit. Once a cluster is recorded, no permit is valid any more.
+/// Whether this pod may bootstrap by this permit. A pod that sees the permit late finds other pods
+/// that have already bootstrapped by the permit, or even serve. Their cluster must then be the only
+/// one, and must list this member with the id that follows from the permit. Once a cluster is
+/// recorded, no permit is valid any more.
 fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
-    let never_formed =
-        facts.config.source.is_none() && facts.controller_view().is_some_and(|view| view.formed.is_none());
-    let is_for_this_etcd =
-        permit.token.strip_prefix(&facts.config.owner.uid).is_some_and(|rest| rest.starts_with('/'));
+    let never_formed = facts.config.source.is_none()
+        && facts.controller_view().is_some_and(|view| view.formed.is_none());
+    let is_for_this_etcd = permit
+        .token
+        .strip_prefix(&facts.config.owner.uid)
+        .is_some_and(|rest| rest.starts_with('/'));
 
-    let has_another_cluster = facts.sibling_data().any(|(_, _, cluster)| permit.cluster() != Some(cluster));
+    let has_another_cluster =
+        facts.sibling_data().any(|(_, _, cluster)| permit.cluster() != Some(cluster));
     if !never_formed || !is_for_this_etcd || has_another_cluster {
         return false;
     }
@@ -94,7 +107,8 @@ fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
     permit.cluster() == Some(live.cluster) && is_founding_member
 }
 
-/// Waits for a bootstrap permit. A pod with an empty volume needs a permit if there is no cluster to join and no cluster of this Etcd is recorded yet.
+/// Waits for a bootstrap permit. A pod with an empty volume needs a permit if there is no cluster
+/// to join and no cluster of this Etcd is recorded yet.
 pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
     let view = facts.controller_view()?;
     let is_new = facts.data == Data::None && facts.recorded_id().is_none();
@@ -102,11 +116,12 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
         return None;
     }
 
-    let with_data: Vec<&str> = facts.sibling_data().map(|(sibling, ..)| sibling.pod.as_str()).collect();
+    let with_data: Vec<&str> =
+        facts.sibling_data().map(|(sibling, ..)| sibling.pod.as_str()).collect();
     if !with_data.is_empty() {
         let message = format!(
-            "{} has data already, and this volume is empty: waits for the controller to start this member, or for a \
-             quorum of the others, which replaces it",
+            "{} has data already, and this volume is empty: waits for the controller to start this \
+             member, or for a quorum of the others, which replaces it",
             with_data.join(", ")
         );
         return Some(wait(WaitReason::AwaitingBootstrap, message));
@@ -117,18 +132,21 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
     {
         let Owner { name, namespace, .. } = &facts.config.owner;
         let message = format!(
-            "cluster {} answers at the Service {name}-client, and this Etcd has none yet: something of that name leads to \
-             another cluster, which is not joined. Rename or delete it: kubectl get service,endpointslices -n {namespace}",
+            "cluster {} answers at the Service {name}-client, and this Etcd has none yet: \
+             something of that name leads to another cluster, which is not joined. Rename or \
+             delete it: kubectl get service,endpointslices -n {namespace}",
             live.cluster
         );
         return Some(wait(WaitReason::SourceMismatch, message));
     }
 
-    let message = "waits for the controller to start the cluster, which it does once every pod has reported";
+    let message =
+        "waits for the controller to start the cluster, which it does once every pod has reported";
     Some(wait(WaitReason::AwaitingBootstrap, message))
 }
 
-/// Whether the cluster that answers is that of the permit or, without a permit, has a member of this Etcd.
+/// Whether the cluster that answers is that of the permit or, without a permit, has a member of
+/// this Etcd.
 fn is_cluster_of_this_etcd(facts: &Facts, permit: Option<&BootstrapPermit>, live: &Live) -> bool {
     match permit {
         Some(permit) => permit.cluster() == Some(live.cluster),

@@ -6,13 +6,14 @@ use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
 use crate::member::{ClusterId, MemberId, Owner, WaitReason, quorum};
 
-/// Prevents a copy of a volume from running. etcd takes the peers from the data directory, so the copy would act as the original's member.
+/// Prevents a copy of a volume from running. etcd takes the peers from the data directory, so the
+/// copy would act as the original's member.
 pub(super) fn another_namespaces_data(facts: &Facts) -> Option<Step> {
     let Owner { name, namespace, .. } = &facts.config.owner;
     let origin = facts.record.copied_from(namespace)?;
     let message = format!(
-        "{} is a copy from the namespace {origin}, and must not contact the cluster there. To make it a cluster of its own: \
-         etcd-warden recover {name} -n {namespace}",
+        "{} is a copy from the namespace {origin}, and must not contact the cluster there. To make \
+         it a cluster of its own: etcd-warden recover {name} -n {namespace}",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::ForeignData, message))
@@ -26,18 +27,20 @@ pub(super) fn another_members_data(facts: &Facts) -> Option<Step> {
     let is_removed = own_cluster(facts).is_some_and(|(_, live)| !live.lists(member));
     let message = if is_removed {
         format!(
-            "{claim} holds the data of {other}, whose member {member} was removed from the cluster: delete the PVC and \
-             the pod, and a new member joins"
+            "{claim} holds the data of {other}, whose member {member} was removed from the \
+             cluster: delete the PVC and the pod, and a new member joins"
         )
     } else {
         format!(
-            "{claim} holds the data of {other} (member {member}): give each pod its own PVC again; nothing was changed"
+            "{claim} holds the data of {other} (member {member}): give each pod its own PVC again; \
+             nothing was changed"
         )
     };
     Some(wait(WaitReason::ForeignData, message))
 }
 
-/// Names the other pod or member that the data belongs to: by the record, the member list, or the other pods' reports.
+/// Names the other pod or member that the data belongs to: by the record, the member list, or the
+/// other pods' reports.
 fn other_owner(facts: &Facts, member: MemberId) -> Option<String> {
     if let Some(record) = facts.record() {
         if record.pod == facts.pod() {
@@ -62,7 +65,8 @@ fn other_owner(facts: &Facts, member: MemberId) -> Option<String> {
 
 pub(super) fn own_data(facts: &Facts) -> Option<Step> {
     let (member, cluster) = ids_in_log(facts)?;
-    if facts.controller_view().and_then(|view| view.formed).is_some_and(|formed| formed != cluster) {
+    if facts.controller_view().and_then(|view| view.formed).is_some_and(|formed| formed != cluster)
+    {
         return None;
     }
 
@@ -98,8 +102,8 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
     let restored =
         "; if it was restored, delete the Etcd, keep the PVC, and create it again with one replica";
     let message = format!(
-        "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}: if nobody needs that data, \
-         delete the PVC and the pod{}; nothing was changed",
+        "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}: if \
+         nobody needs that data, delete the PVC and the pod{}; nothing was changed",
         describe_pvc(facts),
         if may_be_restored { restored } else { "" }
     );
@@ -111,7 +115,8 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     let unseen = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
 
-    // The cluster may have no quorum without this very member, so one peer that lists the member is proof enough.
+    // The cluster may have no quorum without this very member, so one peer that lists the member is
+    // proof enough.
     if facts.came_from_elsewhere()
         && facts.peers.iter().any(|peer| peer.cluster == cluster && peer.lists(member))
     {
@@ -119,8 +124,8 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     }
     if facts.config.source.is_some() {
         let message = format!(
-            "{}; {} holds member {member} of cluster {cluster} already: it is started once another member of that cluster \
-             answers at its peer URL",
+            "{}; {} holds member {member} of cluster {cluster} already: it is started once another \
+             member of that cluster answers at its peer URL",
             unseen.message,
             describe_pvc(facts)
         );
@@ -133,25 +138,30 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
         return Some(Step::Start);
     }
 
-    let unknown: Vec<&str> =
-        view.siblings.iter().filter(|pod| pod.volume.is_none()).map(|pod| pod.pod.as_str()).collect();
+    let unknown: Vec<&str> = view
+        .siblings
+        .iter()
+        .filter(|pod| pod.volume.is_none())
+        .map(|pod| pod.pod.as_str())
+        .collect();
     let next = if unknown.is_empty() {
-        ": if that cluster had another number of members, set spec.replicas to that; only if their volumes \
-         are lost, begin again with a backup"
+        ": if that cluster had another number of members, set spec.replicas to that; only if their \
+         volumes are lost, begin again with a backup"
             .to_owned()
     } else {
         format!(", {} not heard of yet", unknown.join(", "))
     };
 
     let message = format!(
-        "{} holds member {member} of a former cluster {cluster}; {volumes} of {needed} volumes that a quorum needs are \
-         there{next}",
+        "{} holds member {member} of a former cluster {cluster}; {volumes} of {needed} volumes \
+         that a quorum needs are there{next}",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))
 }
 
-/// Sets aside data that the cluster can do without, while the cluster answers: without a WAL, etcd has acknowledged nothing, and a learner's data is a copy.
+/// Sets aside data that the cluster can do without, while the cluster answers: without a WAL, etcd
+/// has acknowledged nothing, and a learner's data is a copy.
 pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
     let without_log = facts.data == Data::Half;
     let is_unreadable = matches!(facts.data, Data::Unreadable(_));
@@ -173,8 +183,8 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
         // If the cluster answers, an empty volume has lost its data, whatever the record contained.
         (Data::None, RecordState::Unreadable(fault)) if facts.live().is_none() => {
             let message = format!(
-                "{} has no data, and its record can't be read ({fault}), so it may have been a member's: to begin with an \
-                 empty volume, delete the PVC and the pod",
+                "{} has no data, and its record can't be read ({fault}), so it may have been a \
+                 member's: to begin with an empty volume, delete the PVC and the pod",
                 describe_pvc(facts)
             );
             return Some(wait(WaitReason::DataLost, message));
@@ -184,8 +194,8 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
     };
 
     let message = format!(
-        "{} holds what can't be read ({fault}), and nothing was changed. While the other members have a quorum, delete the \
-         PVC and the pod: the member joins again",
+        "{} holds what can't be read ({fault}), and nothing was changed. While the other members \
+         have a quorum, delete the PVC and the pod: the member joins again",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))

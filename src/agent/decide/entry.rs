@@ -1,7 +1,7 @@
 //! Finds out to which member an entry of the member list belongs.
 //!
-//! A name or a URL alone proves nothing: two namespaces may each have a `main-0`. Even both together prove nothing: two
-//! Kubernetes clusters may each have a `main-0` in a namespace `shop`.
+//! A name or a URL alone proves nothing: two namespaces may each have a `main-0`. Even both
+//! together prove nothing: two Kubernetes clusters may each have a `main-0` in a namespace `shop`.
 
 use std::collections::BTreeSet;
 
@@ -21,16 +21,20 @@ pub(in crate::agent) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
     texts.iter().map(|text| MemberUrl::read(&Scheme::Http.applied_to(text))).collect()
 }
 
-/// Returns this member's own entry in the member list: the entry whose id the volume's record or the API server knows, or else the entry with this member's name and URL, if that entry can't belong to another member.
+/// Returns this member's own entry in the member list: the entry whose id the volume's record or
+/// the API server knows, or else the entry with this member's name and URL, if that entry can't
+/// belong to another member.
 pub fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     if let Some(recorded) = facts.recorded_id().and_then(|id| live.member(id)) {
         return Some(recorded);
     }
 
     let looks_own = |member: &&Member| is_of(&facts.config, facts.ordinal, member);
-    // The name and URL must match as well: a pod that had another pod's volume for a while has reported that member's
-    // id.
-    if let Some(seen) = live.members.iter().filter(looks_own).find(|member| facts.seen(member.id).is_some()) {
+    // The name and URL must match as well: a pod that had another pod's volume for a while has
+    // reported that member's id.
+    if let Some(seen) =
+        live.members.iter().filter(looks_own).find(|member| facts.seen(member.id).is_some())
+    {
         return Some(seen);
     }
 
@@ -39,25 +43,33 @@ pub fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     is_own.then_some(candidate)
 }
 
-/// Whether an entry has been listed without a first start for longer than a join may make no progress. Either this member added the entry and then lost the volume with the record of the add, or a namesake in another Kubernetes cluster added the entry and can join again.
+/// Whether an entry has been listed without a first start for longer than a join may make no
+/// progress. Either this member added the entry and then lost the volume with the record of the
+/// add, or a namesake in another Kubernetes cluster added the entry and can join again.
 fn is_abandoned(facts: &Facts, member: &Member) -> bool {
     member.never_started() && member.listed_for >= facts.patience
 }
 
-/// Returns an entry with this member's URLs whose etcd has never started, no matter who added the entry.
+/// Returns an entry with this member's URLs whose etcd has never started, no matter who added the
+/// entry.
 pub fn added<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
-    live.members.iter().find(|member| member.never_started() && is_of(&facts.config, facts.ordinal, member))
+    live.members
+        .iter()
+        .find(|member| member.never_started() && is_of(&facts.config, facts.ordinal, member))
 }
 
-/// Whether an entry that looks like this member's own can't belong to a namesake in another Kubernetes cluster.
+/// Whether an entry that looks like this member's own can't belong to a namesake in another
+/// Kubernetes cluster.
 fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
-    // The controller records a cluster only once all members of this Etcd have joined. If the controller knows this member by another id, a namesake may have joined since that id was removed.
+    // The controller records a cluster only once all members of this Etcd have joined. If the
+    // controller knows this member by another id, a namesake may have joined since that id was
+    // removed.
     let is_recorded = facts
         .controller_view()
         .is_some_and(|view| view.formed == Some(live.cluster) && view.starts_seen.is_empty());
-    let asked = facts
-        .own_record()
-        .is_some_and(|record| record.membership == MembershipState::Asked { cluster: live.cluster });
+    let asked = facts.own_record().is_some_and(|record| {
+        record.membership == MembershipState::Asked { cluster: live.cluster }
+    });
     let permit = facts.controller_view().and_then(|view| view.permit.as_ref());
     let by_permit = permit.is_some_and(|permit| {
         permit.cluster() == Some(live.cluster) && permit.member(&facts.name()) == Some(member.id)
@@ -98,8 +110,8 @@ pub fn collision<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
 /// Returns a learner of this Etcd whose ordinal no pod will ever have.
 pub fn stray<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     let config = &facts.config;
-    // While the Etcd has no replicas, or if this pod is one too many, the number of replicas doesn't tell which pods
-    // there will be.
+    // While the Etcd has no replicas, or if this pod is one too many, the number of replicas
+    // doesn't tell which pods there will be.
     if facts.ordinal >= config.replicas {
         return None;
     }
@@ -117,10 +129,12 @@ pub fn is_sibling(config: &Config, member: &Member) -> bool {
 
 /// Whether an entry belongs to a member of this Etcd that is to leave the cluster.
 pub fn is_to_leave(config: &Config, member: &Member) -> bool {
-    ordinal_of(config, member).is_some_and(|ordinal| !config.wants(ordinal) && is_of(config, ordinal, member))
+    ordinal_of(config, member)
+        .is_some_and(|ordinal| !config.wants(ordinal) && is_of(config, ordinal, member))
 }
 
-/// Returns the ordinal at the end of an entry's name. A member that has never started has no name, so the ordinal is taken from the first host below a peer Service.
+/// Returns the ordinal at the end of an entry's name. A member that has never started has no name,
+/// so the ordinal is taken from the first host below a peer Service.
 fn ordinal_of(config: &Config, member: &Member) -> Option<u32> {
     let pod = if member.name.is_empty() {
         let mut hosts = member.peer_urls.iter().map(|url| MemberUrl::read(url).host());
@@ -153,7 +167,10 @@ mod tests {
     #[test]
     fn own_needs_name_and_url() {
         assert!(is_own("main-0", &[OWN]));
-        assert!(is_own("main-0", &["http://elsewhere:1", "http://MAIN-0.main-peer.shop.svc.:2380"]));
+        assert!(is_own(
+            "main-0",
+            &["http://elsewhere:1", "http://MAIN-0.main-peer.shop.svc.:2380"]
+        ));
         assert!(!is_own("main-0", &["http://main-0.main-peer.other.svc:2380"]));
         assert!(!is_own("main-1", &[OWN]));
     }
@@ -194,7 +211,10 @@ mod tests {
         };
 
         let id = permit.member("main-0").unwrap();
-        let formed = Live { cluster: permit.cluster().unwrap(), ..live(vec![voter(id.0, "main-0", &[OWN])]) };
+        let formed = Live {
+            cluster: permit.cluster().unwrap(),
+            ..live(vec![voter(id.0, "main-0", &[OWN])])
+        };
         let mut facts = facts();
         assert!(own(&facts, &formed).is_none());
 
@@ -202,7 +222,8 @@ mod tests {
         assert!(own(&facts, &formed).is_some());
     }
 
-    /// Two Etcds of that name in two Kubernetes clusters, which both joined once, would remove each other's entry for ever.
+    /// Two Etcds of that name in two Kubernetes clusters, which both joined once, would remove each
+    /// other's entry for ever.
     #[test]
     fn added_entry_is_own_only_after_a_while_if_member_is_known_by_another_id() {
         let mut facts = facts();

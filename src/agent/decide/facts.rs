@@ -1,4 +1,5 @@
-//! Defines the facts from which an agent decides. This module sends no requests and changes nothing.
+//! Defines the facts from which an agent decides. This module sends no requests and changes
+//! nothing.
 
 use std::time::Duration;
 
@@ -12,19 +13,23 @@ use crate::etcd::Release;
 /// Everything that a decision depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts {
-    /// The member's configuration. While the API server doesn't answer, this is the last configuration that the agent read.
+    /// The member's configuration. While the API server doesn't answer, this is the last
+    /// configuration that the agent read.
     pub config: Config,
     /// Ordinal of this pod.
     pub ordinal: u32,
     /// Content of etcd's data directory.
     pub data: Data,
-    /// Index of the last entry of etcd's WAL. `None` if there is no WAL, or if the WAL's end can't be read.
+    /// Index of the last entry of etcd's WAL. `None` if there is no WAL, or if the WAL's end can't
+    /// be read.
     pub last_entry: Option<u64>,
     /// The agent's record next to the data.
     pub record: RecordState,
-    /// The cluster that answers at the client endpoints, or why there is no linearizable member list.
+    /// The cluster that answers at the client endpoints, or why there is no linearizable member
+    /// list.
     pub cluster: Result<Live, Unseen>,
-    /// Answers from the peer URLs of the joined cluster, which need no quorum. The agent asks the peers only if the volume has a WAL and there is no linearizable member list.
+    /// Answers from the peer URLs of the joined cluster, which need no quorum. The agent asks the
+    /// peers only if the volume has a WAL and there is no linearizable member list.
     pub peers: Vec<Peer>,
     /// What the agent read from the API server, or why nothing could be read.
     pub controller_view: Result<ControllerView, String>,
@@ -46,7 +51,8 @@ pub enum Data {
         /// Id of the member's cluster.
         cluster: ClusterId,
     },
-    /// etcd started, but exited before writing a WAL. The member has neither voted nor acknowledged an entry.
+    /// etcd started, but exited before writing a WAL. The member has neither voted nor acknowledged
+    /// an entry.
     Half,
     /// There is data, but the WAL can't be read. The text explains why.
     Unreadable(String),
@@ -63,8 +69,8 @@ pub struct ControllerView {
     pub used_permit: Option<String>,
     /// The controller's request to remove a member.
     pub removal_request: Option<RemovalRequest>,
-    /// How often etcd was started for this pod's members, as observed by the controller and as this pod itself reported
-    /// earlier.
+    /// How often etcd was started for this pod's members, as observed by the controller and as this
+    /// pod itself reported earlier.
     pub starts_seen: Vec<SeenStarts>,
     /// What the other pods report about their volumes.
     pub siblings: Vec<Sibling>,
@@ -112,7 +118,8 @@ pub struct Member {
     pub peer_urls: Vec<String>,
     /// Whether the member is a learner, which has no vote.
     pub learner: bool,
-    /// How long the member has been observed to be healthy. `None` if the member is unhealthy or wasn't observed.
+    /// How long the member has been observed to be healthy. `None` if the member is unhealthy or
+    /// wasn't observed.
     pub healthy_for: Option<Duration>,
     /// Why the member is unhealthy or wasn't observed.
     pub unhealthy: Option<String>,
@@ -170,19 +177,24 @@ impl Member {
     }
 }
 
-/// Names the voters that haven't been healthy for `time` yet. This pod can't tell a member that is down from a broken link.
+/// Names the voters that haven't been healthy for `time` yet. This pod can't tell a member that is
+/// down from a broken link.
 pub(in crate::agent) fn describe_awaited(voters: &[&Member], time: Duration) -> String {
     let mut awaited = voters.iter().filter(|voter| !voter.is_healthy_for(time));
     let troubles: Vec<String> = awaited.clone().map(|voter| voter.trouble()).collect();
 
     let has_fault = awaited.any(|voter| voter.unhealthy.is_some());
-    let advice =
-        if has_fault { ". If a named member runs, check the network from this pod to it" } else { "" };
+    let advice = if has_fault {
+        ". If a named member runs, check the network from this pod to it"
+    } else {
+        ""
+    };
     troubles.join("; ") + advice
 }
 
 impl Facts {
-    /// Whether the cluster may have members without an agent: the Etcd joins a source, or takes over a volume of etcd-druid.
+    /// Whether the cluster may have members without an agent: the Etcd joins a source, or takes
+    /// over a volume of etcd-druid.
     pub(in crate::agent) fn came_from_elsewhere(&self) -> bool {
         let is_recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
         let is_taken_over = is_recorded && self.record().is_none();
@@ -204,7 +216,8 @@ impl Facts {
         self.record.readable()
     }
 
-    /// Returns the volume's record if this pod wrote the record. Another pod's record came with that pod's volume.
+    /// Returns the volume's record if this pod wrote the record. Another pod's record came with
+    /// that pod's volume.
     pub fn own_record(&self) -> Option<&Record> {
         self.record().filter(|record| record.pod == self.pod())
     }
@@ -219,8 +232,8 @@ impl Facts {
         self.cluster.as_ref().ok()
     }
 
-    /// Whether this Etcd has ever formed or joined a cluster, according to the API server, this volume's record or the
-    /// other pods' data.
+    /// Whether this Etcd has ever formed or joined a cluster, according to the API server, this
+    /// volume's record or the other pods' data.
     pub fn was_formed(&self) -> bool {
         let recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
         let has_cluster = self.record().is_some_and(|record| record.membership.cluster().is_some());
@@ -241,10 +254,11 @@ impl Facts {
         self.own_record().and_then(|record| record.membership.id())
     }
 
-    /// Returns what the controller or this pod itself has observed of a member with this id in this pod. If both have,
-    /// returns the higher numbers.
+    /// Returns what the controller or this pod itself has observed of a member with this id in this
+    /// pod. If both have, returns the higher numbers.
     pub fn seen(&self, id: MemberId) -> Option<SeenStarts> {
-        let seen = self.controller_view()?.starts_seen.iter().filter(|seen| seen.member == id).copied();
+        let seen =
+            self.controller_view()?.starts_seen.iter().filter(|seen| seen.member == id).copied();
         seen.reduce(|one, other| SeenStarts {
             starts: one.starts.max(other.starts),
             committed: one.committed.max(other.committed),

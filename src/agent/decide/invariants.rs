@@ -76,11 +76,13 @@ fn member() -> impl Strategy<Value = Member> {
         "http://source-2:2380",
     ]);
 
-    (id(), names, urls, any::<bool>(), option::of(0_u64..10)).prop_map(|(id, name, url, learner, healthy)| {
-        let mut member = voter(id.0, name, &[url]);
-        (member.learner, member.healthy_for) = (learner, healthy.map(Duration::from_secs));
-        member
-    })
+    (id(), names, urls, any::<bool>(), option::of(0_u64..10)).prop_map(
+        |(id, name, url, learner, healthy)| {
+            let mut member = voter(id.0, name, &[url]);
+            (member.learner, member.healthy_for) = (learner, healthy.map(Duration::from_secs));
+            member
+        },
+    )
 }
 
 fn live() -> impl Strategy<Value = Live> {
@@ -97,11 +99,18 @@ fn controller_view() -> impl Strategy<Value = ControllerView> {
     let token = select(vec!["uid-1/1", "uid-1/2", "uid-2/1"]);
     let volume = prop_oneof![
         Just(Volume::Empty),
-        (id(), cluster_id()).prop_map(|(member, cluster)| Volume::Data { member, cluster, starts: 1 }),
+        (id(), cluster_id()).prop_map(|(member, cluster)| Volume::Data {
+            member,
+            cluster,
+            starts: 1
+        }),
     ];
     let why = option::of(select(vec![WaitReason::RolledBack, WaitReason::AwaitingBootstrap]));
-    let sibling =
-        (option::of(volume), why).prop_map(|(volume, why)| Sibling { pod: "main-1".to_owned(), volume, why });
+    let sibling = (option::of(volume), why).prop_map(|(volume, why)| Sibling {
+        pod: "main-1".to_owned(),
+        volume,
+        why,
+    });
     let context = (
         option::of(cluster_id()),
         option::of(token),
@@ -110,8 +119,8 @@ fn controller_view() -> impl Strategy<Value = ControllerView> {
         option::of((id(), 0_u64..6, 0_u64..20)),
     );
 
-    (context, vec(sibling, 0..3)).prop_map(|((formed, token, used, removal, starts_seen), siblings)| {
-        ControllerView {
+    (context, vec(sibling, 0..3)).prop_map(
+        |((formed, token, used, removal, starts_seen), siblings)| ControllerView {
             formed,
             permit: token.map(permit),
             used_permit: used.then(|| "uid-1/1".to_owned()),
@@ -121,16 +130,16 @@ fn controller_view() -> impl Strategy<Value = ControllerView> {
                 .into_iter()
                 .collect(),
             siblings,
-        }
-    })
+        },
+    )
 }
 
 fn facts() -> impl Strategy<Value = Facts> {
     let cluster = option::of(live()).prop_map(|live| {
         live.ok_or_else(|| Unseen { why: WaitReason::Unreachable, message: "rejected".to_owned() })
     });
-    let view =
-        option::weighted(0.9, controller_view()).prop_map(|view| view.ok_or_else(|| "away".to_owned()));
+    let view = option::weighted(0.9, controller_view())
+        .prop_map(|view| view.ok_or_else(|| "away".to_owned()));
     let peer = (cluster_id(), id()).prop_map(|(cluster, id)| Peer {
         url: String::new(),
         cluster,
@@ -139,8 +148,8 @@ fn facts() -> impl Strategy<Value = Facts> {
         members: vec![PeerMember { id: id.0, ..PeerMember::default() }],
     });
 
-    // Whether the Etcd joins another cluster, and whether it is being deleted; how many members remain; and the member of this
-    // pod that left earlier.
+    // Whether the Etcd joins another cluster, and whether it is being deleted; how many members
+    // remain; and the member of this pod that left earlier.
     let config = (any::<[bool; 2]>(), option::of(0_u32..3), option::of(id())).prop_map(
         |([joins, ending], remaining, departed)| Config {
             ending,
@@ -150,7 +159,8 @@ fn facts() -> impl Strategy<Value = Facts> {
         },
     );
 
-    let context = (config, data(), record_state(), cluster, view, option::of(0_u64..20), vec(peer, 0..2));
+    let context =
+        (config, data(), record_state(), cluster, view, option::of(0_u64..20), vec(peer, 0..2));
     context.prop_map(|(config, data, record, cluster, view, last_entry, peers)| Facts {
         config,
         ordinal: 0,
@@ -169,8 +179,9 @@ fn learners(live: &Live, without: MemberId) -> usize {
     live.members.iter().filter(|member| member.learner && member.id != without).count()
 }
 
-/// Asserts that a bootstrap is safe: this member's etcd has acknowledged nothing, the permit wasn't used with another
-/// volume, and other members only have data of the cluster that this permit forms.
+/// Asserts that a bootstrap is safe: this member's etcd has acknowledged nothing, the permit wasn't
+/// used with another volume, and other members only have data of the cluster that this permit
+/// forms.
 fn assert_bootstrap_is_safe(facts: &Facts, permit: &BootstrapPermit) {
     assert!(ids_in_log(facts).is_none());
     assert!(!matches!(facts.data, Data::Unreadable(_)));
@@ -181,7 +192,10 @@ fn assert_bootstrap_is_safe(facts: &Facts, permit: &BootstrapPermit) {
     assert_eq!(view.permit.as_ref(), Some(permit));
 
     if let Some(record) = facts.own_record() {
-        assert_eq!(record.membership, MembershipState::Bootstrapping { token: permit.token.clone() });
+        assert_eq!(
+            record.membership,
+            MembershipState::Bootstrapping { token: permit.token.clone() }
+        );
     } else {
         assert_eq!((&facts.data, &facts.record), (&Data::None, &RecordState::None));
         assert_ne!(view.used_permit.as_ref(), Some(&permit.token));
@@ -198,8 +212,8 @@ fn assert_bootstrap_is_safe(facts: &Facts, permit: &BootstrapPermit) {
     }
 }
 
-/// Asserts that a member removes only its own entry: that of a learner, or that of a voter whose data is lost while
-/// enough other voters are healthy.
+/// Asserts that a member removes only its own entry: that of a learner, or that of a voter whose
+/// data is lost while enough other voters are healthy.
 fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     let live = facts.live().unwrap();
     let own = entry::own(facts, live).unwrap();
@@ -209,7 +223,10 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     let is_recorded = facts.controller_view().and_then(|view| view.formed) == Some(live.cluster);
     let permit = facts.controller_view().and_then(|view| view.permit.as_ref());
     let is_permitted = permit.is_some_and(|permit| permit.member(&facts.name()) == Some(id));
-    assert!(is_known || is_recorded || is_permitted || own.name.is_empty(), "a namesake's: {own:?}");
+    assert!(
+        is_known || is_recorded || is_permitted || own.name.is_empty(),
+        "a namesake's: {own:?}"
+    );
 
     let runs = own.healthy_for.is_some() && !own.never_started();
     assert!(facts.data != Data::None || !runs, "it runs elsewhere: {own:?}");
@@ -220,13 +237,17 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     assert_eq!(facts.data, Data::None);
     assert!(live.alarms.is_empty());
     let voters = live.members.iter().filter(|member| !member.learner && member.id != id);
-    let count = voters.clone().filter(|voter| voter.healthy_for.is_some_and(|time| time >= SETTLED)).count();
+    let count = voters
+        .clone()
+        .filter(|voter| voter.healthy_for.is_some_and(|time| time >= SETTLED))
+        .count();
     assert!(count > 0, "{count} are well");
     assert!(count * 2 >= voters.count(), "{count} are well");
 }
 
-/// Asserts that the removed entry is a learner beyond the replicas, or one that never started: since another pod of this Etcd
-/// added it, according to this volume's record; or since it has this member's URL, and no namesake runs it.
+/// Asserts that the removed entry is a learner beyond the replicas, or one that never started:
+/// since another pod of this Etcd added it, according to this volume's record; or since it has this
+/// member's URL, and no namesake runs it.
 fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
     let live = facts.live().unwrap();
     let member = live.member(id).unwrap();
@@ -237,7 +258,9 @@ fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
         else {
             return false;
         };
-        record.pod != facts.pod() && record.etcd == facts.config.owner.uid && cluster == live.cluster
+        record.pod != facts.pod()
+            && record.etcd == facts.config.owner.uid
+            && cluster == live.cluster
     });
 
     let is_own = member.learner && entry::own(facts, live).is_some_and(|own| own.id == id);
@@ -248,7 +271,11 @@ fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
 fn assert_starts_own_cluster(facts: &Facts) {
     let (_, cluster) = ids_in_log(facts).unwrap();
     assert!(facts.live().is_none_or(|live| live.cluster == cluster));
-    assert!(facts.controller_view().is_none_or(|view| view.formed.is_none_or(|formed| formed == cluster)));
+    assert!(
+        facts
+            .controller_view()
+            .is_none_or(|view| view.formed.is_none_or(|formed| formed == cluster))
+    );
 }
 
 fn assert_add_is_safe(facts: &Facts) {
@@ -259,7 +286,8 @@ fn assert_add_is_safe(facts: &Facts) {
     assert_eq!((learners(live, MemberId(0)), live.alarms.len()), (0, 0));
 }
 
-/// Asserts that a member leaves at the controller's request, or that it is out of the cluster because it wasn't wanted.
+/// Asserts that a member leaves at the controller's request, or that it is out of the cluster
+/// because it wasn't wanted.
 fn assert_leaves_as_planned(facts: &Facts, id: MemberId) {
     let view = facts.controller_view().unwrap();
     if view.removal_request.as_ref().is_some_and(|request| request.member == id) {
@@ -269,16 +297,19 @@ fn assert_leaves_as_planned(facts: &Facts, id: MemberId) {
     assert_eq!((ids_in_log(facts).unwrap().0, facts.live().unwrap().member(id)), (id, None));
 }
 
-/// Asserts that the volume's past may be forgotten: there was never a log; or the member left its cluster, and is wanted
-/// again, or the Etcd is another one that joins a source cluster, so that it bootstraps none; or the member leaves, and the
-/// list has it by another id than the volume.
+/// Asserts that the volume's past may be forgotten: there was never a log; or the member left its
+/// cluster, and is wanted again, or the Etcd is another one that joins a source cluster, so that it
+/// bootstraps none; or the member leaves, and the list has it by another id than the volume.
 fn assert_forget_is_safe(facts: &Facts) {
-    if let Some((member, live)) = own_cluster(facts).filter(|(member, live)| live.member(*member).is_none()) {
+    if let Some((member, live)) =
+        own_cluster(facts).filter(|(member, live)| live.member(*member).is_none())
+    {
         let is_listed = live.members.iter().any(|other| entry::is_of(&facts.config, 0, other));
         let asked = facts.controller_view().and_then(|view| view.removal_request.as_ref());
         let is_departed = facts.config.departed.get("main-0") == Some(&member);
-        let has_to_leave =
-            asked.is_some_and(|asked| asked.member == member) || !facts.config.wants(0) || is_departed;
+        let has_to_leave = asked.is_some_and(|asked| asked.member == member)
+            || !facts.config.wants(0)
+            || is_departed;
         if is_listed && has_to_leave {
             return;
         }
@@ -290,7 +321,11 @@ fn assert_forget_is_safe(facts: &Facts) {
         assert!(matches!(facts.data, Data::None | Data::Half));
     } else if let MembershipState::Left { id, .. } = record.membership {
         let is_of_this_etcd = record.etcd == facts.config.owner.uid;
-        assert!(if is_of_this_etcd { facts.config.wants(0) } else { facts.config.source.is_some() });
+        assert!(if is_of_this_etcd {
+            facts.config.wants(0)
+        } else {
+            facts.config.source.is_some()
+        });
         assert_eq!(facts.live().unwrap().member(id), None);
     } else {
         assert!(ids_in_log(facts).is_none());
@@ -299,7 +334,12 @@ fn assert_forget_is_safe(facts: &Facts) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: by_depth(1000, 20_000, 20_000), failure_persistence: None, ..ProptestConfig::default() })]
+    #![
+        proptest_config(ProptestConfig {
+            cases: by_depth(1000, 20_000, 20_000), failure_persistence: None,
+            ..ProptestConfig::default()
+        })
+    ]
 
     #[test]
     fn decide_takes_no_harmful_step(facts in facts()) {

@@ -1,4 +1,5 @@
-//! Rows for a member without data, which joins its cluster for the first time or again. Each row relies on the earlier rows.
+//! Rows for a member without data, which joins its cluster for the first time or again. Each row
+//! relies on the earlier rows.
 
 use super::acceptance::{blocker_of_add, blocker_of_replacement};
 use super::common::{describe_pvc, wait};
@@ -6,7 +7,8 @@ use super::facts::{Data, Facts, Live, Member, Sibling};
 use super::{Step, entry};
 use crate::member::{Owner, Volume, WaitReason};
 
-/// Whether this member has no data and belongs to a cluster: to the source cluster, or to a cluster that is known to be this Etcd's. A cluster that merely answers proves nothing.
+/// Whether this member has no data and belongs to a cluster: to the source cluster, or to a cluster
+/// that is known to be this Etcd's. A cluster that merely answers proves nothing.
 fn has_to_join(facts: &Facts) -> bool {
     facts.data == Data::None && (facts.config.source.is_some() || facts.was_formed())
 }
@@ -16,8 +18,8 @@ fn cluster_to_join(facts: &Facts) -> Option<&Live> {
     if has_to_join(facts) { facts.live() } else { None }
 }
 
-/// Prevents joins of members that aren't wanted any more. The controller relies on this: a member that reports this reason
-/// has no entry in the member list and won't add itself later.
+/// Prevents joins of members that aren't wanted any more. The controller relies on this: a member
+/// that reports this reason has no entry in the member list and won't add itself later.
 pub(super) fn ending(facts: &Facts) -> Option<Step> {
     if facts.config.wants(facts.ordinal) || !has_to_join(facts) {
         return None;
@@ -33,7 +35,10 @@ pub(super) fn ending(facts: &Facts) -> Option<Step> {
     let message = if facts.config.ending {
         "the Etcd is being deleted: no member joins any more".to_owned()
     } else {
-        format!("the Etcd is reduced to {} members: this one doesn't join any more", facts.config.remaining())
+        format!(
+            "the Etcd is reduced to {} members: this one doesn't join any more",
+            facts.config.remaining()
+        )
     };
     Some(wait(WaitReason::Terminating, message))
 }
@@ -47,10 +52,12 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     let view = facts.controller_view()?;
 
     let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
-    let all = view.siblings.len() + 1 == usize::try_from(facts.config.replicas).unwrap_or(usize::MAX);
+    let all =
+        view.siblings.len() + 1 == usize::try_from(facts.config.replicas).unwrap_or(usize::MAX);
     if facts.config.source.is_none() && all && view.siblings.iter().all(empty) {
-        let message = "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, \
-                       restore a backup; or delete the Etcd and create it again, to start empty";
+        let message = "every member of this Etcd has lost its data. Unless a retained PV or a \
+                       joined Etcd still has it, restore a backup; or delete the Etcd and create \
+                       it again, to start empty";
         return Some(wait(WaitReason::DataLost, message));
     }
 
@@ -67,7 +74,8 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     };
 
     let message = format!(
-        "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if most volumes are lost, {remedy}",
+        "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if \
+         most volumes are lost, {remedy}",
         unseen.message,
         describe_pvc(facts),
         lost.member
@@ -77,13 +85,15 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
 
 pub(super) fn another_cluster_answers(facts: &Facts) -> Option<Step> {
     let live = cluster_to_join(facts)?;
-    let formed = facts.controller_view()?.formed.or_else(|| facts.own_record()?.membership.cluster())?;
+    let formed =
+        facts.controller_view()?.formed.or_else(|| facts.own_record()?.membership.cluster())?;
     if live.cluster == formed {
         return None;
     }
 
     let message = format!(
-        "cluster {} answers at the endpoints, and the recorded one is {formed}: look where they lead to",
+        "cluster {} answers at the endpoints, and the recorded one is {formed}: look where they \
+         lead to",
         live.cluster
     );
     Some(wait(WaitReason::SourceMismatch, message))
@@ -95,7 +105,8 @@ fn entry_without_data(facts: &Facts) -> Option<(&Live, &Member)> {
     Some((live, entry::own(facts, live)?))
 }
 
-/// Protects a member that answers, although this volume has no data. That member belongs to a namesake, whose name and URL look like this member's.
+/// Protects a member that answers, although this volume has no data. That member belongs to a
+/// namesake, whose name and URL look like this member's.
 pub(super) fn runs_elsewhere(facts: &Facts) -> Option<Step> {
     let (_, own) = entry_without_data(facts)?;
     if !answers_elsewhere(own) {
@@ -103,8 +114,9 @@ pub(super) fn runs_elsewhere(facts: &Facts) -> Option<Step> {
     }
 
     let message = format!(
-        "{} answers, and the volume of this pod is empty, so it runs elsewhere: in an Etcd of that name in another Kubernetes \
-         cluster, mostly. If so, delete this one and create it under another name; nothing was changed",
+        "{} answers, and the volume of this pod is empty, so it runs elsewhere: in an Etcd of that \
+         name in another Kubernetes cluster, mostly. If so, delete this one and create it under \
+         another name; nothing was changed",
         own.title()
     );
     Some(wait(WaitReason::Collision, message))
@@ -115,7 +127,8 @@ const fn answers_elsewhere(own: &Member) -> bool {
     own.healthy_for.is_some() && !own.never_started()
 }
 
-/// Starts a member that was added and has never run. If the entry votes, or a start was observed, the member had data, and the volume was rolled back to the moment before the first start.
+/// Starts a member that was added and has never run. If the entry votes, or a start was observed,
+/// the member had data, and the volume was rolled back to the moment before the first start.
 pub(super) fn own_entry_prepared(facts: &Facts) -> Option<Step> {
     let (_, own) = entry_without_data(facts)?;
     let was_started = !own.learner || facts.seen(own.id).is_some_and(|seen| seen.starts > 0);
@@ -129,7 +142,8 @@ pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
     }
 
     let is_known = facts.recorded_id() == Some(own.id) || facts.seen(own.id).is_some();
-    // A namesake in another Kubernetes cluster may have added the entry, and may still start its etcd. So the entry's id doesn't become this member's.
+    // A namesake in another Kubernetes cluster may have added the entry, and may still start its
+    // etcd. So the entry's id doesn't become this member's.
     Some(if is_known { Step::RemoveOwn(own.id) } else { Step::RemoveStray(own.id) })
 }
 
@@ -144,42 +158,47 @@ pub(super) fn own_entry_voter(facts: &Facts) -> Option<Step> {
 pub(super) fn collision(facts: &Facts) -> Option<Step> {
     let live = cluster_to_join(facts)?;
     let other = entry::collision(facts, live)?;
-    Some(wait(WaitReason::Collision, format!("{}; nothing was changed", explain_collision(facts, other))))
+    Some(wait(
+        WaitReason::Collision,
+        format!("{}; nothing was changed", explain_collision(facts, other)),
+    ))
 }
 
-/// Explains a collision and the remedy. An Etcd's name can't be changed, and neither can the URLs that follow from the name.
+/// Explains a collision and the remedy. An Etcd's name can't be changed, and neither can the URLs
+/// that follow from the name.
 fn explain_collision(facts: &Facts, other: &Member) -> String {
     let name = facts.name();
     let title = other.title();
 
     if other.never_started() && entry::is_of(&facts.config, facts.ordinal, other) {
         return format!(
-            "{title} has this member's URL, and nothing shows who added it: an earlier pod whose volume is lost, or an Etcd \
-             of that name in another Kubernetes cluster. It is removed if it hasn't started after {} s, and this member \
-             joins then",
+            "{title} has this member's URL, and nothing shows who added it: an earlier pod whose \
+             volume is lost, or an Etcd of that name in another Kubernetes cluster. It is removed \
+             if it hasn't started after {} s, and this member joins then",
             facts.patience.as_secs()
         );
     }
 
     if entry::is_of(&facts.config, facts.ordinal, other) {
         return format!(
-            "{title} has this member's name and URL, and nothing shows that it was this Etcd's: an Etcd of that name in \
-             another Kubernetes cluster may have joined. If so, delete this one and create it under another name, since \
-             memberNamePrefix leaves the URL as it is. If that member is gone for good, remove it: etcdctl member remove {}",
+            "{title} has this member's name and URL, and nothing shows that it was this Etcd's: an \
+             Etcd of that name in another Kubernetes cluster may have joined. If so, delete this \
+             one and create it under another name, since memberNamePrefix leaves the URL as it is. \
+             If that member is gone for good, remove it: etcdctl member remove {}",
             other.id
         );
     }
 
     if other.name == name {
         return format!(
-            "its name {name} is that of {title}, a member of another Etcd of that name, mostly: create one of the two \
-             again, under another name or with memberNamePrefix"
+            "its name {name} is that of {title}, a member of another Etcd of that name, mostly: \
+             create one of the two again, under another name or with memberNamePrefix"
         );
     }
 
     format!(
-        "its peer URL {} is that of {title}: take it off that member (etcdctl member update {} --peer-urls=…), or give \
-         this Etcd another name",
+        "its peer URL {} is that of {title}: take it off that member (etcdctl member update {} \
+         --peer-urls=…), or give this Etcd another name",
         facts.config.peer_urls(facts.ordinal).join(" or "),
         other.id
     )

@@ -1,5 +1,5 @@
-//! Decides what an agent does next. The decision is a pure function: the first matching row of a table determines the
-//! step. If no row matches, the agent waits.
+//! Decides what an agent does next. The decision is a pure function: the first matching row of a
+//! table determines the step. If no row matches, the agent waits.
 
 pub mod acceptance;
 mod bootstrap;
@@ -26,7 +26,8 @@ pub(crate) use removal::note_of_removal;
 pub use rollback::note_of_rollback;
 pub(crate) use rollback::was_rolled_back;
 
-/// How long the API server must have failed to answer before the agent starts etcd on existing data anyway. The API server may need this very cluster.
+/// How long the API server must have failed to answer before the agent starts etcd on existing data
+/// anyway. The API server may need this very cluster.
 pub const START_WITHOUT_API_SERVER: Duration = Duration::from_secs(10);
 
 /// What an agent does next.
@@ -42,7 +43,8 @@ pub enum Step {
     StartExisting(MemberId),
     /// Rename the data directory, whose content is of no use any more.
     SetAside,
-    /// Rename the data directory, if there is one, and delete the record. The record is from a start that never had a WAL, or from a member of an earlier Etcd that left.
+    /// Rename the data directory, if there is one, and delete the record. The record is from a
+    /// start that never had a WAL, or from a member of an earlier Etcd that left.
     Forget,
     /// Remove this member's own entry by this id, to join again.
     RemoveOwn(MemberId),
@@ -54,7 +56,8 @@ pub enum Step {
     Bootstrap(BootstrapPermit),
 }
 
-/// A row of the decision table: returns the step for these facts, or `None` if the row doesn't match.
+/// A row of the decision table: returns the step for these facts, or `None` if the row doesn't
+/// match.
 pub type Row = fn(&Facts) -> Option<Step>;
 
 /// The decision table. The first matching row wins.
@@ -125,7 +128,8 @@ pub fn decide(facts: &Facts) -> (&'static str, Step) {
     decide_by(ROWS, facts)
 }
 
-/// Decides like [`decide`], but by other rows. Tests leave out single rows to show what each row prevents.
+/// Decides like [`decide`], but by other rows. Tests leave out single rows to show what each row
+/// prevents.
 pub fn decide_by<'a>(
     rows: impl IntoIterator<Item = &'a (&'static str, Row)>,
     facts: &Facts,
@@ -138,8 +142,8 @@ pub fn decide_by<'a>(
     match matched {
         Some((_, Step::Start)) if facts.unanswered_for < START_WITHOUT_API_SERVER => {
             let message = format!(
-                "{fault}; only the API server knows whether this volume was put back to an older state: etcd starts without \
-                 its answer after {} s",
+                "{fault}; only the API server knows whether this volume was put back to an older \
+                 state: etcd starts without its answer after {} s",
                 START_WITHOUT_API_SERVER.as_secs()
             );
             ("api_server", wait(WaitReason::ApiServer, message))

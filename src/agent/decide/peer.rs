@@ -14,7 +14,8 @@ pub struct Peer {
     pub cluster: ClusterId,
     /// The member's etcd release.
     pub release: Option<Release>,
-    /// The cluster version, which is the lowest minor of all members. `None` until the cluster has decided on a version.
+    /// The cluster version, which is the lowest minor of all members. `None` until the cluster has
+    /// decided on a version.
     pub cluster_version: Option<Release>,
     /// The member list, after the changes that this member has applied. The list may lag behind.
     pub members: Vec<PeerMember>,

@@ -11,14 +11,16 @@ use crate::member::{ClusterId, Config, MemberId};
 pub struct Record {
     /// UID of the Etcd that the volume belongs to.
     pub etcd: String,
-    /// The pod that the volume belongs to. Another pod's name means that the volume was that pod's before.
+    /// The pod that the volume belongs to. Another pod's name means that the volume was that pod's
+    /// before.
     pub pod: String,
     /// How often etcd was started.
     pub starts: u64,
     /// The state of the volume's member.
     #[serde(rename = "life")]
     pub membership: MembershipState,
-    /// The last id that the member gave up in order to join again. The member asked for this removal itself, however late the removal takes effect.
+    /// The last id that the member gave up in order to join again. The member asked for this
+    /// removal itself, however late the removal takes effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub given_up: Option<MemberId>,
     /// The member whose volume was found to be rolled back to an older state.
@@ -27,7 +29,8 @@ pub struct Record {
     /// The etcd release that ran last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
-    /// The member's configuration as last read, so that etcd can start without the API server. `None` if another release wrote the configuration in another format.
+    /// The member's configuration as last read, so that etcd can start without the API server.
+    /// `None` if another release wrote the configuration in another format.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub config: Option<Config>,
 }
@@ -36,13 +39,15 @@ pub struct Record {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum MembershipState {
-    /// The member uses this bootstrap permit. etcd has written no WAL yet, and so has acknowledged nothing.
+    /// The member uses this bootstrap permit. etcd has written no WAL yet, and so has acknowledged
+    /// nothing.
     #[serde(rename = "forming")]
     Bootstrapping {
         /// The permit's token.
         token: String,
     },
-    /// The member has asked to be added to this cluster, and has no answer yet. An entry that never started may be this member's.
+    /// The member has asked to be added to this cluster, and has no answer yet. An entry that never
+    /// started may be this member's.
     Asked {
         /// The cluster.
         cluster: ClusterId,
@@ -94,7 +99,8 @@ impl MembershipState {
         }
     }
 
-    /// Returns the cluster that the member belongs or belonged to, or `None` before the member is listed.
+    /// Returns the cluster that the member belongs or belonged to, or `None` before the member is
+    /// listed.
     pub const fn cluster(&self) -> Option<ClusterId> {
         match self {
             Self::Bootstrapping { .. } | Self::Asked { .. } => None,

@@ -7,7 +7,9 @@ use super::{Step, entry};
 use crate::member::{MemberId, WaitReason};
 
 pub(super) fn leave(facts: &Facts) -> Option<Step> {
-    if let Some(MembershipState::Left { id, .. }) = facts.own_record().map(|record| &record.membership) {
+    if let Some(MembershipState::Left { id, .. }) =
+        facts.own_record().map(|record| &record.membership)
+    {
         return Some(after_leaving(facts, *id));
     }
 
@@ -19,8 +21,12 @@ pub(super) fn leave(facts: &Facts) -> Option<Step> {
     }
 }
 
-/// Returns the record of a member that has left on request, if no member list can show the removal any more: the cluster may be shut down right afterwards. etcd's own database is the proof then.
-pub(crate) fn note_of_removal(facts: &Facts, is_removed: impl FnOnce(MemberId) -> bool) -> Option<Record> {
+/// Returns the record of a member that has left on request, if no member list can show the removal
+/// any more: the cluster may be shut down right afterwards. etcd's own database is the proof then.
+pub(crate) fn note_of_removal(
+    facts: &Facts,
+    is_removed: impl FnOnce(MemberId) -> bool,
+) -> Option<Record> {
     let (id, cluster) = ids_in_log(facts)?;
     let view = facts.controller_view()?;
     if facts.live().is_some() || view.removal_request.as_ref()?.member != id {
@@ -30,7 +36,8 @@ pub(crate) fn note_of_removal(facts: &Facts, is_removed: impl FnOnce(MemberId) -
     // After an older volume was put back, the cluster may have this member by another id.
     let is_latest_id = facts.own_record()?.membership == MembershipState::Running { id, cluster }
         && view.starts_seen.iter().all(|seen| seen.member == id);
-    (is_latest_id && is_removed(id)).then(|| facts.next_record(MembershipState::Left { id, cluster }))
+    (is_latest_id && is_removed(id))
+        .then(|| facts.next_record(MembershipState::Left { id, cluster }))
 }
 
 fn follow_request_without_log(facts: &Facts, requested: MemberId) -> Option<Step> {
@@ -44,19 +51,26 @@ fn follow_request_with_log(facts: &Facts, member: MemberId) -> Option<Step> {
         return None;
     }
 
-    // A cluster that doesn't answer may have no quorum without this very member. So the member runs until the others can spare its vote.
+    // A cluster that doesn't answer may have no quorum without this very member. So the member runs
+    // until the others can spare its vote.
     let cluster_answers = facts.live().is_some();
     cluster_answers.then(|| leave_with_data(facts, member))
 }
 
-/// Whether the volume is that of another Etcd, whose member the cluster still has. The controller takes the id in a removal request from the volume, so following the request would remove the other Etcd's member.
+/// Whether the volume is that of another Etcd, whose member the cluster still has. The controller
+/// takes the id in a removal request from the volume, so following the request would remove the
+/// other Etcd's member.
 fn is_member_of_another_etcd(facts: &Facts, member: MemberId) -> bool {
-    let Some(written) = facts.record().and_then(|record| record.config.as_ref()) else { return false };
+    let Some(written) = facts.record().and_then(|record| record.config.as_ref()) else {
+        return false;
+    };
     let is_listed = facts.live().is_some_and(|live| live.lists(member));
     is_listed && written.owner.name != facts.config.owner.name
 }
 
-/// Leaves the cluster by the id on the volume. If the volume was exchanged, the cluster may list this member by another id, too. The agent then only forgets the removed id, and leaves by the listed id next.
+/// Leaves the cluster by the id on the volume. If the volume was exchanged, the cluster may list
+/// this member by another id, too. The agent then only forgets the removed id, and leaves by the
+/// listed id next.
 fn leave_with_data(facts: &Facts, member: MemberId) -> Step {
     let has_another_id = own_cluster(facts).is_some_and(|(_, live)| {
         let is_out = !live.lists(member);
@@ -65,26 +79,37 @@ fn leave_with_data(facts: &Facts, member: MemberId) -> Step {
     if has_another_id { Step::Forget } else { Step::Leave(member) }
 }
 
-/// Decides for a member that has left its cluster: the member stays down. If the member is wanted again, or if a new Etcd of the same name got the PVC, the pod starts over once the member list shows that the member is gone.
+/// Decides for a member that has left its cluster: the member stays down. If the member is wanted
+/// again, or if a new Etcd of the same name got the PVC, the pod starts over once the member list
+/// shows that the member is gone.
 fn after_leaving(facts: &Facts, id: MemberId) -> Step {
-    let is_of_this_etcd = facts.own_record().is_some_and(|record| record.etcd == facts.config.owner.uid);
+    let is_of_this_etcd =
+        facts.own_record().is_some_and(|record| record.etcd == facts.config.owner.uid);
     if !is_of_this_etcd {
         return after_leaving_earlier_etcd(facts, id);
     }
     if !facts.config.wants(facts.ordinal) {
         return wait(WaitReason::Removed, format!("member {id} left the cluster, and stays down"));
     }
-    forget_once_unlisted(facts, id, format!("member {id} left the cluster, whose list still has it"))
+    forget_once_unlisted(
+        facts,
+        id,
+        format!("member {id} left the cluster, whose list still has it"),
+    )
 }
 
 fn after_leaving_earlier_etcd(facts: &Facts, id: MemberId) -> Step {
     let message = format!(
-        "{} is that of member {id}, which left its cluster with an earlier Etcd of this name: if nobody needs its \
-         data, delete the PVC and the pod",
+        "{} is that of member {id}, which left its cluster with an earlier Etcd of this name: if \
+         nobody needs its data, delete the PVC and the pod",
         describe_pvc(facts)
     );
     let may_join = facts.config.source.is_some();
-    if may_join { forget_once_unlisted(facts, id, message) } else { wait(WaitReason::Removed, message) }
+    if may_join {
+        forget_once_unlisted(facts, id, message)
+    } else {
+        wait(WaitReason::Removed, message)
+    }
 }
 
 fn forget_once_unlisted(facts: &Facts, id: MemberId, message_while_listed: String) -> Step {
@@ -95,7 +120,9 @@ fn forget_once_unlisted(facts: &Facts, id: MemberId, message_while_listed: Strin
     }
 }
 
-/// Sets aside a WAL with the id of a removed entry. etcd was started for the entry that was added last, but asked a lagging peer, and so took the id of the entry that was removed before. No member owns that WAL, and the new entry has never been used.
+/// Sets aside a WAL with the id of a removed entry. etcd was started for the entry that was added
+/// last, but asked a lagging peer, and so took the id of the entry that was removed before. No
+/// member owns that WAL, and the new entry has never been used.
 pub(super) fn took_a_removed_id(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let added = facts.recorded_id().filter(|id| *id != member)?;
@@ -103,22 +130,24 @@ pub(super) fn took_a_removed_id(facts: &Facts) -> Option<Step> {
     (is_learner && !live.lists(member)).then_some(Step::SetAside)
 }
 
-/// Records that a member has left which wasn't wanted at that time. Another member has removed this member, or the agent was stopped before recording the removal.
+/// Records that a member has left which wasn't wanted at that time. Another member has removed this
+/// member, or the agent was stopped before recording the removal.
 pub(super) fn removed_as_planned(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
-    let is_planned =
-        !facts.config.wants(facts.ordinal) || facts.config.departed.get(&facts.pod()) == Some(&member);
+    let is_planned = !facts.config.wants(facts.ordinal)
+        || facts.config.departed.get(&facts.pod()) == Some(&member);
     if !is_planned || live.lists(member) {
         return None;
     }
     Some(leave_with_data(facts, member))
 }
 
-/// Repeats a removal that etcd has not answered. This member's join had failed and the member was removing itself, but is still listed as a learner. If etcd started instead, the old request could still take effect afterwards.
+/// Repeats a removal that etcd has not answered. This member's join had failed and the member was
+/// removing itself, but is still listed as a learner. If etcd started instead, the old request
+/// could still take effect afterwards.
 pub(super) fn removal_without_answer(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
-    let is_removing_itself =
-        matches!(facts.own_record()?.membership, MembershipState::Rejoining { id, .. } if id == member);
+    let is_removing_itself = matches!(facts.own_record()?.membership, MembershipState::Rejoining { id, .. } if id == member);
     (is_removing_itself && live.member(member)?.learner).then_some(Step::RemoveOwn(member))
 }
 

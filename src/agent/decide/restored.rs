@@ -1,6 +1,9 @@
 //! Decides whether etcd may start on a restored volume.
 //!
-//! Volume snapshots are of different moments. If a quorum of older volumes began without the newest volume, that quorum would write other entries at indices that the newest volume has committed. So only the newest volumes start, and no more than a quorum needs. Their leader needs every vote, and so has the newest WAL.
+//! Volume snapshots are of different moments. If a quorum of older volumes began without the newest
+//! volume, that quorum would write other entries at indices that the newest volume has committed.
+//! So only the newest volumes start, and no more than a quorum needs. Their leader needs every
+//! vote, and so has the newest WAL.
 
 use super::Step;
 use super::common::{describe_pvc, own_cluster, wait};
@@ -9,7 +12,8 @@ use super::rollback::replace_data;
 use crate::member::stamp::{RestoredVolume, Stamp};
 use crate::member::{Owner, Volume, WaitReason, quorum};
 
-/// What is known about a volume that has got a new PVC, or was rolled back, since etcd's last start.
+/// What is known about a volume that has got a new PVC, or was rolled back, since etcd's last
+/// start.
 #[derive(Debug)]
 pub(crate) struct Restored {
     pub(crate) volume: RestoredVolume,
@@ -35,15 +39,18 @@ impl Voters {
         Self { own, others: voters.len() - own, is_lowest_id_own }
     }
 
-    /// Returns how many of this Etcd's volumes start. The shares of two Etcds add up to exactly a quorum of their cluster.
+    /// Returns how many of this Etcd's volumes start. The shares of two Etcds add up to exactly a
+    /// quorum of their cluster.
     fn share(&self) -> usize {
-        let breaks_tie = self.others == 0 || (self.others.is_multiple_of(2) && self.is_lowest_id_own);
+        let breaks_tie =
+            self.others == 0 || (self.others.is_multiple_of(2) && self.is_lowest_id_own);
         if breaks_tie { quorum(self.own) } else { self.own.div_ceil(2).max(1) }
     }
 }
 
 impl Restored {
-    /// Returns the step that replaces a start, and notes in the stamp what the other members need for their decision.
+    /// Returns the step that replaces a start, and notes in the stamp what the other members need
+    /// for their decision.
     pub(crate) fn decide(&self, facts: &Facts, stamp: &mut Stamp) -> Step {
         let step = self.step(facts);
         if step != Step::Start {
@@ -60,7 +67,10 @@ impl Restored {
     fn step(&self, facts: &Facts) -> Step {
         let fact = format!("{} was restored", describe_pvc(facts));
         if let Some((member, live)) = own_cluster(facts) {
-            let fits = self.siblings.iter().any(|(_, stamp)| stamp.older_claims.contains(&self.volume.claim));
+            let fits = self
+                .siblings
+                .iter()
+                .any(|(_, stamp)| stamp.older_claims.contains(&self.volume.claim));
             if fits {
                 return Step::Start;
             }
@@ -81,30 +91,36 @@ impl Restored {
             };
 
             let message = format!(
-                "{fact} with a learner's data, and waits for a quorum of the voters. If they all run and have none, {remedy}"
+                "{fact} with a learner's data, and waits for a quorum of the voters. If they all \
+                 run and have none, {remedy}"
             );
             return wait(WaitReason::RolledBack, message);
         }
 
-        let newer = self.siblings.iter().filter(|(sibling, stamp)| self.may_be_newer(sibling, stamp));
+        let newer =
+            self.siblings.iter().filter(|(sibling, stamp)| self.may_be_newer(sibling, stamp));
         let newer: Vec<&str> = newer.map(|(sibling, _)| sibling.pod.as_str()).collect();
         if newer.len() < self.voters.share() {
             return Step::Start;
         }
 
         let remedy = if self.voters.others > 0 {
-            "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: see docs/restore-snapshot.md#a-shared-cluster".to_owned()
+            "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: \
+             see docs/restore-snapshot.md#a-shared-cluster"
+                .to_owned()
         } else {
             recover
         };
         let newer = newer.join(", ");
         let message = format!(
-            "{fact}, and waits for {newer}, whose data may be newer. If a volume won't return, {remedy}"
+            "{fact}, and waits for {newer}, whose data may be newer. If a volume won't return, \
+             {remedy}"
         );
         wait(WaitReason::RolledBack, message)
     }
 
-    /// Whether another pod may start with newer data. That is assumed unless the pod reports otherwise.
+    /// Whether another pod may start with newer data. That is assumed unless the pod reports
+    /// otherwise.
     fn may_be_newer(&self, sibling: &Sibling, stamp: &Stamp) -> bool {
         if let Some(other) = &stamp.restored {
             return !other.learner && *other > self.volume;
@@ -128,7 +144,8 @@ mod tests {
             // Each bit says to which Etcd a voter belongs.
             for owners in 1..(1 << size) - 1 {
                 let shares = [0, 1].map(|etcd| {
-                    let voters: Vec<_> = (0..size).map(|id| (id, (owners >> id) & 1 == etcd)).collect();
+                    let voters: Vec<_> =
+                        (0..size).map(|id| (id, (owners >> id) & 1 == etcd)).collect();
                     Voters::count(&voters).share() as u64
                 });
                 assert_eq!(shares[0] + shares[1], size / 2 + 1, "{owners:b} of {size}");

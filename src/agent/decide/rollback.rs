@@ -7,7 +7,9 @@ use super::facts::{Facts, Live, Sibling};
 use super::record::Record;
 use crate::member::{MemberId, Owner, Volume, WaitReason};
 
-/// Prevents a member from running on an older copy of its volume. The member has forgotten what it acknowledged, and could help to lose an acknowledged write. A missing or unreadable record proves nothing, but the WAL itself does.
+/// Prevents a member from running on an older copy of its volume. The member has forgotten what it
+/// acknowledged, and could help to lose an acknowledged write. A missing or unreadable record
+/// proves nothing, but the WAL itself does.
 pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
     let (member, _) = ids_in_log(facts)?;
     let proof = match proof_of_rollback(facts, member) {
@@ -28,14 +30,20 @@ fn is_rollback_recorded(facts: &Facts, member: MemberId) -> bool {
     record.etcd == facts.config.owner.uid && record.rolled_back == Some(member)
 }
 
-/// Whether the volume was found to be rolled back, under this or an earlier Etcd, and etcd hasn't run since.
+/// Whether the volume was found to be rolled back, under this or an earlier Etcd, and etcd hasn't
+/// run since.
 pub(crate) fn was_rolled_back(facts: &Facts) -> bool {
     let Some((member, _)) = ids_in_log(facts) else { return false };
     facts.own_record().is_some_and(|record| record.rolled_back == Some(member))
 }
 
 /// Sets a listed member's data aside, as soon as the cluster would accept the member's replacement.
-pub(super) fn replace_data(facts: &Facts, live: &Live, member: MemberId, why: &str) -> Option<Step> {
+pub(super) fn replace_data(
+    facts: &Facts,
+    live: &Live,
+    member: MemberId,
+    why: &str,
+) -> Option<Step> {
     let own = live.member(member)?;
     match blocker_of_replacement(facts, live, own) {
         Some(blocker) => Some(wait(blocker.why, format!("{why}; {}", blocker.message))),
@@ -43,20 +51,29 @@ pub(super) fn replace_data(facts: &Facts, live: &Live, member: MemberId, why: &s
     }
 }
 
-/// Returns the proof that a volume holds less than its member had: fewer starts of etcd, or a shorter WAL. Returns `None` without a proof.
+/// Returns the proof that a volume holds less than its member had: fewer starts of etcd, or a
+/// shorter WAL. Returns `None` without a proof.
 fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
     let seen = facts.seen(member)?;
     if let Some(Record { starts, .. }) = facts.record()
         && *starts < seen.starts
     {
-        return Some(format!("etcd was started {starts} times on it, and {} times in all", seen.starts));
+        return Some(format!(
+            "etcd was started {starts} times on it, and {} times in all",
+            seen.starts
+        ));
     }
 
     let last = facts.last_entry.filter(|last| *last < seen.committed)?;
-    Some(format!("its log ends at entry {last}, and this member had committed entry {}", seen.committed))
+    Some(format!(
+        "its log ends at entry {last}, and this member had committed entry {}",
+        seen.committed
+    ))
 }
 
-/// Returns the volume's record with a note that the volume was rolled back. Nothing else shows the rollback if the API server doesn't answer later. Returns `None` if the volume wasn't rolled back, has no record, or has this note already.
+/// Returns the volume's record with a note that the volume was rolled back. Nothing else shows the
+/// rollback if the API server doesn't answer later. Returns `None` if the volume wasn't rolled
+/// back, has no record, or has this note already.
 pub fn note_of_rollback(facts: &Facts) -> Option<Record> {
     let (member, _) = ids_in_log(facts)?;
     let record = facts.own_record().filter(|record| record.rolled_back != Some(member))?;
@@ -71,15 +88,17 @@ fn rollback_remedy(facts: &Facts) -> String {
     let Owner { name, namespace, .. } = &facts.config.owner;
     if view.siblings.iter().all(is_older_or_empty) {
         return format!(
-            "so are all volumes of this Etcd, as after a restore. To go on with what they hold, delete the Etcd and create \
-             it again from its manifest: kubectl delete etcd {name} -n {namespace} keeps the PVCs. What was written later \
-             is lost then. If other Etcds share the cluster, do that only if all their volumes were restored too"
+            "so are all volumes of this Etcd, as after a restore. To go on with what they hold, \
+             delete the Etcd and create it again from its manifest: kubectl delete etcd {name} -n \
+             {namespace} keeps the PVCs. What was written later is lost then. If other Etcds share \
+             the cluster, do that only if all their volumes were restored too"
         );
     }
 
     format!(
-        "it waits until the others have a quorum, and then joins again: with what it has forgotten, it must not vote. If \
-         half of the volumes are older or lost: etcd-warden recover {name} -n {namespace}"
+        "it waits until the others have a quorum, and then joins again: with what it has \
+         forgotten, it must not vote. If half of the volumes are older or lost: etcd-warden \
+         recover {name} -n {namespace}"
     )
 }
 

@@ -19,7 +19,8 @@ fn decides(facts: &Facts, row: &str, step: &Step) {
     assert_eq!(decide(facts), (row, step.clone()));
 }
 
-/// Asserts which row matches, and that it waits for this reason with a message that contains these words.
+/// Asserts which row matches, and that it waits for this reason with a message that contains these
+/// words.
 #[track_caller]
 fn waits(facts: &Facts, row: &str, why: WaitReason, words: &[&str]) {
     let (matched, step) = decide(facts);
@@ -79,7 +80,11 @@ fn restarted() -> Facts {
 
 /// A pod of a target Etcd with an empty volume, whose source cluster answers.
 fn joiner() -> Facts {
-    Facts { config: config(3, SOURCE), cluster: Ok(live(vec![others(1), others(2), others(3)])), ..facts() }
+    Facts {
+        config: config(3, SOURCE),
+        cluster: Ok(live(vec![others(1), others(2), others(3)])),
+        ..facts()
+    }
 }
 
 fn permit(attempt: u32) -> BootstrapPermit {
@@ -126,7 +131,8 @@ fn member_that_left_joins_once_it_is_wanted_again() {
     waits(&facts, "leave", WaitReason::Removed, &["whose list still has it"]);
 }
 
-/// Another member removed it while its pod was away, or its pod was deleted before it could note that it had left.
+/// Another member removed it while its pod was away, or its pod was deleted before it could note
+/// that it had left.
 #[test]
 fn member_that_was_removed_as_planned_has_left() {
     let mut facts = restarted();
@@ -158,7 +164,8 @@ fn member_that_is_to_leave_runs_while_the_cluster_does_not_answer() {
 fn member_leaves_by_each_of_its_ids() {
     let mut facts = restarted();
     facts.config.ending = true;
-    facts.cluster = Ok(live(vec![others(1), others(2), Member { id: MemberId(0xa2), ..own_voter() }]));
+    facts.cluster =
+        Ok(live(vec![others(1), others(2), Member { id: MemberId(0xa2), ..own_voter() }]));
     decides(&facts, "removed_as_planned", &Step::Forget);
     controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
     decides(&facts, "leave", &Step::Forget);
@@ -178,7 +185,8 @@ fn member_never_leaves_by_an_id_of_another_etcd() {
     waits(&facts, "another_members_data", WaitReason::ForeignData, &["main-0", "source-0"]);
 }
 
-/// Two Etcds of one name, in two Kubernetes clusters, have joined the same cluster one after the other.
+/// Two Etcds of one name, in two Kubernetes clusters, have joined the same cluster one after the
+/// other.
 #[test]
 fn running_member_of_a_namesake_stays() {
     let mut facts = restarted();
@@ -216,7 +224,12 @@ fn claim_of_member_that_left_joins_once_it_is_unlisted() {
     facts.config.owner.uid = "uid-2".to_owned();
     decides(&facts, "leave", &Step::Forget);
     facts.cluster.as_mut().unwrap().members.push(own_voter());
-    waits(&facts, "leave", WaitReason::Removed, &["PVC of pod main-0", "an earlier Etcd", "delete the PVC"]);
+    waits(
+        &facts,
+        "leave",
+        WaitReason::Removed,
+        &["PVC of pod main-0", "an earlier Etcd", "delete the PVC"],
+    );
     facts.cluster = unseen();
     waits(&facts, "leave", WaitReason::Unreachable, &["rejected"]);
 
@@ -251,15 +264,19 @@ fn rolled_back_volume_is_set_aside() {
     controller_view(&mut facts).starts_seen = seen(3);
     decides(&facts, "own_data", &Step::Start);
 
-    // A copy that was made since etcd's last start has the same number of starts, but a shorter log.
-    controller_view(&mut facts).starts_seen = vec![SeenStarts { member: OWN, starts: 3, committed: 900 }];
-    for (last, row, step) in [(899, "rolled_back", Step::SetAside), (900, "own_data", Step::Start)] {
+    // A copy that was made since etcd's last start has the same number of starts, but a shorter
+    // log.
+    controller_view(&mut facts).starts_seen =
+        vec![SeenStarts { member: OWN, starts: 3, committed: 900 }];
+    for (last, row, step) in [(899, "rolled_back", Step::SetAside), (900, "own_data", Step::Start)]
+    {
         facts.last_entry = Some(last);
         decides(&facts, row, &step);
     }
 }
 
-/// A release that added a field may have been rolled back, or the file may be damaged. The log shows whose data it is.
+/// A release that added a field may have been rolled back, or the file may be damaged. The log
+/// shows whose data it is.
 #[test]
 fn missing_or_unreadable_record_starts_existing_data() {
     for record in [RecordState::None, RecordState::Unreadable("unknown field".to_owned())] {
@@ -303,7 +320,8 @@ fn rolled_back_volume_without_quorum_waits() {
 fn rollback_of_all_volumes_explains_recovery() {
     let mut facts = Facts { cluster: unseen(), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
-    controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
+    controller_view(&mut facts).siblings =
+        siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     controller_view(&mut facts).siblings[0].why = Some(WaitReason::RolledBack);
     let words = ["all volumes of this Etcd", "kubectl delete etcd main -n shop", "keeps the PVCs"];
     waits(&facts, "rolled_back", WaitReason::RolledBack, &words);
@@ -334,8 +352,8 @@ fn record_of_other_pod_without_log_is_forgotten() {
     assert_ne!(decide(&lost).1, Step::Forget);
 }
 
-/// The entry would prevent every other member from joining, and only the record on this volume shows which pod added
-/// it.
+/// The entry would prevent every other member from joining, and only the record on this volume
+/// shows which pod added it.
 #[test]
 fn unstarted_entry_of_other_pod_is_removed() {
     let mut added = voter(7, "", &["http://main-1.main-peer.shop.svc:2380"]);
@@ -359,8 +377,8 @@ fn unstarted_entry_of_other_pod_is_removed() {
     }
 }
 
-/// Either this member added the entry and lost its volume, or a namesake in another Kubernetes cluster did, which can
-/// join again.
+/// Either this member added the entry and lost its volume, or a namesake in another Kubernetes
+/// cluster did, which can join again.
 #[test]
 fn unstarted_entry_is_removed_after_patience() {
     let mut facts = joiner();
@@ -390,7 +408,11 @@ fn swapped_claim_of_removed_member_can_be_deleted() {
 #[test]
 fn swapped_claim_without_record_is_found_by_member_list() {
     let other = voter(OWN.0, "main-1", &["http://main-1.main-peer.shop.svc:2380"]);
-    let facts = Facts { record: RecordState::None, cluster: Ok(live(vec![other, others(1)])), ..restarted() };
+    let facts = Facts {
+        record: RecordState::None,
+        cluster: Ok(live(vec![other, others(1)])),
+        ..restarted()
+    };
     waits(&facts, "another_members_data", WaitReason::ForeignData, &["main-1", "a0"]);
 }
 
@@ -403,7 +425,8 @@ fn cloned_claim_is_found_by_member_id_of_sibling() {
 
 #[test]
 fn restart_needs_neither_api_server_nor_quorum() {
-    let mut facts = Facts { controller_view: Err("away".to_owned()), cluster: unseen(), ..restarted() };
+    let mut facts =
+        Facts { controller_view: Err("away".to_owned()), cluster: unseen(), ..restarted() };
     waits(&facts, "api_server", WaitReason::ApiServer, &["away", "put back", "after 10 s"]);
     facts.unanswered_for = START_WITHOUT_API_SERVER;
     decides(&facts, "own_data", &Step::Start);
@@ -413,16 +436,19 @@ fn restart_needs_neither_api_server_nor_quorum() {
 #[test]
 fn recorded_rollback_waits_without_api_server() {
     let mut facts = Facts { cluster: unseen(), ..restarted() };
-    controller_view(&mut facts).starts_seen = vec![SeenStarts { member: OWN, starts: 4, committed: 0 }];
+    controller_view(&mut facts).starts_seen =
+        vec![SeenStarts { member: OWN, starts: 4, committed: 0 }];
     let note = note_of_rollback(&facts).unwrap();
     facts.record = RecordState::Record(Box::new(note));
 
     assert_eq!(note_of_rollback(&facts), None);
-    (facts.controller_view, facts.unanswered_for) = (Err("away".to_owned()), Duration::from_hours(1));
+    (facts.controller_view, facts.unanswered_for) =
+        (Err("away".to_owned()), Duration::from_hours(1));
     waits(&facts, "rolled_back", WaitReason::RolledBack, &["put back", "found before"]);
 
     // If a person creates the Etcd again, it continues with the existing data.
-    (facts.config.owner.uid, facts.controller_view) = ("uid-2".to_owned(), Ok(ControllerView::default()));
+    (facts.config.owner.uid, facts.controller_view) =
+        ("uid-2".to_owned(), Ok(ControllerView::default()));
     assert_eq!(decide(&facts).0, "former_cluster");
 }
 
@@ -441,7 +467,8 @@ fn data_without_record_starts_if_member_is_listed() {
 #[test]
 fn data_of_given_up_member_id_is_set_aside() {
     let gave_up = saved(MembershipState::Rejoining { id: OWN, cluster: CLUSTER });
-    let facts = Facts { record: gave_up, cluster: Ok(live(vec![others(1), others(2)])), ..restarted() };
+    let facts =
+        Facts { record: gave_up, cluster: Ok(live(vec![others(1), others(2)])), ..restarted() };
     decides(&facts, "removed_itself", &Step::SetAside);
 }
 
@@ -471,7 +498,8 @@ fn data_with_removed_member_id_is_set_aside() {
     let mut entry = voter(added.0, "", &[OWN_URL]);
     entry.learner = true;
 
-    let mut facts = Facts { record, cluster: Ok(live(vec![others(1), others(2), entry])), ..restarted() };
+    let mut facts =
+        Facts { record, cluster: Ok(live(vec![others(1), others(2), entry])), ..restarted() };
     decides(&facts, "took_a_removed_id", &Step::SetAside);
     facts.data = Data::None;
     decides(&facts, "own_entry_learner", &Step::RemoveOwn(added));
@@ -507,7 +535,8 @@ fn volumes_of_different_clusters_wait() {
 #[test]
 fn recreated_etcd_starts_on_kept_volumes() {
     let mut facts = Facts { data: log_of_own(), ..facts() };
-    controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
+    controller_view(&mut facts).siblings =
+        siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     decides(&facts, "former_cluster", &Step::Start);
 }
 
@@ -515,7 +544,8 @@ fn recreated_etcd_starts_on_kept_volumes() {
 fn single_volume_of_earlier_etcd_waits() {
     let mut former = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
     former.etcd = "uid-0".to_owned();
-    let facts = Facts { data: log_of_own(), record: RecordState::Record(Box::new(former)), ..facts() };
+    let facts =
+        Facts { data: log_of_own(), record: RecordState::Record(Box::new(former)), ..facts() };
     waits(&facts, "former_cluster", WaitReason::DataLost, &["1 of 2"]);
 }
 
@@ -533,7 +563,8 @@ fn bootstrap_without_log_is_repeated_while_permit_is_valid() {
         let mut facts = Facts { data, record: forming.clone(), ..facts() };
         decides(&facts, "never_had_a_log", &Step::Forget);
 
-        // It doesn't matter what failed: the report that the permit is used, the start itself, or the next observation.
+        // It doesn't matter what failed: the report that the permit is used, the start itself, or
+        // the next observation.
         (controller_view(&mut facts).permit, controller_view(&mut facts).used_permit) =
             (Some(permit(1)), Some(permit(1).token));
         decides(&facts, "never_had_a_log", &Step::Bootstrap(permit(1)));
@@ -545,7 +576,8 @@ fn bootstrap_without_log_is_repeated_while_permit_is_valid() {
     }
 }
 
-/// The source cluster has no quorum without this member: all volumes exist, but the Etcds were created again.
+/// The source cluster has no quorum without this member: all volumes exist, but the Etcds were
+/// created again.
 #[test]
 fn joined_member_without_quorum_starts_if_peer_lists_it() {
     let mut former = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
@@ -589,7 +621,8 @@ fn damaged_data_of_learner_is_set_aside() {
 fn damaged_data_of_voter_waits_for_a_person() {
     let facts = Facts { data: Data::Unreadable("crc".to_owned()), ..restarted() };
     waits(&facts, "unreadable", WaitReason::DataLost, &["crc", "delete the PVC"]);
-    let mut facts = Facts { data: Data::None, record: RecordState::Unreadable("half".to_owned()), ..facts };
+    let mut facts =
+        Facts { data: Data::None, record: RecordState::Unreadable("half".to_owned()), ..facts };
     controller_view(&mut facts).formed = Some(CLUSTER);
     decides(&facts, "own_entry_voter", &Step::RemoveOwn(OWN));
     facts.cluster = unseen();
@@ -667,7 +700,8 @@ fn voter_without_data_removes_its_entry() {
     decides(&lost_disk(), "own_entry_voter", &Step::RemoveOwn(OWN));
 }
 
-/// The same manifest was applied in another Kubernetes cluster, whose member has this member's name and URL.
+/// The same manifest was applied in another Kubernetes cluster, whose member has this member's name
+/// and URL.
 #[test]
 fn namesake_of_other_kubernetes_cluster_stays_listed() {
     let mut facts = joiner();
@@ -677,7 +711,8 @@ fn namesake_of_other_kubernetes_cluster_stays_listed() {
     facts.cluster.as_mut().unwrap().members[3].learner = true;
     waits(&facts, "collision", WaitReason::Collision, &words);
 
-    // The entry is this member's own: the controller has observed it, or this member has asked to be added.
+    // The entry is this member's own: the controller has observed it, or this member has asked to
+    // be added.
     controller_view(&mut facts).starts_seen = seen(0);
     decides(&facts, "own_entry_learner", &Step::RemoveOwn(OWN));
     controller_view(&mut facts).starts_seen = Vec::new();
@@ -782,9 +817,13 @@ fn unreachable_cluster_with_lost_volume_is_reported() {
     waits(&facts, "unreachable", WaitReason::Unreachable, &["rejected"]);
     controller_view(&mut facts).starts_seen = seen(4);
 
-    let words = ["rejected; the PVC of pod main-0 is empty, where member a0 was", "restore a backup"];
+    let words =
+        ["rejected; the PVC of pod main-0 is empty, where member a0 was", "restore a backup"];
     waits(&facts, "unreachable", WaitReason::DataLost, &words);
-    assert!(!format!("{:?}", decide(&facts)).contains("recover"), "no volume is known to have data");
+    assert!(
+        !format!("{:?}", decide(&facts)).contains("recover"),
+        "no volume is known to have data"
+    );
 
     controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), None]);
     waits(&facts, "unreachable", WaitReason::DataLost, &["etcd-warden recover main -n shop"]);
@@ -800,14 +839,17 @@ fn permit_used_by_others_joins_only_their_bootstrap() {
     let (cluster, own) = (permit(1).cluster().unwrap(), permit(1).member("main-0").unwrap());
     let mut facts = facts();
     controller_view(&mut facts).permit = Some(permit(1));
-    controller_view(&mut facts).siblings = siblings([Some(data_of(1, cluster)), Some(Volume::Empty)]);
+    controller_view(&mut facts).siblings =
+        siblings([Some(data_of(1, cluster)), Some(Volume::Empty)]);
     decides(&facts, "form", &Step::Bootstrap(permit(1)));
     let entry = Member { id: own, ..own_voter() };
     facts.cluster = Ok(Live { cluster, ..live(vec![entry.clone(), others(1), others(2)]) });
     decides(&facts, "form", &Step::Bootstrap(permit(1)));
 
     // The list has another entry for this member, none, or one of a learner.
-    for members in [vec![own_voter(), others(1)], vec![others(1)], vec![Member { learner: true, ..entry }]] {
+    for members in
+        [vec![own_voter(), others(1)], vec![others(1)], vec![Member { learner: true, ..entry }]]
+    {
         let facts = Facts { cluster: Ok(Live { cluster, ..live(members) }), ..facts.clone() };
         assert_ne!(decide(&facts).0, "form");
     }
@@ -854,7 +896,8 @@ fn permit_is_used_once() {
 #[test]
 fn permit_of_other_etcd_is_ignored() {
     let mut facts = facts();
-    controller_view(&mut facts).permit = Some(BootstrapPermit { token: "uid-11/1".to_owned(), ..permit(1) });
+    controller_view(&mut facts).permit =
+        Some(BootstrapPermit { token: "uid-11/1".to_owned(), ..permit(1) });
     waits(&facts, "awaits_permit", WaitReason::AwaitingBootstrap, &[]);
 }
 
@@ -862,7 +905,8 @@ fn permit_of_other_etcd_is_ignored() {
 fn permit_is_ignored_if_sibling_has_other_data() {
     let mut facts = facts();
     controller_view(&mut facts).permit = Some(permit(1));
-    controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
+    controller_view(&mut facts).siblings =
+        siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     waits(
         &facts,
         "awaits_permit",

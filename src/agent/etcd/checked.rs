@@ -1,4 +1,5 @@
-//! Keeps a changed Secret from a running etcd until the Secret is known to work. etcd reads copies in the pod's memory, and the agent replaces the copies.
+//! Keeps a changed Secret from a running etcd until the Secret is known to work. etcd reads copies
+//! in the pod's memory, and the agent replaces the copies.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -90,7 +91,8 @@ impl TlsContent {
     }
 }
 
-/// Copies the mounted files to `link`, unless they would harm a member whose present files work. `trusted` has the CAs that the running etcd has read.
+/// Copies the mounted files to `link`, unless they would harm a member whose present files work.
+/// `trusted` has the CAs that the running etcd has read.
 pub(super) fn adopt(
     mounted: &Paths,
     link: &Path,
@@ -135,15 +137,21 @@ mod tests {
     #[test]
     fn only_files_that_work_replace_files_that_work() {
         let (day, now) = (Duration::from_hours(24), Timestamp::now());
-        let [ca, other] = [(); 2].map(|()| Authority::create("CA", "", None, now, day * 9).unwrap());
+        let [ca, other] =
+            [(); 2].map(|()| Authority::create("CA", "", None, now, day * 9).unwrap());
         let root = tempfile::tempdir().unwrap();
         let (mounted, link) = (Paths::within(root.path()), root.path().join("peer"));
         let offer = |ca: &Authority, host: &str, now| {
-            let subject = Subject { common_name: "main".to_owned(), hosts: [host.to_owned()].into() };
+            let subject =
+                Subject { common_name: "main".to_owned(), hosts: [host.to_owned()].into() };
             let (certificate, key) = ca.issue(&subject, now, day).unwrap();
-            for (path, content) in
-                mounted.all().into_iter().zip([&ca.certificate, &certificate, &key, &certificate, &key])
-            {
+            for (path, content) in mounted.all().into_iter().zip([
+                &ca.certificate,
+                &certificate,
+                &key,
+                &certificate,
+                &key,
+            ]) {
                 fs::write(path, content).unwrap();
             }
 
@@ -152,7 +160,10 @@ mod tests {
         };
 
         assert_eq!(offer(&ca, "a", now), (Adoption::Adopted, true));
-        assert_eq!(offer(&ca, "b", now), (Adoption::Rejected(Flaw::OtherNames("a".to_owned())), false));
+        assert_eq!(
+            offer(&ca, "b", now),
+            (Adoption::Rejected(Flaw::OtherNames("a".to_owned())), false)
+        );
         assert_eq!(offer(&other, "a", now), (Adoption::OfAnotherCa, false));
         assert_eq!(offer(&ca, "a", now), (Adoption::Adopted, true));
         assert_eq!(offer(&other, "a", now + day * 2), (Adoption::Repaired, true));

@@ -51,7 +51,8 @@ impl AtClientPort {
         Ok(Self { status: endpoint.status().await?, endpoint })
     }
 
-    /// Tries a member's client URLs. `known` are further endpoints, which may lead to a member whose own URLs are private.
+    /// Tries a member's client URLs. `known` are further endpoints, which may lead to a member
+    /// whose own URLs are private.
     pub(super) async fn find(
         dial: &dyn Dial,
         cluster: ClusterId,
@@ -81,7 +82,11 @@ impl AtClientPort {
 
 impl AtPeerPort {
     /// Tries a member's peer URLs.
-    pub(super) async fn find(dial: &dyn Dial, cluster: ClusterId, member: &Member) -> Result<Self, Fault> {
+    pub(super) async fn find(
+        dial: &dyn Dial,
+        cluster: ClusterId,
+        member: &Member,
+    ) -> Result<Self, Fault> {
         first_answer(&member.peer_urls, |url| ask_peer_port(dial, url, cluster)).await
     }
 }
@@ -111,7 +116,8 @@ impl Contact {
         Some(format!("{client}; {peer}"))
     }
 
-    /// Returns the hash of the member's keys up to a revision, or `None` if the member offers no hash to this caller.
+    /// Returns the hash of the member's keys up to a revision, or `None` if the member offers no
+    /// hash to this caller.
     pub(crate) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
         if let Ok(peer) = &self.peer
             && let Some(hashed) = peer.port.hash(revision).await?
@@ -134,7 +140,8 @@ impl Contact {
     }
 }
 
-/// Asks all URLs at once. Loopback URLs count only if there are no others, since they lead to the caller's own machine.
+/// Asks all URLs at once. Loopback URLs count only if there are no others, since they lead to the
+/// caller's own machine.
 pub(in crate::agent) async fn first_answer<T, F>(
     urls: &[String],
     ask: impl Fn(String) -> F,
@@ -168,7 +175,11 @@ async fn ask_client_port(
     Ok(answer)
 }
 
-async fn ask_peer_port(dial: &dyn Dial, url: String, cluster: ClusterId) -> Result<AtPeerPort, Fault> {
+async fn ask_peer_port(
+    dial: &dyn Dial,
+    url: String,
+    cluster: ClusterId,
+) -> Result<AtPeerPort, Fault> {
     let port = dial.peer(&url)?;
     let answer = port.ask().await?;
     if answer.cluster != cluster {

@@ -1,7 +1,9 @@
-//! The etcd of this pod. The agent calls etcd over loopback, and expects the certificate that other clients see.
+//! The etcd of this pod. The agent calls etcd over loopback, and expects the certificate that other
+//! clients see.
 //!
-//! If the cluster has authentication enabled, etcd's API rejects every request of an agent without a user. Metrics
-//! and the peer port need no user, and show the member's role and the cluster's members.
+//! If the cluster has authentication enabled, etcd's API rejects every request of an agent without
+//! a user. Metrics and the peer port need no user, and show the member's role and the cluster's
+//! members.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -58,7 +60,8 @@ pub(in crate::agent) enum NotReady {
 }
 
 impl Local {
-    /// Creates the client of an etcd that doesn't run yet. `address` is the address that etcd will listen on, as written in a URL.
+    /// Creates the client of an etcd that doesn't run yet. `address` is the address that etcd will
+    /// listen on, as written in a URL.
     pub fn new(mounted: Mounted, address: String) -> Self {
         Self {
             mounted,
@@ -87,7 +90,8 @@ impl Local {
         *self.running.lock().unwrap_or_else(PoisonError::into_inner) = running;
     }
 
-    /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before that restart, so no other member restarts.
+    /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before
+    /// that restart, so no other member restarts.
     pub(in crate::agent) fn set_switching(&self, is_switching: bool) {
         self.is_switching.store(is_switching, Ordering::Relaxed);
     }
@@ -105,12 +109,13 @@ impl Local {
         self.running.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Returns a new client, or `None` if etcd doesn't run. A new client for each use sees a changed certificate at
-    /// once, and has no dead connection to an etcd that was restarted.
+    /// Returns a new client, or `None` if etcd doesn't run. A new client for each use sees a
+    /// changed certificate at once, and has no dead connection to an etcd that was restarted.
     pub fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
         let Listener { scheme, port, host, .. } = self.running()?;
-        let endpoint =
-            self.mounted.connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host));
+        let endpoint = self
+            .mounted
+            .connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host));
         Some(endpoint.map(|endpoint| endpoint.with_patience(self.patience)))
     }
 
@@ -149,7 +154,8 @@ impl Local {
         Ok(endpoint.confirm_quorum().await?)
     }
 
-    /// Checks that the member serves clients, and commits a write if the health check includes writes.
+    /// Checks that the member serves clients, and commits a write if the health check includes
+    /// writes.
     pub(in crate::agent) async fn check_ready(&self) -> Result<(), NotReady> {
         if self.is_withdrawn.load(Ordering::Relaxed) {
             return Err(NotReady::Withdrawn);
@@ -164,7 +170,8 @@ impl Local {
         match endpoint.write_nothing().await {
             // An agent without a user can't check writes.
             Err(fault) if fault.kind == Kind::Authentication => Ok(()),
-            // An alarm rejects the writes of all members. If no member were ready, the cluster couldn't be repaired.
+            // An alarm rejects the writes of all members. If no member were ready, the cluster
+            // couldn't be repaired.
             Err(fault) if fault.says(Cause::Corrupt) => Ok(()),
             written => written.map_err(NotReady::WriteCheck),
         }
@@ -175,7 +182,8 @@ impl Local {
     }
 
     pub(in crate::agent) async fn metrics(&self) -> Result<String, Fault> {
-        Ok(String::from_utf8_lossy(&peer::plain(&self.metrics_url(), "/metrics").await?).into_owned())
+        Ok(String::from_utf8_lossy(&peer::plain(&self.metrics_url(), "/metrics").await?)
+            .into_owned())
     }
 
     /// Returns the member's role from its metrics.
@@ -184,7 +192,9 @@ impl Local {
             .map_err(|error| Fault::odd(&self.metrics_url(), &error.to_string()))
     }
 
-    /// Returns the member list from the peer port. A linearizable read comes first, so that the list is up to date: after the read, the member has applied all changes that were committed before.
+    /// Returns the member list from the peer port. A linearizable read comes first, so that the
+    /// list is up to date: after the read, the member has applied all changes that were committed
+    /// before.
     pub async fn list_without_user(&self) -> Result<List, Fault> {
         let gone = || Fault::odd("the own member", "etcd does not run");
         let url = self.running().ok_or_else(gone)?.peer_url;

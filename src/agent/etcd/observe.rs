@@ -1,4 +1,5 @@
-//! Observes the cluster behind the service endpoints: reads its member list, and asks each member for its status.
+//! Observes the cluster behind the service endpoints: reads its member list, and asks each member
+//! for its status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -50,7 +51,9 @@ impl Seen {
         self.statuses.values().map(|status| MemberId(status.leader)).find(|leader| leader.0 != 0)
     }
 
-    /// Returns the status that shows how far the cluster is: the leader's or, if the leader's client URLs are private, the most advanced voter's. That voter is good enough, since the member that returned the list has applied all changes that were committed before.
+    /// Returns the status that shows how far the cluster is: the leader's or, if the leader's
+    /// client URLs are private, the most advanced voter's. That voter is good enough, since the
+    /// member that returned the list has applied all changes that were committed before.
     pub fn reference(&self) -> Option<&StatusResponse> {
         let leader = self.leader().and_then(|leader| self.statuses.get(&leader));
         leader.or_else(|| {
@@ -74,7 +77,8 @@ impl Seen {
         self.ask_in_turn(async |endpoint| endpoint.remove(member).await).await
     }
 
-    /// Whether a member's entry has changed since the cluster was observed. The observation may have taken seconds.
+    /// Whether a member's entry has changed since the cluster was observed. The observation may
+    /// have taken seconds.
     pub async fn has_changed(&self, id: MemberId) -> Result<bool, Fault> {
         let oldest = self.live.members.iter().filter_map(|member| member.release).min();
         let list = self.ask_in_turn(async |endpoint| endpoint.list(oldest).await).await?;
@@ -90,8 +94,13 @@ impl Seen {
         self.ask_in_turn(async |endpoint| endpoint.promote(member).await).await
     }
 
-    /// Requests a change from one endpoint after the other, while the answer is that the cluster is unhealthy. Each member decides this by the age of its own connections to the others: a member that has just joined rejects what an older member accepts.
-    async fn ask_in_turn<T>(&self, ask: impl AsyncFn(&Endpoint) -> Result<T, Fault>) -> Result<T, Fault> {
+    /// Requests a change from one endpoint after the other, while the answer is that the cluster is
+    /// unhealthy. Each member decides this by the age of its own connections to the others: a
+    /// member that has just joined rejects what an older member accepts.
+    async fn ask_in_turn<T>(
+        &self,
+        ask: impl AsyncFn(&Endpoint) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
         let mut rejected = Fault::odd("the service endpoints", "none of them");
         for endpoint in &self.endpoints {
             match ask(endpoint).await {
@@ -115,7 +124,11 @@ impl Seen {
 
     /// Returns the voters whose client URLs are private, or don't answer.
     pub fn private(&self) -> Vec<String> {
-        self.live.voters().filter(|voter| !self.statuses.contains_key(&voter.id)).map(Member::title).collect()
+        self.live
+            .voters()
+            .filter(|voter| !self.statuses.contains_key(&voter.id))
+            .map(Member::title)
+            .collect()
     }
 }
 
@@ -136,7 +149,8 @@ enum Probe {
 }
 
 impl Probe {
-    /// Returns why the member is unhealthy, or `None` for a healthy member. Alarms are read separately.
+    /// Returns why the member is unhealthy, or `None` for a healthy member. Alarms are read
+    /// separately.
     fn fault(&self) -> Option<String> {
         match self {
             Self::Answers(status) => why_unhealthy(status),
@@ -168,25 +182,30 @@ impl Observer {
         }
     }
 
-    /// Sets the cluster that this member is known to belong to. From then on, the observer ignores endpoints of other
-    /// clusters: a new cluster at the address of a source cluster that is long gone says nothing about this member's. Returns whether the cluster is news to the observer.
+    /// Sets the cluster that this member is known to belong to. From then on, the observer ignores
+    /// endpoints of other clusters: a new cluster at the address of a source cluster that is long
+    /// gone says nothing about this member's. Returns whether the cluster is news to the observer.
     pub fn belongs_to(&mut self, cluster: Option<ClusterId>) -> bool {
         let is_news = cluster.is_some() && self.cluster != cluster;
         self.cluster = cluster.or(self.cluster);
         is_news
     }
 
-    /// Sets whether this pod has been a member before. Only then is the Etcd's own Service expected to answer.
+    /// Sets whether this pod has been a member before. Only then is the Etcd's own Service expected
+    /// to answer.
     pub const fn has_past(&mut self, has_past: bool) {
         self.has_past = has_past;
     }
 
-    /// Sets the namespace that this pod's volume was copied from. For a copy, no endpoint is contacted: an endpoint may lead to the original cluster, whose member has the id that is on the volume.
+    /// Sets the namespace that this pod's volume was copied from. For a copy, no endpoint is
+    /// contacted: an endpoint may lead to the original cluster, whose member has the id that is on
+    /// the volume.
     pub(in crate::agent) fn set_copied_from(&mut self, namespace: Option<&str>) {
         self.copied_from = namespace.map(str::to_owned);
     }
 
-    /// Observes the cluster once. For a member that is unhealthy now, the healthy time begins again.
+    /// Observes the cluster once. For a member that is unhealthy now, the healthy time begins
+    /// again.
     pub async fn observe(&mut self) -> Result<Seen, Unseen> {
         if let Some(origin) = &self.copied_from {
             return Err(Unseen {
@@ -201,7 +220,8 @@ impl Observer {
         let Some(endpoint) = endpoints.first() else { return Err(combine_faults(&[])) };
 
         for known in known {
-            // The members that returned a list are reachable, even if their advertised client URLs aren't.
+            // The members that returned a list are reachable, even if their advertised client URLs
+            // aren't.
             insert_status(&mut probes, known.status);
         }
 
@@ -225,10 +245,12 @@ impl Observer {
         })
     }
 
-    /// Returns the endpoints that answered and the first member list, if all these endpoints lead to the same cluster.
+    /// Returns the endpoints that answered and the first member list, if all these endpoints lead
+    /// to the same cluster.
     async fn answers(&self) -> Result<(Vec<AtClientPort>, List), Unseen> {
         let answers = join_all(self.endpoints.iter().map(|url| self.ask(url))).await;
-        let faults: Vec<Fault> = answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect();
+        let faults: Vec<Fault> =
+            answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect();
         let mut found: Vec<EndpointAnswer> = answers.into_iter().flatten().collect();
 
         let is_known = |answer: &EndpointAnswer| Some(answer.list.cluster) == self.cluster;
@@ -236,12 +258,17 @@ impl Observer {
             found.retain(is_known);
         }
 
-        let clusters: BTreeMap<ClusterId, &str> =
-            found.iter().map(|answer| (answer.list.cluster, answer.client.endpoint.url())).collect();
+        let clusters: BTreeMap<ClusterId, &str> = found
+            .iter()
+            .map(|answer| (answer.list.cluster, answer.client.endpoint.url()))
+            .collect();
         if clusters.len() > 1 {
-            let each: Vec<String> = clusters.iter().map(|(id, url)| format!("{id} at {url}")).collect();
-            let message =
-                format!("the endpoints lead to several clusters: {}: correct them", each.join(", "));
+            let each: Vec<String> =
+                clusters.iter().map(|(id, url)| format!("{id} at {url}")).collect();
+            let message = format!(
+                "the endpoints lead to several clusters: {}: correct them",
+                each.join(", ")
+            );
             return Err(Unseen { why: WaitReason::SourceMismatch, message });
         }
 
@@ -271,26 +298,41 @@ impl Observer {
         self.mounted.connect(url, None)
     }
 
-    /// Makes the leader hand over leadership. Only the leader itself accepts that request, at a client URL.
-    pub async fn move_leader(&self, seen: &Seen, leader: MemberId, to: MemberId) -> Result<(), Fault> {
+    /// Makes the leader hand over leadership. Only the leader itself accepts that request, at a
+    /// client URL.
+    pub async fn move_leader(
+        &self,
+        seen: &Seen,
+        leader: MemberId,
+        to: MemberId,
+    ) -> Result<(), Fault> {
         self.ask_leader(seen, leader, async |endpoint| endpoint.move_leader(to).await).await
     }
 
-    /// Promotes a learner. A follower forwards the request with the client's token, and waits in vain if the leader rejects the token. So with authentication, the request goes to the leader, if the leader can be reached.
-    pub(in crate::agent) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), Fault> {
+    /// Promotes a learner. A follower forwards the request with the client's token, and waits in
+    /// vain if the leader rejects the token. So with authentication, the request goes to the
+    /// leader, if the leader can be reached.
+    pub(in crate::agent) async fn promote(
+        &self,
+        seen: &Seen,
+        learner: MemberId,
+    ) -> Result<(), Fault> {
         let Some(leader) = seen.leader() else { return seen.promote(learner).await };
         if self.mounted.token_key().is_none() {
             return seen.promote(learner).await;
         }
         if seen.statuses.contains_key(&leader) || seen.endpoint_of(leader).await.is_some() {
-            return self.ask_leader(seen, leader, async |endpoint| endpoint.promote(learner).await).await;
+            return self
+                .ask_leader(seen, leader, async |endpoint| endpoint.promote(learner).await)
+                .await;
         }
 
         match seen.promote(learner).await {
             Err(fault) if fault.kind == Kind::Unknown => Err(Fault::of_answer(
                 &fault.to_string(),
-                "with authentication, the leader itself must be asked for a promotion, and it answers at no known client URL. Run \
-                 etcdctl move-leader to a member in clientEndpoints",
+                "with authentication, the leader itself must be asked for a promotion, and it \
+                 answers at no known client URL. Run etcdctl move-leader to a member in \
+                 clientEndpoints",
             )),
             answer => answer,
         }
@@ -329,8 +371,11 @@ impl Observer {
             insert_status(&mut probes, status);
         }
 
-        let voters =
-            list.members.iter().filter(|member| !member.is_learner).map(|member| MemberId(member.id));
+        let voters = list
+            .members
+            .iter()
+            .filter(|member| !member.is_learner)
+            .map(|member| MemberId(member.id));
         voters.filter(|id| probes.get(id).is_none_or(|probe| probe.fault().is_some())).collect()
     }
 
@@ -380,8 +425,9 @@ impl Observer {
     }
 }
 
-/// Drops the endpoints whose members aren't in the first endpoint's member list. etcd derives a cluster's id from URLs
-/// and a token, so a source that was created again has this cluster's id, but another leader.
+/// Drops the endpoints whose members aren't in the first endpoint's member list. etcd derives a
+/// cluster's id from URLs and a token, so a source that was created again has this cluster's id,
+/// but another leader.
 fn without_unlisted(mut clients: Vec<AtClientPort>, list: &List) -> Vec<AtClientPort> {
     let others = clients.split_off(clients.len().min(1));
     clients.extend(others.into_iter().filter(|client| {
@@ -402,7 +448,8 @@ fn insert_status(probes: &mut BTreeMap<MemberId, Probe>, status: StatusResponse)
 
 /// Returns why a member is unhealthy, according to the member's own status.
 pub(crate) fn why_unhealthy(status: &StatusResponse) -> Option<String> {
-    let leaderless = status.leader == 0 || status.errors.iter().any(|error| error.contains("no leader"));
+    let leaderless =
+        status.leader == 0 || status.errors.iter().any(|error| error.contains("no leader"));
     leaderless.then(|| "it knows no leader".to_owned())
 }
 
@@ -410,7 +457,10 @@ fn describe_alarm(alarm: &Alarm) -> String {
     format!("{} at member {}", alarm.kind, alarm.member)
 }
 
-/// Explains why no endpoint returned a member list. The first fault is that of this Etcd's own Service. The message names that fault last, since no person configured the Service as an endpoint. Before the first join no member can answer there, so the Service's silence is left out.
+/// Explains why no endpoint returned a member list. The first fault is that of this Etcd's own
+/// Service. The message names that fault last, since no person configured the Service as an
+/// endpoint. Before the first join no member can answer there, so the Service's silence is left
+/// out.
 fn explain_no_answer(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
     if faults.len() > 1 {
         let own = faults.remove(0);
@@ -422,11 +472,13 @@ fn explain_no_answer(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
     combine_faults(&faults)
 }
 
-/// Combines the faults of all endpoints: the most telling fault gives the reason, and the message lists every fault.
+/// Combines the faults of all endpoints: the most telling fault gives the reason, and the message
+/// lists every fault.
 fn combine_faults(faults: &[Fault]) -> Unseen {
     const TELLING_KINDS: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
 
-    let telling = TELLING_KINDS.iter().find_map(|kind| faults.iter().find(|fault| fault.kind == *kind));
+    let telling =
+        TELLING_KINDS.iter().find_map(|kind| faults.iter().find(|fault| fault.kind == *kind));
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     Unseen {
         why: telling.map_or(WaitReason::Unreachable, Fault::why),
@@ -461,7 +513,8 @@ mod tests {
         let original = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         original.set_nonblocking(true).unwrap();
         let url = format!("http://{}", original.local_addr().unwrap());
-        let mut observer = Observer::new(vec![url], Mounted::below(std::path::Path::new("/nonexistent")));
+        let mut observer =
+            Observer::new(vec![url], Mounted::below(std::path::Path::new("/nonexistent")));
         observer.set_copied_from(Some("shop"));
 
         assert_eq!(observer.observe().await.unwrap_err().why, WaitReason::ForeignData);
@@ -485,7 +538,8 @@ mod tests {
         let client = |member_id| {
             let header = Some(etcdserverpb::ResponseHeader { member_id, ..Default::default() });
             AtClientPort {
-                endpoint: Endpoint::new(&format!("http://member-{member_id}:2379"), None, None).unwrap(),
+                endpoint: Endpoint::new(&format!("http://member-{member_id}:2379"), None, None)
+                    .unwrap(),
                 status: StatusResponse { header, ..StatusResponse::default() },
             }
         };
@@ -500,7 +554,8 @@ mod tests {
 
     #[tokio::test]
     async fn change_tries_next_member_only_if_unhealthy() {
-        let url = |number| Endpoint::new(&format!("http://source-{number}:2379"), None, None).unwrap();
+        let url =
+            |number| Endpoint::new(&format!("http://source-{number}:2379"), None, None).unwrap();
         let endpoints: Vec<Endpoint> = (1..=3).map(url).collect();
         let seen = Seen { endpoints, ..seen(&[]) };
         let answered = |texts: [&'static str; 3]| {
@@ -512,14 +567,18 @@ mod tests {
                     let at = endpoint.url().contains("source-2").into();
                     match texts[if endpoint.url().contains("source-3") { 2 } else { at }] {
                         "" => Ok(()),
-                        fault => Err(Fault::of_status(endpoint.url(), &tonic::Status::unavailable(fault))),
+                        fault => Err(Fault::of_status(
+                            endpoint.url(),
+                            &tonic::Status::unavailable(fault),
+                        )),
                     }
                 };
                 (seen.ask_in_turn(answer).await.map_err(|fault| fault.kind), asked.get())
             }
         };
 
-        let (unhealthy, unknown) = ("etcdserver: unhealthy cluster", "etcdserver: request timed out");
+        let (unhealthy, unknown) =
+            ("etcdserver: unhealthy cluster", "etcdserver: request timed out");
         assert_eq!(answered([unhealthy, "", ""]).await, (Ok(()), 2));
         assert_eq!(answered([unknown, "", ""]).await, (Err(Kind::Unknown), 1));
         assert_eq!(answered([unhealthy; 3]).await, (Err(Kind::Unhealthy), 3));
@@ -528,19 +587,27 @@ mod tests {
     #[test]
     fn fault_of_own_service_comes_last_or_is_left_out() {
         let (own, source) = ("http://main-client:2379", "http://source-1:2379");
-        let rejected = |url| Fault::of_status(url, &tonic::Status::unavailable("Connection refused"));
+        let rejected =
+            |url| Fault::of_status(url, &tonic::Status::unavailable("Connection refused"));
         let message = |faults: Vec<Fault>, has_past| explain_no_answer(faults, has_past).message;
         let (of_own, of_source) =
             (format!("{own}: Connection refused"), format!("{source}: Connection refused"));
-        assert_eq!(message(vec![rejected(own), rejected(source)], false), format!("waits for {of_source}"));
+        assert_eq!(
+            message(vec![rejected(own), rejected(source)], false),
+            format!("waits for {of_source}")
+        );
         assert_eq!(
             message(vec![rejected(own), rejected(source)], true),
             format!("waits for {of_source}; {of_own}")
         );
         assert_eq!(message(vec![rejected(own)], false), format!("waits for {of_own}"));
 
-        let distrusted = Fault::of_status(own, &tonic::Status::unavailable("invalid peer certificate"));
-        assert_eq!(explain_no_answer(vec![distrusted, rejected(source)], false).why, WaitReason::Certificate);
+        let distrusted =
+            Fault::of_status(own, &tonic::Status::unavailable("invalid peer certificate"));
+        assert_eq!(
+            explain_no_answer(vec![distrusted, rejected(source)], false).why,
+            WaitReason::Certificate
+        );
     }
 
     #[test]

@@ -1,5 +1,6 @@
-//! Asks etcd's peer port as another member does: over HTTP/1.1, with this member's peer certificate. The answer shows
-//! the cluster and its versions without a quorum, and whether etcd itself will be able to connect.
+//! Asks etcd's peer port as another member does: over HTTP/1.1, with this member's peer
+//! certificate. The answer shows the cluster and its versions without a quorum, and whether etcd
+//! itself will be able to connect.
 
 use std::time::Duration;
 
@@ -28,7 +29,8 @@ use crate::etcd_client::{Fault, Versions};
 
 /// Timeout for the connection, its handshake and an answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
-/// Maximum length of an answer, in bytes. The member list of the largest clusters has a few thousand.
+/// Maximum length of an answer, in bytes. The member list of the largest clusters has a few
+/// thousand.
 const ANSWER_BYTES_MAX: usize = 256 << 10;
 /// The header with the cluster's id, in every answer about members.
 const CLUSTER_ID_HEADER: &str = "x-etcd-cluster-id";
@@ -54,7 +56,8 @@ const PLAIN_BYTES_MAX: usize = 8 << 20;
 /// Returns the body of an answer of an HTTP port without TLS.
 pub async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
     let answer =
-        with_timeout(url, ANSWER_TIMEOUT, PeerPort::new(url, None).get(path, PLAIN_BYTES_MAX)).await?;
+        with_timeout(url, ANSWER_TIMEOUT, PeerPort::new(url, None).get(path, PLAIN_BYTES_MAX))
+            .await?;
     Ok(answer.into_body().into())
 }
 
@@ -65,7 +68,8 @@ pub async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
 
 /// Asks the member at a peer URL which minor the member's data is for.
 pub(in crate::agent) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
-    let versions = with_timeout(url, ANSWER_TIMEOUT, PeerPort::from_pod(mounted, url)?.versions()).await?;
+    let versions =
+        with_timeout(url, ANSWER_TIMEOUT, PeerPort::from_pod(mounted, url)?.versions()).await?;
     versions.storage_minor().ok_or_else(|| Fault::odd(url, "no version of its data"))
 }
 
@@ -88,7 +92,8 @@ impl PeerPort {
         let builder = Client::builder(TokioExecutor::new());
         let transport = match tls {
             None => Transport::Plain(builder.build_http()),
-            // No protocol is offered in the handshake: etcd's listener negotiates only HTTP/2 there, and serves peers HTTP/1.1.
+            // No protocol is offered in the handshake: etcd's listener negotiates only HTTP/2
+            // there, and serves peers HTTP/1.1.
             Some(tls) => {
                 let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
                 Transport::Tls(builder.build(connector.enable_http1().build()))
@@ -106,17 +111,22 @@ impl PeerPort {
         let tls = if mounted.modes.peers.is_automatic {
             Trusted::Any.client_config()
         } else {
-            mounted.read(&TlsFiles::PEER).map_err(|error| Fault::from_tls_error(url, &error))?.client_config()
+            mounted
+                .read(&TlsFiles::PEER)
+                .map_err(|error| Fault::from_tls_error(url, &error))?
+                .client_config()
         };
         Ok(Self::new(url, Some(tls.map_err(|error| Fault::from_tls_error(url, &error))?)))
     }
 
     pub(super) async fn ask(&self) -> Result<Peer, Fault> {
-        let list = with_timeout(&self.url, ANSWER_TIMEOUT, self.get("/members", ANSWER_BYTES_MAX)).await?;
+        let list =
+            with_timeout(&self.url, ANSWER_TIMEOUT, self.get("/members", ANSWER_BYTES_MAX)).await?;
         let cluster = cluster_id_from_headers(list.headers())
             .ok_or_else(|| Fault::odd(&self.url, "a list of members without a cluster's id"))?;
 
-        // Since 3.6, a member tells its versions only after a defragmentation has finished. The member runs all the same.
+        // Since 3.6, a member tells its versions only after a defragmentation has finished. The
+        // member runs all the same.
         let versions = timeout(ANSWER_TIMEOUT, self.versions()).await.ok().transpose()?;
         Ok(Peer {
             url: self.url.clone(),
@@ -127,12 +137,16 @@ impl PeerPort {
         })
     }
 
-    /// Returns the hash of the keys up to a revision, or `None` if the port offers none. A learner answers here, too.
+    /// Returns the hash of the keys up to a revision, or `None` if the port offers none. A learner
+    /// answers here, too.
     pub(super) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
         let request = json!({"revision": revision}).to_string();
-        let answer =
-            with_timeout(&self.url, HASH_TIMEOUT, self.send("/members/hashkv", request, ANSWER_BYTES_MAX))
-                .await?;
+        let answer = with_timeout(
+            &self.url,
+            HASH_TIMEOUT,
+            self.send("/members/hashkv", request, ANSWER_BYTES_MAX),
+        )
+        .await?;
         match answer.status() {
             StatusCode::OK => {
                 let HashAnswer { header, hash, compact_revision } = self.parse(answer.body())?;
@@ -157,17 +171,25 @@ impl PeerPort {
     async fn get(&self, path: &str, longest: usize) -> Result<Response<Bytes>, Fault> {
         let answer = self.send(path, String::new(), longest).await?;
         if !answer.status().is_success() {
-            let what = format!("{path} is answered {}, which a peer URL of etcd is not", answer.status());
+            let what =
+                format!("{path} is answered {}, which a peer URL of etcd is not", answer.status());
             return Err(Fault::odd(&self.url, &what));
         }
         Ok(answer)
     }
 
-    async fn send(&self, path: &str, body: String, longest: usize) -> Result<Response<Bytes>, Fault> {
+    async fn send(
+        &self,
+        path: &str,
+        body: String,
+        longest: usize,
+    ) -> Result<Response<Bytes>, Fault> {
         let url = &self.url;
         let target = Url::parse(url).and_then(|url| url.join(path)).ok();
-        let request = target.and_then(|target| Request::get(target.as_str()).body(Full::from(body)).ok());
-        let request = request.ok_or_else(|| Fault::odd(url, "it is no URL of a host and a port"))?;
+        let request =
+            target.and_then(|target| Request::get(target.as_str()).body(Full::from(body)).ok());
+        let request =
+            request.ok_or_else(|| Fault::odd(url, "it is no URL of a host and a port"))?;
 
         let answer = match &self.transport {
             Transport::Plain(client) => client.request(request),
@@ -217,13 +239,16 @@ mod tests {
 
     fn members(id: &'static str) -> Router {
         let list = r#"[{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"a","clientURLs":["http://a:2379"]}]"#;
-        Router::new().route("/members", get(move || async move { ([(CLUSTER_ID_HEADER, id)], list) }))
+        Router::new()
+            .route("/members", get(move || async move { ([(CLUSTER_ID_HEADER, id)], list) }))
     }
 
     #[tokio::test]
     async fn peer_returns_cluster_versions_and_members() {
         let versions = r#"{"etcdserver":"3.6.16","etcdcluster":"3.5.0","storage":"3.5.0"}"#;
-        let url = serve(members("cdf818194e3a8c32").route("/version", get(move || async move { versions })));
+        let url = serve(
+            members("cdf818194e3a8c32").route("/version", get(move || async move { versions })),
+        );
         let url = url.await;
         let peer = Peer {
             url: url.clone(),
@@ -247,7 +272,8 @@ mod tests {
     #[tokio::test]
     async fn undecided_cluster_version_is_none() {
         let versions = r#"{"etcdserver":"3.6.16","etcdcluster":"not_decided"}"#;
-        let url = serve(members("c1").route("/version", get(move || async move { versions }))).await;
+        let url =
+            serve(members("c1").route("/version", get(move || async move { versions }))).await;
         assert_eq!(ask(&nothing_mounted(), &url).await.unwrap().cluster_version, None);
     }
 
@@ -257,7 +283,8 @@ mod tests {
         let fault = ask(&nothing_mounted(), &client_port).await.unwrap_err().to_string();
         assert!(fault.contains(&client_port), "{fault}");
         assert!(fault.contains("404"), "{fault}");
-        let fault = ask(&nothing_mounted(), &serve(members("")).await).await.unwrap_err().to_string();
+        let fault =
+            ask(&nothing_mounted(), &serve(members("")).await).await.unwrap_err().to_string();
         assert!(fault.contains("cluster's id"), "{fault}");
     }
 
@@ -270,7 +297,11 @@ mod tests {
 
         drop(listener);
         let fault = ask(&nothing_mounted(), &url).await.unwrap_err();
-        assert_eq!((fault.kind, fault.why()), (Kind::Unreachable, WaitReason::Unreachable), "{fault}");
+        assert_eq!(
+            (fault.kind, fault.why()),
+            (Kind::Unreachable, WaitReason::Unreachable),
+            "{fault}"
+        );
     }
 
     #[tokio::test]

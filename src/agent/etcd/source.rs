@@ -1,4 +1,5 @@
-//! Detects mistakes in the client endpoints of a source cluster, by what answers there and what doesn't.
+//! Detects mistakes in the client endpoints of a source cluster, by what answers there and what
+//! doesn't.
 
 use crate::etcd::MemberUrl;
 use crate::member::{Config, WaitReason};
@@ -7,17 +8,21 @@ use crate::agent::decide::Blocked;
 use crate::agent::decide::entry::{is_sibling, urls};
 use crate::agent::decide::facts::{Live, Member, Unseen};
 
-/// How to correct the spec before the join is complete: the admission rules freeze the part about the source cluster.
-pub(in crate::agent) const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this one, whose members and endpoints are frozen while it joins";
+/// How to correct the spec before the join is complete: the admission rules freeze the part about
+/// the source cluster.
+pub(in crate::agent) const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
+    one, whose members and endpoints are frozen while it joins";
 
-/// Returns why the observed cluster is not the cluster to join, or `None`. The cluster must have a member of the spec, recognised by URL: names alone prove nothing.
+/// Returns why the observed cluster is not the cluster to join, or `None`. The cluster must have a
+/// member of the spec, recognised by URL: names alone prove nothing.
 pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<Blocked> {
     let source = config.source.as_ref()?;
     let named = urls(source.members.values().flatten());
     let is_named = |member: &Member| !urls(&member.peer_urls).is_disjoint(&named);
 
     // A cluster that a member of this Etcd has joined is the right cluster.
-    let is_source = live.members.iter().any(|member| is_named(member) || is_sibling(config, member));
+    let is_source =
+        live.members.iter().any(|member| is_named(member) || is_sibling(config, member));
     if is_source || named.is_empty() || live.members.is_empty() {
         return None;
     }
@@ -26,8 +31,9 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
     let spec: Vec<String> =
         source.members.iter().map(|(name, urls)| format!("{name} ({})", urls.join(" "))).collect();
     let message = format!(
-        "the client endpoints lead to another cluster, {}, which has none of the spec's members: it has {}, and the spec \
-         {}: correct clientEndpoints, or, if that is the cluster to be joined, the members{RECREATE_ETCD}",
+        "the client endpoints lead to another cluster, {}, which has none of the spec's members: \
+         it has {}, and the spec {}: correct clientEndpoints, or, if that is the cluster to be \
+         joined, the members{RECREATE_ETCD}",
         live.cluster,
         has.join(", "),
         spec.join(", ")
@@ -35,7 +41,8 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
     Some(Blocked::new(WaitReason::SourceMismatch, message))
 }
 
-/// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port instead of a client port.
+/// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port
+/// instead of a client port.
 pub(in crate::agent) fn with_port_hint(config: &Config, unseen: Unseen) -> Unseen {
     let has_answered = unseen.why == WaitReason::SourceMismatch;
     if has_answered {
@@ -48,7 +55,8 @@ pub(in crate::agent) fn with_port_hint(config: &Config, unseen: Unseen) -> Unsee
     }
 }
 
-/// Describes the first endpoint that is a peer URL of the spec, or else the first endpoint with the port of such a URL. The endpoint of a Service has another host than the members.
+/// Describes the first endpoint that is a peer URL of the spec, or else the first endpoint with the
+/// port of such a URL. The endpoint of a Service has another host than the members.
 fn describe_peer_port_mistake(config: &Config) -> Option<String> {
     let source = config.source.as_ref()?;
     let mut peer_urls = Vec::new();
@@ -59,9 +67,12 @@ fn describe_peer_port_mistake(config: &Config) -> Option<String> {
     let otherwise = "and clients are answered at another port, mostly 2379";
     for endpoint in &source.client_endpoints {
         let client = MemberUrl::read(endpoint);
-        if let Some((name, _)) = peer_urls.iter().find(|(_, url)| MemberUrl::read(url).same_place(&client)) {
+        if let Some((name, _)) =
+            peer_urls.iter().find(|(_, url)| MemberUrl::read(url).same_place(&client))
+        {
             return Some(format!(
-                "{endpoint} is the peer URL of {name} in the spec, {otherwise}: write that one{RECREATE_ETCD}"
+                "{endpoint} is the peer URL of {name} in the spec, {otherwise}: write that \
+                 one{RECREATE_ETCD}"
             ));
         }
     }
@@ -70,7 +81,8 @@ fn describe_peer_port_mistake(config: &Config) -> Option<String> {
         let Some(port) = port_of(endpoint) else { continue };
         if let Some((name, url)) = peer_urls.iter().find(|(_, url)| port_of(url) == Some(port)) {
             return Some(format!(
-                "{endpoint} has the port of peer URLs, such as {url} of {name}, {otherwise}: if it is a mistake, write that one{RECREATE_ETCD}"
+                "{endpoint} has the port of peer URLs, such as {url} of {name}, {otherwise}: if it \
+                 is a mistake, write that one{RECREATE_ETCD}"
             ));
         }
     }
@@ -87,18 +99,24 @@ mod tests {
     use super::*;
     use crate::agent::testing::{config, live, others, voter};
 
-    const SOURCE: &[(&str, &str)] =
-        &[("c1-0", "http://c1-0.c1-peer.old.svc:2380"), ("c1-1", "http://c1-1.c1-peer.old.svc:2380")];
+    const SOURCE: &[(&str, &str)] = &[
+        ("c1-0", "http://c1-0.c1-peer.old.svc:2380"),
+        ("c1-1", "http://c1-1.c1-peer.old.svc:2380"),
+    ];
 
     #[test]
     fn cluster_without_spec_members_is_rejected() {
         let config = config(3, SOURCE);
-        let blocked = another_cluster(&config, &live(vec![voter(8, "o1-0", &["http://o1-0:2380"])])).unwrap();
+        let blocked =
+            another_cluster(&config, &live(vec![voter(8, "o1-0", &["http://o1-0:2380"])])).unwrap();
         assert_eq!(blocked.why, WaitReason::SourceMismatch);
 
-        for words in
-            ["another cluster, c1,", "o1-0 (8, http://o1-0:2380)", "c1-1 (", "correct clientEndpoints"]
-        {
+        for words in [
+            "another cluster, c1,",
+            "o1-0 (8, http://o1-0:2380)",
+            "c1-1 (",
+            "correct clientEndpoints",
+        ] {
             assert!(blocked.message.contains(words), "{words:?} is not in {:?}", blocked.message);
         }
 
@@ -132,7 +150,10 @@ mod tests {
         assert!(own.contains("2379"), "{own}");
 
         let service = explain("https://c1-peer.old.svc:2380", WaitReason::Certificate);
-        assert!(service.contains("https://c1-peer.old.svc:2380 has the port of peer URLs"), "{service}");
+        assert!(
+            service.contains("https://c1-peer.old.svc:2380 has the port of peer URLs"),
+            "{service}"
+        );
         assert_eq!(explain("http://c1-client.old.svc:2379", WaitReason::Unreachable), "waits");
         assert_eq!(explain("http://c1-peer.old.svc:2380", WaitReason::SourceMismatch), "waits");
     }

@@ -1,4 +1,5 @@
-//! The mounted files of a TLS endpoint. The agent reads the files again for each connection, so that a changed certificate takes effect at once.
+//! The mounted files of a TLS endpoint. The agent reads the files again for each connection, so
+//! that a changed certificate takes effect at once.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,8 @@ pub struct NoFile {
 pub struct Authorities(BTreeMap<PathBuf, Vec<u8>>);
 
 impl Authorities {
-    /// Whether a file has changed since etcd's start. A file that can't be read at the moment counts as unchanged.
+    /// Whether a file has changed since etcd's start. A file that can't be read at the moment
+    /// counts as unchanged.
     pub fn have_changed(&self) -> bool {
         self.0.iter().any(|(path, before)| fs::read(path).is_ok_and(|now| now != *before))
     }
@@ -48,7 +50,8 @@ pub struct Mounted {
     clients: Clients,
 }
 
-/// How a pod departs from the configuration. All pods share the configuration, but change over one after the other.
+/// How a pod departs from the configuration. All pods share the configuration, but change over one
+/// after the other.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Modes {
     pub(crate) peers: Mode,
@@ -60,7 +63,8 @@ pub(crate) struct Modes {
 /// How one endpoint of a pod uses TLS.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Mode {
-    /// Whether the endpoint has certificates, and still listens without TLS. The client port then serves both schemes.
+    /// Whether the endpoint has certificates, and still listens without TLS. The client port then
+    /// serves both schemes.
     pub(crate) is_plain: bool,
     /// Whether etcd creates the certificates itself.
     pub(crate) is_automatic: bool,
@@ -79,7 +83,13 @@ impl Mounted {
     }
 
     /// Sets the pod's Etcd, the pod's TLS modes, and the user for members outside of the Etcd.
-    pub(crate) fn of_pod(self, etcd: &str, namespace: &str, modes: Modes, user: Option<User>) -> Self {
+    pub(crate) fn of_pod(
+        self,
+        etcd: &str,
+        namespace: &str,
+        modes: Modes,
+        user: Option<User>,
+    ) -> Self {
         Self {
             modes,
             etcd: etcd.to_owned(),
@@ -98,7 +108,8 @@ impl Mounted {
         Some(self.within(TOKEN_DIRECTORY).join(TOKEN_KEY)).filter(|path| path.exists())
     }
 
-    /// Creates a client of a member. For this pod's member, `own_host` is the name in the certificate.
+    /// Creates a client of a member. For this pod's member, `own_host` is the name in the
+    /// certificate.
     pub(super) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, Fault> {
         let Self { etcd: name, namespace, .. } = self;
         let host = MemberUrl::read(url).host();
@@ -112,8 +123,9 @@ impl Mounted {
                 self.clients.connect(url, Trust::Anybody, is_of_etcd)
             }
             Scheme::Https => {
-                let files =
-                    self.read(&TlsFiles::CLIENT).map_err(|error| Fault::from_tls_error(url, &error))?;
+                let files = self
+                    .read(&TlsFiles::CLIENT)
+                    .map_err(|error| Fault::from_tls_error(url, &error))?;
                 self.clients.connect(url, Trust::Authorities(&files, own_host), is_of_etcd)
             }
         }
@@ -124,8 +136,8 @@ impl Mounted {
         self.modes.peers.is_automatic || self.paths(&TlsFiles::PEER).ca.exists()
     }
 
-    /// Copies an endpoint's files for etcd, if they are valid for one of these hosts. Returns `None` if the pod has no such
-    /// files, or no place for copies.
+    /// Copies an endpoint's files for etcd, if they are valid for one of these hosts. Returns
+    /// `None` if the pod has no such files, or no place for copies.
     pub(in crate::agent) fn adopt(
         &self,
         files: &TlsFiles,
@@ -171,8 +183,10 @@ impl Mounted {
         // A company's whole trust store would not fit into a report.
         const CAS_MAX: usize = 16;
 
-        let read = running.0.get(&self.paths(&TlsFiles::PEER).ca).map(|pem| String::from_utf8_lossy(pem));
-        let all: Vec<String> = fingerprints(&read.unwrap_or_default()).map(|(hash, _)| hash).collect();
+        let read =
+            running.0.get(&self.paths(&TlsFiles::PEER).ca).map(|pem| String::from_utf8_lossy(pem));
+        let all: Vec<String> =
+            fingerprints(&read.unwrap_or_default()).map(|(hash, _)| hash).collect();
         if all.len() > CAS_MAX { Vec::new() } else { all }
     }
 
@@ -277,8 +291,9 @@ mod tests {
 
         let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
         fs::write(&path, certificate.pem()).unwrap();
-        let expiring_on_day =
-            |day: &str| mounted.expiring(&config, format!("2026-01-{day}T12:00:00Z").parse().unwrap());
+        let expiring_on_day = |day: &str| {
+            mounted.expiring(&config, format!("2026-01-{day}T12:00:00Z").parse().unwrap())
+        };
         assert_eq!(expiring_on_day("20"), None);
 
         let late = expiring_on_day("21").unwrap();

@@ -1,4 +1,5 @@
-//! First starts of etcd, which has no WAL yet: to bootstrap a new cluster with the controller's permit, or as a member that was added to an existing cluster.
+//! First starts of etcd, which has no WAL yet: to bootstrap a new cluster with the controller's
+//! permit, or as a member that was added to an existing cluster.
 
 use std::io;
 
@@ -15,26 +16,31 @@ pub use crate::agent::state::FirstStart;
 use crate::agent::state::{Agent, Next, Observation};
 use crate::agent::volume::record::MembershipState;
 
-/// Number of first starts that leave no WAL, after which a joining member gives up its entry in the member list.
+/// Number of first starts that leave no WAL, after which a joining member gives up its entry in the
+/// member list.
 const FIRST_STARTS_MAX: u32 = 5;
 
 impl FirstStart {
     /// Whether the same start is repeated. The error says what to wait for if that isn't known yet.
     pub fn is_repeated(self, facts: &Facts) -> Result<bool, Blocked> {
-        let removal_requested = facts.controller_view().is_some_and(|view| view.removal_request.is_some());
+        let removal_requested =
+            facts.controller_view().is_some_and(|view| view.removal_request.is_some());
         if !matches!(facts.data, Data::Half | Data::None) || removal_requested {
             return Ok(false);
         }
 
-        let live =
-            facts.cluster.as_ref().map_err(|unseen| Blocked::new(unseen.why, unseen.message.clone()))?;
+        let live = facts
+            .cluster
+            .as_ref()
+            .map_err(|unseen| Blocked::new(unseen.why, unseen.message.clone()))?;
         Ok(self.tries < FIRST_STARTS_MAX && live.is_learner(self.id))
     }
 }
 
 impl Agent {
-    /// Bootstraps the cluster with a permit. A step that fails or gets no answer is repeated. The volume's record shows
-    /// that this member is using the permit. The pod's report shows the controller that the permit is used up.
+    /// Bootstraps the cluster with a permit. A step that fails or gets no answer is repeated. The
+    /// volume's record shows that this member is using the permit. The pod's report shows the
+    /// controller that the permit is used up.
     pub(in crate::agent) async fn bootstrap(
         &mut self,
         facts: &Facts,
@@ -57,13 +63,15 @@ impl Agent {
             None
         };
 
-        let record = facts.next_record(MembershipState::Bootstrapping { token: permit.token.clone() });
+        let record =
+            facts.next_record(MembershipState::Bootstrapping { token: permit.token.clone() });
         self.context.volume.record().write(&record)?;
         if let Err(blocked) = self.mark_permit_used(&permit).await {
             return Ok(blocked.into());
         }
         if let Some(recovered) = recovered {
-            // From now on, the volume has a member's data, and the next decision is an ordinary start.
+            // From now on, the volume has a member's data, and the next decision is an ordinary
+            // start.
             self.context.volume.adopt(&recovered)?;
             return Ok(Next::Now);
         }
@@ -72,7 +80,8 @@ impl Agent {
         self.run_etcd(facts, record, &StartMode::New { token, initial_cluster }, shutdown).await
     }
 
-    /// Marks the permit as used, unless the report does so already. The mark counts only once the API server has confirmed the write.
+    /// Marks the permit as used, unless the report does so already. The mark counts only once the
+    /// API server has confirmed the write.
     async fn mark_permit_used(&mut self, permit: &BootstrapPermit) -> Result<(), Blocked> {
         let pod = self.context.api.own_pod().await?;
         if pod.permit() != Some(permit) {
@@ -101,11 +110,13 @@ impl Agent {
             return Ok(blocked.into());
         }
 
-        let begin =
-            StartMode::Existing { initial_cluster: initial_cluster((id, &facts.name()), &live.members) };
+        let begin = StartMode::Existing {
+            initial_cluster: initial_cluster((id, &facts.name()), &live.members),
+        };
         let record = facts.next_record(MembershipState::Running { id, cluster: live.cluster });
 
-        // If the volume is lost a moment later, only the report shows whose entry in the member list this is.
+        // If the volume is lost a moment later, only the report shows whose entry in the member
+        // list this is.
         if let Err(blocked) = self.confirm_report().await {
             self.first_start = Some(first);
             return Ok(blocked.into());
@@ -115,7 +126,8 @@ impl Agent {
         self.run_etcd(facts, record, &begin, shutdown).await
     }
 
-    /// Starts etcd once more after an exit that left no WAL. As long as this agent runs, that is still the first start.
+    /// Starts etcd once more after an exit that left no WAL. As long as this agent runs, that is
+    /// still the first start.
     pub(in crate::agent) async fn start_once_more(
         &mut self,
         observation: &Observation,

@@ -1,7 +1,8 @@
-//! Proves that a member with TLS for peers and each other voter connect to each other. One direction is enough for etcd, so
-//! readiness doesn't show a certificate that peers reject.
+//! Proves that a member with TLS for peers and each other voter connect to each other. One
+//! direction is enough for etcd, so readiness doesn't show a certificate that peers reject.
 //!
-//! The cluster would fail only when the last member switches to TLS. So no second member switches before this proof is reported.
+//! The cluster would fail only when the last member switches to TLS. So no second member switches
+//! before this proof is reported.
 
 use std::collections::BTreeSet;
 
@@ -47,13 +48,15 @@ impl Handshakes {
     }
 }
 
-/// Returns the other voters whose peer port gives no answer at all. Such a voter's client port may still answer.
+/// Returns the other voters whose peer port gives no answer at all. Such a voter's client port may
+/// still answer.
 pub(in crate::agent) async fn find_unreached(
     mounted: &Mounted,
     list: &List,
     own: Option<MemberId>,
 ) -> BTreeSet<MemberId> {
-    let voters = list.members.iter().filter(|member| !member.is_learner && Some(MemberId(member.id)) != own);
+    let voters =
+        list.members.iter().filter(|member| !member.is_learner && Some(MemberId(member.id)) != own);
     let checks = voters.map(async |voter| {
         let fault = dial(mounted, &voter.peer_urls).await.err()?;
         matches!(fault.kind, Kind::Unreachable | Kind::Unknown).then_some(MemberId(voter.id))

@@ -34,7 +34,11 @@ pub(in crate::agent) enum Removal {
 
 impl Agent {
     /// Adds this member as a learner, after the checks that etcd itself would do too late.
-    pub(in crate::agent) async fn add(&mut self, facts: &Facts, seen: Option<Seen>) -> io::Result<Next> {
+    pub(in crate::agent) async fn add(
+        &mut self,
+        facts: &Facts,
+        seen: Option<Seen>,
+    ) -> io::Result<Next> {
         let Some(seen) = seen else { return Ok(self.no_binary()) };
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
 
@@ -56,18 +60,22 @@ impl Agent {
             return Ok(next);
         }
 
-        // If the request gets no answer, the record shows that a new entry in the member list is this member's own.
+        // If the request gets no answer, the record shows that a new entry in the member list is
+        // this member's own.
         let file = self.context.volume.record();
         file.write(&facts.next_record(MembershipState::Asked { cluster: seen.live.cluster }))?;
 
         match seen.add_learner(&facts.config.peer_urls(facts.ordinal)).await {
             Ok((id, list)) => {
                 tracing::info!(member = %id, cluster = %list.cluster, "added as a learner");
-                file.write(&facts.next_record(MembershipState::Prepared { id, cluster: list.cluster }))?;
+                file.write(
+                    &facts.next_record(MembershipState::Prepared { id, cluster: list.cluster }),
+                )?;
                 Ok(Next::Now)
             }
             Err(fault) => {
-                // The next member list shows whether the member was added, unless etcd itself rejected the request.
+                // The next member list shows whether the member was added, unless etcd itself
+                // rejected the request.
                 if fault.is_rejection() {
                     match facts.record() {
                         Some(before) => file.write(before)?,
@@ -79,8 +87,14 @@ impl Agent {
         }
     }
 
-    /// Returns why this member must not be added yet: a mistake in the spec, an obstacle in the cluster, or the network.
-    async fn run_preflight(&self, facts: &Facts, seen: &Seen, own: Release) -> io::Result<Option<Blocked>> {
+    /// Returns why this member must not be added yet: a mistake in the spec, an obstacle in the
+    /// cluster, or the network.
+    async fn run_preflight(
+        &self,
+        facts: &Facts,
+        seen: &Seen,
+        own: Release,
+    ) -> io::Result<Option<Blocked>> {
         let room = Room { database: seen.database_bytes(), free: self.context.volume.free()? };
         if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, own) {
             return Ok(Some(blocked));
@@ -96,7 +110,8 @@ impl Agent {
             if lacks_room && self.room_without_aside(seen)?.suffices() {
                 let Owner { name, namespace, .. } = &facts.config.owner;
                 blocked.message = format!(
-                    "{}. Or delete the data that it has set aside: etcd-warden discard {name} -n {namespace}",
+                    "{}. Or delete the data that it has set aside: etcd-warden discard {name} -n \
+                     {namespace}",
                     blocked.message
                 );
             }
@@ -108,7 +123,11 @@ impl Agent {
     }
 
     /// Sets the data aside, unless the data belongs to a voter that couldn't join again.
-    pub(in crate::agent) fn set_aside(&self, facts: &Facts, seen: Option<&Seen>) -> io::Result<Next> {
+    pub(in crate::agent) fn set_aside(
+        &self,
+        facts: &Facts,
+        seen: Option<&Seen>,
+    ) -> io::Result<Next> {
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
         if let Some(seen) = seen
             && let Some(blocked) =
@@ -136,13 +155,17 @@ impl Agent {
         seen: Option<Seen>,
         id: MemberId,
     ) -> io::Result<Next> {
-        let Some(cluster) = seen.as_ref().map(|seen| seen.live.cluster) else { return Ok(Next::Now) };
+        let Some(cluster) = seen.as_ref().map(|seen| seen.live.cluster) else {
+            return Ok(Next::Now);
+        };
         let record = facts.next_record(MembershipState::Rejoining { id, cluster });
         self.context.volume.record().write(&record)?;
         Ok(remove(seen, id).await)
     }
 
-    /// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft drops the second of two simultaneous changes, whose sender then waits in vain until the timeout.
+    /// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft
+    /// drops the second of two simultaneous changes, whose sender then waits in vain until the
+    /// timeout.
     async fn wait_for_pods_before(&mut self, facts: &Facts, live: &Live) -> Option<Next> {
         let before = pods_before(facts, live);
         if before == 0 {
@@ -156,11 +179,11 @@ impl Agent {
         }
     }
 
-    /// Whether etcd repeatedly exits on the data of a member that was never promoted. That data is only a copy, and can
-    /// be copied again.
+    /// Whether etcd repeatedly exits on the data of a member that was never promoted. That data is
+    /// only a copy, and can be copied again.
     pub(in crate::agent) fn is_useless_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
-        let useless =
-            self.early_exits >= EARLY_EXITS_MAX && facts.live().is_some_and(|live| live.is_learner(id));
+        let useless = self.early_exits >= EARLY_EXITS_MAX
+            && facts.live().is_some_and(|live| live.is_learner(id));
         if useless {
             tracing::warn!(member = %id, ends = self.early_exits, "its join has failed: it joins again");
             self.early_exits = 0;
@@ -185,7 +208,9 @@ impl Agent {
 
         match seen.remove(id).await {
             Ok(()) => Ok(Removal::Presumed),
-            Err(fault) if matches!(fault.kind, Kind::NotFound | Kind::Unknown) => Ok(Removal::Presumed),
+            Err(fault) if matches!(fault.kind, Kind::NotFound | Kind::Unknown) => {
+                Ok(Removal::Presumed)
+            }
             Err(fault) => {
                 tracing::warn!(member = %id, %fault, "can't be taken out");
                 record.membership = MembershipState::Running { id, cluster: seen.live.cluster };
@@ -195,7 +220,8 @@ impl Agent {
         }
     }
 
-    /// Returns why no copy may begin: this member's or another member's copy was withdrawn, and would be withdrawn again.
+    /// Returns why no copy may begin: this member's or another member's copy was withdrawn, and
+    /// would be withdrawn again.
     async fn blocker_of_copy(&mut self, facts: &Facts) -> Option<Blocked> {
         let Some(shortage) = self.reporter.as_mut()?.stamp().shortage else {
             let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
@@ -203,8 +229,10 @@ impl Agent {
                 Err(fault) => return Some(fault.into()),
             };
             let (sibling, _) = siblings.iter().find(|(_, stamp)| stamp.shortage.is_some())?;
-            let message =
-                format!("waits for {}, whose copy would have filled the leader's quota", sibling.pod);
+            let message = format!(
+                "waits for {}, whose copy would have filled the leader's quota",
+                sibling.pod
+            );
             return Some(Blocked::new(WaitReason::OtherLearner, message));
         };
 
@@ -224,12 +252,15 @@ pub(in crate::agent) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
 
 /// Counts the pods with lower ordinals whose members are not listed.
 fn pods_before(facts: &Facts, live: &Live) -> u32 {
-    let listed = |ordinal| live.members.iter().any(|member| entry::is_of(&facts.config, ordinal, member));
+    let listed =
+        |ordinal| live.members.iter().any(|member| entry::is_of(&facts.config, ordinal, member));
     let before = (0..facts.ordinal).filter(|ordinal| !listed(*ordinal)).count();
     u32::try_from(before).unwrap_or(u32::MAX)
 }
 
-/// Removes a member by id, unless the member has started or was promoted since the observation: a namesake in another Kubernetes cluster may run the member now. The next observation shows whether the removal worked.
+/// Removes a member by id, unless the member has started or was promoted since the observation: a
+/// namesake in another Kubernetes cluster may run the member now. The next observation shows
+/// whether the removal worked.
 pub(in crate::agent) async fn remove(seen: Option<Seen>, id: MemberId) -> Next {
     let Some(seen) = seen else { return Next::Now };
     match seen.has_changed(id).await {
@@ -262,7 +293,8 @@ mod tests {
             assert_eq!(pods_before(&facts, &alone), ordinal);
         }
 
-        let one = live(vec![others(1), voter(7, "main-0", &["http://main-0.main-peer.shop.svc:2380"])]);
+        let one =
+            live(vec![others(1), voter(7, "main-0", &["http://main-0.main-peer.shop.svc:2380"])]);
         assert_eq!(pods_before(&facts, &one), 1);
     }
 }

@@ -1,4 +1,5 @@
-//! Removes a member from its cluster by id, only while the other members keep quorum, and chooses the next leader.
+//! Removes a member from its cluster by id, only while the other members keep quorum, and chooses
+//! the next leader.
 
 use std::time::Duration;
 
@@ -24,24 +25,34 @@ pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
         // The removal counts only once the next observation no longer lists the member.
         Ok(()) | Err(_) => {
             tracing::info!(member = %id, "removed");
-            Err(Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it"))
+            Err(Blocked::new(
+                WaitReason::Removed,
+                "was removed, and waits for the list that shows it",
+            ))
         }
     }
 }
 
-/// Returns the entry of the member that this agent is asked to remove, or `None` if the member is no longer listed. Fails if the controller means another member: a member of an Etcd that joined later may have the same name.
-pub fn evicted<'a>(live: &'a Live, request: &EvictionRequest) -> Result<Option<&'a Member>, String> {
+/// Returns the entry of the member that this agent is asked to remove, or `None` if the member is
+/// no longer listed. Fails if the controller means another member: a member of an Etcd that joined
+/// later may have the same name.
+pub fn evicted<'a>(
+    live: &'a Live,
+    request: &EvictionRequest,
+) -> Result<Option<&'a Member>, String> {
     let Some(member) = live.member(request.member) else {
         return Ok(None);
     };
 
-    let is_at_its_place = !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
+    let is_at_its_place =
+        !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
     if (member.name == request.name || needs_alias(&member.name)) && is_at_its_place {
         return Ok(Some(member));
     }
 
     Err(format!(
-        "{} isn't removed, since it should be {} at {}: if it can go, remove it: etcdctl member remove {}",
+        "{} isn't removed, since it should be {} at {}: if it can go, remove it: etcdctl member \
+         remove {}",
         member.title(),
         request.name,
         request.peer_urls.join(" "),
@@ -53,8 +64,8 @@ fn blocked_by(fault: &Fault) -> Blocked {
     Blocked::new(fault.why(), format!("is to leave, and can't yet: {fault}"))
 }
 
-/// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while the others keep
-/// quorum.
+/// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while
+/// the others keep quorum.
 pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
     let own = live.member(id).filter(|own| !own.learner)?;
     let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
@@ -70,18 +81,21 @@ pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
     }
 
     let message = format!(
-        "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for {}",
+        "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for \
+         {}",
         rest.len(),
         describe_awaited(&rest, Duration::ZERO)
     );
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
-/// Returns the voter that leadership is transferred to: a healthy voter other than `from`. Prefers members of this Etcd that
-/// remain, since every transfer delays writes a little.
+/// Returns the voter that leadership is transferred to: a healthy voter other than `from`. Prefers
+/// members of this Etcd that remain, since every transfer delays writes a little.
 pub fn transferee(live: &Live, from: MemberId, config: &Config) -> Option<MemberId> {
-    let fit = |member: &&Member| !member.learner && member.id != from && member.healthy_for.is_some();
-    let rank = |member: &&Member| (entry::is_to_leave(config, member), !entry::is_sibling(config, member));
+    let fit =
+        |member: &&Member| !member.learner && member.id != from && member.healthy_for.is_some();
+    let rank =
+        |member: &&Member| (entry::is_to_leave(config, member), !entry::is_sibling(config, member));
     live.members.iter().filter(fit).min_by_key(rank).map(|member| member.id)
 }
 
@@ -117,7 +131,10 @@ mod tests {
         let mut members = vec![others(1), others(2), others(3)];
         members[1].healthy_for = None;
         let config = config(3, &[]);
-        assert_eq!(transferee(&live(members.clone()), MemberId(0x51), &config), Some(MemberId(0x53)));
+        assert_eq!(
+            transferee(&live(members.clone()), MemberId(0x51), &config),
+            Some(MemberId(0x53))
+        );
         members[2].learner = true;
         assert_eq!(transferee(&live(members), MemberId(0x51), &config), None);
     }
@@ -150,12 +167,19 @@ mod tests {
             peer_urls: vec![url.to_owned()],
         };
         let live = live(vec![others(1), others(2)]);
-        let evicted = |request: &EvictionRequest| evicted(&live, request).map(|found| found.is_some());
+        let evicted =
+            |request: &EvictionRequest| evicted(&live, request).map(|found| found.is_some());
         assert_eq!(evicted(&request(0x51, "source-1", "http://SOURCE-1:2380")), Ok(true));
         assert_eq!(evicted(&request(0x5f, "source-1", "http://source-1:2380")), Ok(false));
 
-        for (name, url) in [("source-2", "http://source-1:2380"), ("source-1", "http://elsewhere:2380")] {
-            assert!(evicted(&request(0x51, name, url)).unwrap_err().contains("etcdctl member remove 51"));
+        for (name, url) in
+            [("source-2", "http://source-1:2380"), ("source-1", "http://elsewhere:2380")]
+        {
+            assert!(
+                evicted(&request(0x51, name, url))
+                    .unwrap_err()
+                    .contains("etcdctl member remove 51")
+            );
         }
     }
 }

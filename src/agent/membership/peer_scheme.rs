@@ -1,6 +1,8 @@
 //! Switches a member between `http` and `https` for its peers.
 //!
-//! etcd's listener follows the URL that the member is registered with, never the spec. So a member starts with the old scheme, registers the new URL once there is a quorum, and restarts etcd. If the member is interrupted in between, its outgoing connections still carry both directions.
+//! etcd's listener follows the URL that the member is registered with, never the spec. So a member
+//! starts with the old scheme, registers the new URL once there is a quorum, and restarts etcd. If
+//! the member is interrupted in between, its outgoing connections still carry both directions.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +17,9 @@ use crate::member::{ClusterId, Config, MemberId, Scheme};
 /// Returns the scheme of the pod's own URL among these peer URLs.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
     let own = places(facts.config.peer_urls(facts.ordinal).get(..1)?);
-    urls.iter().find(|url| places(std::slice::from_ref(url)) == own).map(|url| Scheme::from_url(url))
+    urls.iter()
+        .find(|url| places(std::slice::from_ref(url)) == own)
+        .map(|url| Scheme::from_url(url))
 }
 
 /// Returns the member's scheme in the list of a running cluster.
@@ -24,7 +28,8 @@ fn scheme_in_member_list(facts: &Facts, live: &Live) -> Option<Scheme> {
     scheme_of_own_url(facts, &entry.peer_urls)
 }
 
-/// Returns the scheme that the member is known by: in the member list, or else at etcd's last run on this volume.
+/// Returns the scheme that the member is known by: in the member list, or else at etcd's last run
+/// on this volume.
 fn last_known_scheme(facts: &Facts) -> Option<Scheme> {
     if let Some(live) = facts.live()
         && let Some(scheme) = scheme_in_member_list(facts, live)
@@ -43,7 +48,8 @@ impl Agent {
     /// Notes the scheme that this pod is to have.
     pub(in crate::agent) fn want_peer_scheme(&mut self, config: &Config) {
         let is_plain = self.context.mounted.modes.peers.is_plain;
-        self.wanted_peer_scheme = if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
+        self.wanted_peer_scheme =
+            if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
     }
 
     /// Gives the configuration the scheme that etcd must start with.
@@ -73,17 +79,22 @@ impl Agent {
             if wanted == Scheme::Https {
                 self.check_switched_peers(list).await?;
             }
-            endpoint.update(own, entry.peer_urls.iter().map(|url| wanted.applied_to(url)).collect()).await?;
+            endpoint
+                .update(own, entry.peer_urls.iter().map(|url| wanted.applied_to(url)).collect())
+                .await?;
             tracing::info!(scheme = wanted.name(), "registered the peer URL with another scheme");
         }
 
         Ok(())
     }
 
-    /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted pod gets the new template without the controller, and must not follow a peer that rejects the pod's certificate.
+    /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted pod
+    /// gets the new template without the controller, and must not follow a peer that rejects the
+    /// pod's certificate.
     async fn check_switched_peers(&self, list: &List) -> Result<(), Fault> {
         for other in &list.members {
-            let has_switched = other.peer_urls.iter().all(|url| Scheme::from_url(url) == Scheme::Https);
+            let has_switched =
+                other.peer_urls.iter().all(|url| Scheme::from_url(url) == Scheme::Https);
             if has_switched
                 && let Err(fault) = dial(&self.context.mounted, &other.peer_urls).await
                 && fault.kind == Kind::Certificate
@@ -94,7 +105,9 @@ impl Agent {
         Ok(())
     }
 
-    /// Whether the other members list this member with the wanted scheme. The leader uses a new URL at once, so a member that can't connect to the leader may never learn that the update was committed.
+    /// Whether the other members list this member with the wanted scheme. The leader uses a new URL
+    /// at once, so a member that can't connect to the leader may never learn that the update was
+    /// committed.
     pub(in crate::agent) async fn has_registered_peer_scheme(
         &mut self,
         facts: &Facts,
@@ -105,7 +118,8 @@ impl Agent {
             && scheme_in_member_list(facts, &seen.live) == Some(self.wanted_peer_scheme)
     }
 
-    /// Says what the spec lacks for the cluster in a member's data, if that cluster has no quorum: the Etcd may have been created again.
+    /// Says what the spec lacks for the cluster in a member's data, if that cluster has no quorum:
+    /// the Etcd may have been created again.
     pub(in crate::agent) fn missing_in_spec(
         &self,
         config: &Config,
@@ -117,28 +131,37 @@ impl Agent {
         if let Some(last) = last.filter(|last| *last >= config.replicas) {
             let names = Vec::from_iter(names).join(", ");
             return Some(format!(
-                "its data lists the voters {names}: set spec.replicas to {0}, and scale in once they have a quorum. \
-                 To keep all data: kubectl scale etcd {1} -n {2} --replicas={0}",
+                "its data lists the voters {names}: set spec.replicas to {0}, and scale in once \
+                 they have a quorum. To keep all data: kubectl scale etcd {1} -n {2} \
+                 --replicas={0}",
                 last + 1,
                 config.owner.name,
                 config.owner.namespace
             ));
         }
 
-        let needs_tls =
-            voters.flat_map(|voter| &voter.peer_urls).any(|url| !self.can_listen(Scheme::from_url(url)));
+        let needs_tls = voters
+            .flat_map(|voter| &voter.peer_urls)
+            .any(|url| !self.can_listen(Scheme::from_url(url)));
         if !needs_tls {
             return None;
         }
 
         Some(
-            "its data lists peers with https: give the spec the TLS settings that the cluster had".to_owned(),
+            "its data lists peers with https: give the spec the TLS settings that the cluster had"
+                .to_owned(),
         )
     }
 
-    /// Returns the scheme that an etcd without a quorum has in its member list, if the listener still has the other scheme.
-    pub(in crate::agent) fn missed_scheme(&self, facts: &Facts, members: &[PeerMember]) -> Option<Scheme> {
-        let scheme = members.iter().find_map(|member| scheme_of_own_url(facts, &member.peer_urls))?;
+    /// Returns the scheme that an etcd without a quorum has in its member list, if the listener
+    /// still has the other scheme.
+    pub(in crate::agent) fn missed_scheme(
+        &self,
+        facts: &Facts,
+        members: &[PeerMember],
+    ) -> Option<Scheme> {
+        let scheme =
+            members.iter().find_map(|member| scheme_of_own_url(facts, &member.peer_urls))?;
         // The list of a running cluster is newer than this member's own.
         let is_current = scheme == self.wanted_peer_scheme || facts.live().is_none();
         let is_missed = scheme != facts.config.endpoints.peer_scheme;
@@ -159,15 +182,19 @@ mod tests {
             config: Some(facts.config.clone()),
             ..record(MembershipState::Running { id, cluster: CLUSTER })
         };
-        (facts.record, facts.cluster) = (RecordState::Record(Box::new(before)), Ok(live(Vec::new())));
+        (facts.record, facts.cluster) =
+            (RecordState::Record(Box::new(before)), Ok(live(Vec::new())));
         facts.config.set_peer_scheme(Scheme::Https);
 
         assert_eq!(last_known_scheme(&facts), None);
         facts.data = Data::Log { member: id, cluster: CLUSTER };
         assert_eq!(last_known_scheme(&facts), Some(Scheme::Http));
 
-        facts.cluster =
-            Ok(live(vec![voter(7, "main-0", &["http://a:1", "https://main-0.main-peer.shop.svc:2380"])]));
+        facts.cluster = Ok(live(vec![voter(
+            7,
+            "main-0",
+            &["http://a:1", "https://main-0.main-peer.shop.svc:2380"],
+        )]));
         assert_eq!(last_known_scheme(&facts), Some(Scheme::Https));
     }
 }

@@ -1,5 +1,5 @@
-//! Checks that etcd itself would do too late. Before a member is added, these checks compare the spec with the live cluster,
-//! and the cluster with what this pod can hold.
+//! Checks that etcd itself would do too late. Before a member is added, these checks compare the
+//! spec with the live cluster, and the cluster with what this pod can hold.
 
 use crate::etcd::MemberUrl;
 use crate::member::{Config, Source, WaitReason};
@@ -26,7 +26,8 @@ impl Room {
     }
 }
 
-/// The member that would be added, and the facts about the cluster that the member list doesn't show.
+/// The member that would be added, and the facts about the cluster that the member list doesn't
+/// show.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Candidate {
     /// `None` if the image's tag doesn't tell the release.
@@ -52,7 +53,8 @@ impl Candidate {
     }
 }
 
-/// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent waits until the list is empty.
+/// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent
+/// waits until the list is empty.
 pub(crate) fn obstacles(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
     obstacles_to_add(live).chain(misfits(live, candidate)).collect()
 }
@@ -63,7 +65,8 @@ pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Opti
     let live = facts.live()?;
     live.voters().find(|voter| voter.id == member)?;
 
-    let misfit = misfits(live, &Candidate::new(&facts.config, live, own, room)).into_iter().next()?;
+    let misfit =
+        misfits(live, &Candidate::new(&facts.config, live, own, room)).into_iter().next()?;
     let message = format!(
         "its volume counts as restored, and keeps its data until the member can join again: {}",
         misfit.message
@@ -86,8 +89,9 @@ fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
     }
 
     if candidate.finds_v2_keys {
-        let message = "the source has keys of the v2 API, which new members don't serve: move their clients to v3 (Patroni: the \
-                       section etcd3), delete the keys that ETCDCTL_API=2 etcdctl ls shows, and join with etcd 3.5";
+        let message = "the source has keys of the v2 API, which new members don't serve: move \
+                       their clients to v3 (Patroni: the section etcd3), delete the keys that \
+                       ETCDCTL_API=2 etcdctl ls shows, and join with etcd 3.5";
         all.push(Blocked::new(WaitReason::SourceMismatch, message));
     }
 
@@ -97,8 +101,11 @@ fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
 
 fn unusable_source_member(voter: &Member) -> Option<Blocked> {
     if voter.name.is_empty() {
-        let message =
-            format!("the source has {}: start it, or run etcdctl member remove {}", voter.title(), voter.id);
+        let message = format!(
+            "the source has {}: start it, or run etcdctl member remove {}",
+            voter.title(),
+            voter.id
+        );
         return Some(Blocked::new(WaitReason::SourceMismatch, message));
     }
 
@@ -112,7 +119,8 @@ fn unusable_source_member(voter: &Member) -> Option<Blocked> {
 
 /// Returns what is wrong with the spec's source or image.
 pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
-    // The wrong cluster comes first: if the user means another cluster, further findings about this cluster don't help.
+    // The wrong cluster comes first: if the user means another cluster, further findings about this
+    // cluster don't help.
     another_cluster(config, live)
         .or_else(|| check_image_not_too_new(config, live, own))
         .or_else(|| check_source_members(config, live))
@@ -124,8 +132,9 @@ pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option
     mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
 }
 
-/// Checks that the image isn't too new for the source cluster. The message asks the user to create the Etcd again,
-/// since the admission rules reject an image of an earlier minor, even if no member runs yet.
+/// Checks that the image isn't too new for the source cluster. The message asks the user to create
+/// the Etcd again, since the admission rules reject an image of an earlier minor, even if no member
+/// runs yet.
 fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if config.source.is_none() || own.fits(oldest) || own <= oldest {
@@ -134,15 +143,15 @@ fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option
 
     let Blocked { why, message } = mismatch_with_oldest(own, oldest);
     let message = format!(
-        "{message} in an Etcd that is created again, since no image goes back to an earlier minor; or update the source \
-         to {} first",
+        "{message} in an Etcd that is created again, since no image goes back to an earlier minor; \
+         or update the source to {} first",
         own.minor.previous()
     );
     Some(Blocked { why, message })
 }
 
-/// Returns why etcd of this release can't run together with the members of a cluster, or `None`. Members whose release
-/// isn't known are ignored.
+/// Returns why etcd of this release can't run together with the members of a cluster, or `None`.
+/// Members whose release isn't known are ignored.
 pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if !own.fits(oldest) {
@@ -175,9 +184,14 @@ pub fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
     Some(version_mismatch(own, &format!("the cluster has version {}", cluster.minor), cluster))
 }
 
-/// Returns why etcd of this release must not be started, or `None`. What counts is the release that ran on the volume
-/// before, and the cluster's version, if known. The other members' releases don't count, since this member may be the last to be updated.
-pub fn blocker_of_start(own: Release, before: Option<Release>, cluster: Option<Release>) -> Option<Blocked> {
+/// Returns why etcd of this release must not be started, or `None`. What counts is the release that
+/// ran on the volume before, and the cluster's version, if known. The other members' releases don't
+/// count, since this member may be the last to be updated.
+pub fn blocker_of_start(
+    own: Release,
+    before: Option<Release>,
+    cluster: Option<Release>,
+) -> Option<Blocked> {
     if let Some(blocked) = own_release(own) {
         return Some(blocked);
     }
@@ -201,8 +215,8 @@ pub fn own_release(own: Release) -> Option<Blocked> {
 
 fn losing_promotions(who: &str) -> Blocked {
     let message = format!(
-        "{who}: releases before 3.5.20 don't store promotions, and the cluster would not start with 3.6: update to \
-         3.5.26 or newer first"
+        "{who}: releases before 3.5.20 don't store promotions, and the cluster would not start \
+         with 3.6: update to 3.5.26 or newer first"
     );
     Blocked::new(WaitReason::Version, message)
 }
@@ -212,12 +226,15 @@ fn mismatch_with_oldest(own: Release, oldest: Release) -> Blocked {
 }
 
 fn version_mismatch(own: Release, other: &str, Release { minor, .. }: Release) -> Blocked {
-    let message =
-        format!("this image has etcd {own}, and {other}: use an image of {minor} or {}", minor.next());
+    let message = format!(
+        "this image has etcd {own}, and {other}: use an image of {minor} or {}",
+        minor.next()
+    );
     Blocked::new(WaitReason::Version, message)
 }
 
-/// Checks that the spec has every member of the source cluster. This must hold until the join is complete.
+/// Checks that the spec has every member of the source cluster. This must hold until the join is
+/// complete.
 fn check_source_members(config: &Config, live: &Live) -> Option<Blocked> {
     let source = config.source.as_ref()?;
     let mut others = live.members.iter().filter(|member| !is_sibling(config, member));
@@ -230,7 +247,9 @@ fn describe_member_mistake(source: &Source, member: &Member) -> Option<String> {
     let live = urls(&member.peer_urls);
     let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live));
     match (source.members.get(&member.name), by_url) {
-        (_, Some((_, listed))) if needs_alias(&member.name) => describe_url_mismatch(member, listed),
+        (_, Some((_, listed))) if needs_alias(&member.name) => {
+            describe_url_mismatch(member, listed)
+        }
         (Some(listed), _) => describe_url_mismatch(member, listed),
         (None, Some((name, _))) => {
             Some(format!("the spec calls {} by the name {name}: correct it", member.title()))
@@ -239,7 +258,8 @@ fn describe_member_mistake(source: &Source, member: &Member) -> Option<String> {
     }
 }
 
-/// Describes how the spec's URLs of a member differ from the live URLs. Live URLs that the spec leaves out may be private.
+/// Describes how the spec's URLs of a member differ from the live URLs. Live URLs that the spec
+/// leaves out may be private.
 fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
     let live = urls(&member.peer_urls);
     let unknown = listed.iter().find(|url| !live.contains(&MemberUrl::read(url)));
@@ -248,7 +268,9 @@ fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
             "the spec has {url} for {}, which it does not advertise: correct it",
             member.title()
         )),
-        None if listed.is_empty() => Some(format!("the spec has no peer URL of {}: add one", member.title())),
+        None if listed.is_empty() => {
+            Some(format!("the spec has no peer URL of {}: add one", member.title()))
+        }
         None => None,
     }
 }
@@ -256,19 +278,21 @@ fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
 /// etcd allocates the current and the next WAL file in advance.
 const WAL_BYTES: u64 = 2 * 64_000_000;
 
-/// Returns the free space that a join needs, in bytes: for the WAL, for the received snapshot, and for a defragmentation.
+/// Returns the free space that a join needs, in bytes: for the WAL, for the received snapshot, and
+/// for a defragmentation.
 pub(in crate::agent) const fn room_to_join(database: u64) -> u64 {
     database.saturating_mul(2).saturating_add(WAL_BYTES)
 }
 
-/// Checks the quota and the volume's free space. A member with too little of either raises an alarm for the whole
-/// cluster.
+/// Checks the quota and the volume's free space. A member with too little of either raises an alarm
+/// for the whole cluster.
 fn check_space(candidate: &Candidate) -> Option<Blocked> {
     let Room { database, free } = candidate.room;
     let quota = candidate.quota_bytes;
     if quota < database {
         let message = format!(
-            "the cluster's database has {database} bytes, and the quota here is {quota}: raise it in spec.etcd.quota"
+            "the cluster's database has {database} bytes, and the quota here is {quota}: raise it \
+             in spec.etcd.quota"
         );
         return Some(Blocked::new(WaitReason::Space, message));
     }
@@ -279,7 +303,8 @@ fn check_space(candidate: &Candidate) -> Option<Blocked> {
     }
 
     let message = format!(
-        "the volume has {free} free bytes, and a join needs {needed}: enlarge it with spec.storageCapacity"
+        "the volume has {free} free bytes, and a join needs {needed}: enlarge it with \
+         spec.storageCapacity"
     );
     Some(Blocked::new(WaitReason::Space, message))
 }
@@ -334,7 +359,11 @@ mod tests {
         );
 
         let moved = voter(2, "source-2", &["http://elsewhere:2380"]);
-        let two = SOURCE.iter().copied().chain([("source-2", "http://SOURCE-2:2380")]).collect::<Vec<_>>();
+        let two = SOURCE
+            .iter()
+            .copied()
+            .chain([("source-2", "http://SOURCE-2:2380")])
+            .collect::<Vec<_>>();
         let (two, moved) = (named(3, &two), live(vec![others(1), moved]));
         assert_eq!(
             rejected(&two, &moved, "3.6.16", ROOM, &["SOURCE-2", "elsewhere"]),
@@ -355,8 +384,15 @@ mod tests {
         let mut old = others(1);
         old.release = "3.4.45".parse().ok();
         let live = live(vec![others(2), old]);
-        let words = ["oldest member 3.4.45", "an image of 3.4 or 3.5 in an Etcd", "the source to 3.5 first"];
-        assert_eq!(rejected(&config(3, SOURCE), &live, "3.6.16", ROOM, &words), WaitReason::Version);
+        let words = [
+            "oldest member 3.4.45",
+            "an image of 3.4 or 3.5 in an Etcd",
+            "the source to 3.5 first",
+        ];
+        assert_eq!(
+            rejected(&config(3, SOURCE), &live, "3.6.16", ROOM, &words),
+            WaitReason::Version
+        );
 
         // An Etcd that has bootstrapped its own cluster isn't told to be created again.
         let own = blocker(&config(3, &[]), &live, "3.6.16".parse().unwrap(), ROOM).unwrap();
@@ -394,8 +430,11 @@ mod tests {
             ("3.5.33", Some("3.6.16"), None, Some("3.6.16 ran on this volume")),
             ("3.5.19", Some("3.5.19"), None, Some("3.5.26 or newer")),
         ] {
-            let blocked =
-                blocker_of_start(own.parse().unwrap(), before.and_then(release), cluster.and_then(release));
+            let blocked = blocker_of_start(
+                own.parse().unwrap(),
+                before.and_then(release),
+                cluster.and_then(release),
+            );
             let fits = match (&blocked, words) {
                 (None, None) => true,
                 (Some(blocked), Some(words)) => {
@@ -416,6 +455,9 @@ mod tests {
         let full = Room { database: 1 << 30, free: 1 << 30 };
         assert_eq!(rejected(&config, &live, "3.6.16", full, &["enlarge"]), WaitReason::Space);
         let without_wal = Room { database: 1 << 20, free: 100 << 20 };
-        assert_eq!(rejected(&config, &live, "3.6.16", without_wal, &["enlarge"]), WaitReason::Space);
+        assert_eq!(
+            rejected(&config, &live, "3.6.16", without_wal, &["enlarge"]),
+            WaitReason::Space
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! Decides whether a learner may be promoted. etcd's own check is too weak: etcd promotes a learner that has stopped for
-//! good, and a cluster of one voter then loses its quorum.
+//! Decides whether a learner may be promoted. etcd's own check is too weak: etcd promotes a learner
+//! that has stopped for good, and a cluster of one voter then loses its quorum.
 //!
 //! `supervise::learner` asks for this decision, and sends the request.
 
@@ -26,11 +26,13 @@ pub struct View<'a> {
     pub live: &'a Live,
     /// The learner's status, read after the leader's, so that writes in between don't count as lag.
     pub learner: &'a StatusResponse,
-    /// The leader's status or, if the leader's client URLs are private, the most advanced voter's. `None` if no voter answered.
+    /// The leader's status or, if the leader's client URLs are private, the most advanced voter's.
+    /// `None` if no voter answered.
     pub leader: Option<&'a StatusResponse>,
     /// Healthy voters that have no connection to the learner.
     pub unreached: Vec<String>,
-    /// The last rejected connection in the learner's container log, which explains why a voter has no connection.
+    /// The last rejected connection in the learner's container log, which explains why a voter has
+    /// no connection.
     pub rejected: Option<String>,
 }
 
@@ -63,14 +65,17 @@ impl PromotionCheck {
     }
 }
 
-/// Returns why the comparison with the source keeps a learner from voting. Raft's index doesn't show that keys are missing.
+/// Returns why the comparison with the source keeps a learner from voting. Raft's index doesn't
+/// show that keys are missing.
 pub(in crate::agent) fn blocker_of_data(
     comparison: Option<&Comparison>,
     percent: Option<u64>,
 ) -> Option<Blocked> {
     let Some(Comparison { verdict, message, .. }) = comparison else {
-        let message =
-            format!("has caught up, and its keys are being compared: {}%", percent.unwrap_or_default());
+        let message = format!(
+            "has caught up, and its keys are being compared: {}%",
+            percent.unwrap_or_default()
+        );
         return Some(Blocked::new(WaitReason::CatchingUp, message));
     };
 
@@ -79,9 +84,10 @@ pub(in crate::agent) fn blocker_of_data(
         Verdict::Different => {
             Some(Blocked::new(WaitReason::SourceMismatch, format!("{message}. {SEE_PAGE}")))
         }
-        Verdict::Undecided => {
-            Some(Blocked::new(WaitReason::CatchingUp, format!("its keys aren't compared yet: {message}")))
-        }
+        Verdict::Undecided => Some(Blocked::new(
+            WaitReason::CatchingUp,
+            format!("its keys aren't compared yet: {message}"),
+        )),
     }
 }
 
@@ -92,11 +98,15 @@ fn blocker(view: &View<'_>) -> Option<Blocked> {
 }
 
 fn check_listed(view: &View<'_>) -> Option<Blocked> {
-    let has_started = view.live.member(view.own).is_some_and(|own| own.learner && !own.name.is_empty());
+    let has_started =
+        view.live.member(view.own).is_some_and(|own| own.learner && !own.name.is_empty());
     if has_started {
         return None;
     }
-    Some(Blocked::new(WaitReason::CatchingUp, "the cluster's list doesn't show it as a started learner yet"))
+    Some(Blocked::new(
+        WaitReason::CatchingUp,
+        "the cluster's list doesn't show it as a started learner yet",
+    ))
 }
 
 fn check_same_leader(view: &View<'_>) -> Option<Blocked> {
@@ -110,7 +120,10 @@ fn check_same_leader(view: &View<'_>) -> Option<Blocked> {
     let has_same_leader = view.learner.leader != 0 && view.learner.leader == leader.leader;
     let has_same_term = view.learner.raft_term == leader.raft_term;
     if !has_same_leader || !has_same_term {
-        return Some(Blocked::new(WaitReason::CatchingUp, "it does not know the cluster's leader yet"));
+        return Some(Blocked::new(
+            WaitReason::CatchingUp,
+            "it does not know the cluster's leader yet",
+        ));
     }
 
     let errors = view.learner.errors.join(", ");
@@ -127,13 +140,15 @@ fn check_caught_up(view: &View<'_>) -> Option<Blocked> {
         return None;
     }
 
-    let message =
-        format!("it is {behind} entries behind the leader, and at most {ENTRIES_BEHIND_MAX} are let through");
+    let message = format!(
+        "it is {behind} entries behind the leader, and at most {ENTRIES_BEHIND_MAX} are let through"
+    );
     Some(Blocked::new(WaitReason::CatchingUp, message))
 }
 
-/// Checks that the promotion doesn't cost availability: the healthy voters must be a quorum of the cluster with one
-/// more voter. A single voter can't be such a quorum, so in that case the learner counts too.
+/// Checks that the promotion doesn't cost availability: the healthy voters must be a quorum of the
+/// cluster with one more voter. A single voter can't be such a quorum, so in that case the learner
+/// counts too.
 fn check_enough_voters(view: &View<'_>) -> Option<Blocked> {
     let voters: Vec<&Member> = view.live.voters().collect();
     let healthy = voters.iter().filter(|voter| voter.healthy_for.is_some()).count();
@@ -155,7 +170,8 @@ fn check_reached(view: &View<'_>) -> Option<Blocked> {
     not_reached(&view.unreached, view.rejected.as_deref())
 }
 
-/// Returns what is wrong if voters have no connection to the learner, or `None` if every voter is connected.
+/// Returns what is wrong if voters have no connection to the learner, or `None` if every voter is
+/// connected.
 pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Blocked> {
     if unreached.is_empty() {
         return None;
@@ -169,7 +185,8 @@ pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Block
         ));
     }
 
-    let message = format!("{missing}: check the network from there, and that this pod's name resolves there");
+    let message =
+        format!("{missing}: check the network from there, and that this pod's name resolves there");
     Some(Blocked::new(WaitReason::Unreachable, message))
 }
 
@@ -256,7 +273,8 @@ mod tests {
         );
 
         let by_certificate = |view: &mut View<'_>| {
-            (view.unreached, view.rejected) = (vec!["source-1".to_owned()], Some("x509".to_owned()));
+            (view.unreached, view.rejected) =
+                (vec!["source-1".to_owned()], Some("x509".to_owned()));
         };
         assert_eq!(rejected(&three, by_certificate), Some(WaitReason::Certificate));
 

@@ -1,6 +1,7 @@
-//! Checks whether this member and the voters of a cluster can connect to each other, as etcd itself will. Before this
-//! member is added, the agent connects to each voter's peer URLs with this member's peer certificate, and checks that
-//! the certificate is valid for this member's own host names.
+//! Checks whether this member and the voters of a cluster can connect to each other, as etcd itself
+//! will. Before this member is added, the agent connects to each voter's peer URLs with this
+//! member's peer certificate, and checks that the certificate is valid for this member's own host
+//! names.
 
 use futures_util::future::join_all;
 
@@ -19,15 +20,22 @@ use crate::etcd_client::{Fault, Kind};
 /// The answers at one voter's peer URLs.
 type Answers = Vec<Result<Peer, Fault>>;
 
-/// Returns why this member must not be added yet, or `None`: this member and a voter couldn't connect to each other.
-pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release) -> Option<Blocked> {
+/// Returns why this member must not be added yet, or `None`: this member and a voter couldn't
+/// connect to each other.
+pub async fn blocker(
+    mounted: &Mounted,
+    facts: &Facts,
+    live: &Live,
+    own: Release,
+) -> Option<Blocked> {
     if let Some(blocked) = check_own_certificate(mounted, facts) {
         return Some(blocked);
     }
 
     let voters: Vec<&Member> = live.voters().collect();
-    let asked =
-        voters.iter().map(|voter| join_all(voter.peer_urls.iter().map(|url| peer::ask(mounted, url))));
+    let asked = voters
+        .iter()
+        .map(|voter| join_all(voter.peer_urls.iter().map(|url| peer::ask(mounted, url))));
     let answers: Vec<Answers> = join_all(asked).await;
 
     for (voter, answers) in voters.iter().zip(&answers) {
@@ -40,14 +48,20 @@ pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release
     fits_cluster(cluster_version(peers, live.cluster)?, own)
 }
 
-/// Returns the version of a cluster from the members' peer ports, or `None` until the members have agreed on a version. Until
-/// every member has published its release, a cluster that was bootstrapped by 3.4 or later has the version 3.0.
-pub fn cluster_version<'a>(peers: impl Iterator<Item = &'a Peer>, cluster: ClusterId) -> Option<Release> {
-    let versions = peers.filter(|peer| peer.cluster == cluster).filter_map(|peer| peer.cluster_version);
+/// Returns the version of a cluster from the members' peer ports, or `None` until the members have
+/// agreed on a version. Until every member has published its release, a cluster that was
+/// bootstrapped by 3.4 or later has the version 3.0.
+pub fn cluster_version<'a>(
+    peers: impl Iterator<Item = &'a Peer>,
+    cluster: ClusterId,
+) -> Option<Release> {
+    let versions =
+        peers.filter(|peer| peer.cluster == cluster).filter_map(|peer| peer.cluster_version);
     versions.filter(|version| *version > Release::UNDECIDED).max()
 }
 
-/// Returns the version of this member's cluster, or `None` if no member reports a version. Asks the listed members or, without a member list, the members that the configuration names.
+/// Returns the version of this member's cluster, or `None` if no member reports a version. Asks the
+/// listed members or, without a member list, the members that the configuration names.
 pub async fn version_of(mounted: &Mounted, facts: &Facts, cluster: ClusterId) -> Option<Release> {
     let urls = match facts.live() {
         Some(live) => live.members.iter().flat_map(|member| member.peer_urls.clone()).collect(),
@@ -62,16 +76,18 @@ pub async fn peers(mounted: &Mounted, urls: &[String]) -> Vec<Peer> {
     answers.into_iter().flatten().collect()
 }
 
-/// Returns the peer URLs of the other members in a configuration, both of this Etcd and of the source cluster.
+/// Returns the peer URLs of the other members in a configuration, both of this Etcd and of the
+/// source cluster.
 pub fn configured(config: &Config, ordinal: u32) -> Vec<String> {
     let siblings = (0..config.replicas).filter(|other| *other != ordinal);
     let source = config.source.iter().flat_map(|source| source.members.values().flatten().cloned());
     siblings.flat_map(|other| config.peer_urls(other)).chain(source).collect()
 }
 
-/// Returns why etcd must not be started yet as a member that was just added, or `None`. etcd asks one peer for the
-/// member list, and takes the id that is listed with etcd's own URL. A peer that hasn't applied the change yet
-/// still shows the entry that was removed before. etcd would start with that id, which can never join again.
+/// Returns why etcd must not be started yet as a member that was just added, or `None`. etcd asks
+/// one peer for the member list, and takes the id that is listed with etcd's own URL. A peer that
+/// hasn't applied the change yet still shows the entry that was removed before. etcd would start
+/// with that id, which can never join again.
 pub async fn lags_behind_add(mounted: &Mounted, live: &Live, id: MemberId) -> Option<Blocked> {
     let others = live.members.iter().filter(|member| member.id != id);
     let urls: Vec<String> = others.flat_map(|member| member.peer_urls.clone()).collect();
@@ -79,37 +95,44 @@ pub async fn lags_behind_add(mounted: &Mounted, live: &Live, id: MemberId) -> Op
 
     let behind = answers.iter().find(|peer| peer.cluster == live.cluster && !peer.lists(id))?;
     let message = format!(
-        "member {id} was added, and the member at {} has not applied that yet: etcd is started once it has. If it stays \
-         behind, look why that member doesn't keep up",
+        "member {id} was added, and the member at {} has not applied that yet: etcd is started \
+         once it has. If it stays behind, look why that member doesn't keep up",
         behind.url
     );
     Some(Blocked::new(WaitReason::CatchingUp, message))
 }
 
-/// Checks this member's own certificate. With a certificate that peers reject, the member looks started, but no peer can connect.
+/// Checks this member's own certificate. With a certificate that peers reject, the member looks
+/// started, but no peer can connect.
 fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
     if facts.config.endpoints.peer_scheme == Scheme::Http || mounted.modes.peers.is_automatic {
         return None;
     }
 
-    let hosts: Vec<String> =
-        facts.config.peer_urls(facts.ordinal).iter().map(|url| MemberUrl::read(url).host()).collect();
+    let hosts: Vec<String> = facts
+        .config
+        .peer_urls(facts.ordinal)
+        .iter()
+        .map(|url| MemberUrl::read(url).host())
+        .collect();
     let fault = match mounted.read(&TlsFiles::PEER) {
-        Ok(files) => format!("other members would reject it: {}", files.rejected_as_server(&hosts)?),
+        Ok(files) => {
+            format!("other members would reject it: {}", files.rejected_as_server(&hosts)?)
+        }
         Err(error) => error.to_string(),
     };
 
     let message = format!(
-        "the peer certificate of {} can't be used: {fault} (it must be for servers and clients, for {}, and signed by an \
-         authority in peerUrlTls.tlsCASecretRef); nothing was added",
+        "the peer certificate of {} can't be used: {fault} (it must be for servers and clients, \
+         for {}, and signed by an authority in peerUrlTls.tlsCASecretRef); nothing was added",
         facts.name(),
         hosts.join(" or ")
     );
     Some(Blocked::new(WaitReason::Certificate, message))
 }
 
-/// Checks the answers of one voter. At least one URL must answer, since the others may be private. Other checks
-/// count the voters that are down.
+/// Checks the answers of one voter. At least one URL must answer, since the others may be private.
+/// Other checks count the voters that are down.
 fn check_voter_answers(
     voter: &Member,
     cluster: ClusterId,
@@ -118,8 +141,8 @@ fn check_voter_answers(
     let answered = answers.iter().flatten();
     if let Some(other) = answered.clone().find(|peer| peer.cluster != cluster) {
         let message = format!(
-            "{} is a peer URL of {}, and cluster {} answers there instead of {cluster}: look where it leads to; nothing \
-             was added",
+            "{} is a peer URL of {}, and cluster {} answers there instead of {cluster}: look where \
+             it leads to; nothing was added",
             other.url,
             voter.title(),
             other.cluster
@@ -131,7 +154,8 @@ fn check_voter_answers(
     }
 
     let faults: Vec<&Fault> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
-    let telling = faults.iter().find(|fault| fault.kind == Kind::Certificate).or_else(|| faults.first())?;
+    let telling =
+        faults.iter().find(|fault| fault.kind == Kind::Certificate).or_else(|| faults.first())?;
     if telling.kind != Kind::Certificate && voter.healthy_for.is_none() {
         return None;
     }
@@ -139,14 +163,17 @@ fn check_voter_answers(
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     let remedy = match telling.kind {
         Kind::Certificate => {
-            ". etcd also checks the caller's IP address: the peer certificate must have the address that this member sees, or a \
-             name that resolves to it there"
+            ". etcd also checks the caller's IP address: the peer certificate must have the \
+             address that this member sees, or a name that resolves to it there"
         }
         _ => " (does the name resolve in this pod, and do the network's rules let it through?)",
     };
 
-    let message =
-        format!("can't dial {} as a peer: {}{remedy}; nothing was added", voter.title(), messages.join("; "));
+    let message = format!(
+        "can't dial {} as a peer: {}{remedy}; nothing was added",
+        voter.title(),
+        messages.join("; ")
+    );
     Some(Blocked::new(telling.why(), message))
 }
 
@@ -157,7 +184,13 @@ mod tests {
 
     fn peer(cluster: ClusterId) -> Peer {
         let url = "http://source-1:2380".to_owned();
-        Peer { url, cluster, release: None, cluster_version: "3.5.0".parse().ok(), members: Vec::new() }
+        Peer {
+            url,
+            cluster,
+            release: None,
+            cluster_version: "3.5.0".parse().ok(),
+            members: Vec::new(),
+        }
     }
 
     fn refused() -> Result<Peer, Fault> {
@@ -170,7 +203,12 @@ mod tests {
     }
 
     #[track_caller]
-    fn assert_blocked(voter: &Member, answers: &[Result<Peer, Fault>], why: WaitReason, words: &[&str]) {
+    fn assert_blocked(
+        voter: &Member,
+        answers: &[Result<Peer, Fault>],
+        why: WaitReason,
+        words: &[&str],
+    ) {
         let blocked = check_voter_answers(voter, CLUSTER, answers).unwrap();
         assert_eq!(blocked.why, why, "{}", blocked.message);
         for word in words {

@@ -1,7 +1,8 @@
-//! The first start with a backup: this member recovers the backup alone, and the other members join afterwards.
+//! The first start with a backup: this member recovers the backup alone, and the other members join
+//! afterwards.
 //!
-//! The permit names the moment and the store. The agent recovers the backup next to the data directory, decides again, and
-//! only then uses the permit.
+//! The permit names the moment and the store. The agent recovers the backup next to the data
+//! directory, decides again, and only then uses the permit.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -36,8 +37,8 @@ pub(super) enum Recovery {
 }
 
 impl Agent {
-    /// Recovers a backup in the volume, next to the data directory.
-    /// The recovery doesn't use up the permit, so that the controller can still grant another permit.
+    /// Recovers a backup in the volume, next to the data directory. The recovery doesn't use up the
+    /// permit, so that the controller can still grant another permit.
     pub(super) async fn recover(
         &mut self,
         facts: &Facts,
@@ -70,13 +71,15 @@ impl Agent {
         };
 
         match done {
-            // Only a complete directory gets this name. Much may have changed meanwhile, so the agent observes and decides again before using the permit.
+            // Only a complete directory gets this name. Much may have changed meanwhile, so the
+            // agent observes and decides again before using the permit.
             Ok(directory) => {
                 std::fs::rename(directory, &recovered)?;
                 Ok(Recovery::NotYet(Next::Now))
             }
             Err(fault) => {
-                let message = format!("can't recover {} from {}: {fault}", request.moment, request.store);
+                let message =
+                    format!("can't recover {} from {}: {fault}", request.moment, request.store);
                 Ok(Recovery::NotYet(Next::Pause(
                     Blocked::new(WaitReason::RestoreFailed, message),
                     RETRY_AFTER,
@@ -107,7 +110,8 @@ async fn recover_in(
     Ok(directory)
 }
 
-/// Recovers the database of a backup in an empty directory. Also returns a description of the recovered state, for a person.
+/// Recovers the database of a backup in an empty directory. Also returns a description of the
+/// recovered state, for a person.
 pub(in crate::agent) async fn recover_backup(
     scratch: &Path,
     request: &RestoreRequest,

@@ -1,12 +1,14 @@
-//! Detects joins that have failed: the member makes no progress any more, or voters can't connect to the member. The duration
-//! of a join shows nothing: a large database over a slow line may take an hour.
+//! Detects joins that have failed: the member makes no progress any more, or voters can't connect
+//! to the member. The duration of a join shows nothing: a large database over a slow line may take
+//! an hour.
 
 use std::time::{Duration, Instant};
 
 /// The state of a joining member at one observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// The member waits for a reason outside of its control, so the wait says nothing about the join.
+    /// The member waits for a reason outside of its control, so the wait says nothing about the
+    /// join.
     Excused,
     /// The member has not caught up. While the member makes progress, one of these numbers rises.
     Behind {
@@ -36,7 +38,9 @@ impl Stall {
     pub fn has_failed(&mut self, stage: Stage, now: Instant) -> bool {
         match self.since {
             _ if stage == Stage::Excused => self.since = None,
-            Some((before, since)) if before == stage => return now.duration_since(since) >= self.patience,
+            Some((before, since)) if before == stage => {
+                return now.duration_since(since) >= self.patience;
+            }
             _ => self.since = Some((stage, now)),
         }
         false
@@ -53,10 +57,12 @@ mod tests {
         Stage::Behind { received: 7, applied }
     }
 
-    /// Observes these stages, half the patience apart. Returns whether the join has failed at the last one.
+    /// Observes these stages, half the patience apart. Returns whether the join has failed at the
+    /// last one.
     fn fails_after(stages: &[Stage]) -> bool {
         let (mut stall, start) = (Stall::new(PATIENCE), Instant::now());
-        let steps = (0..).zip(stages).map(|(number, stage)| (start + PATIENCE / 2 * number, *stage));
+        let steps =
+            (0..).zip(stages).map(|(number, stage)| (start + PATIENCE / 2 * number, *stage));
         steps.map(|(now, stage)| stall.has_failed(stage, now)).last().unwrap()
     }
 
@@ -70,7 +76,8 @@ mod tests {
     fn join_with_progress_never_fails() {
         let moving: Vec<Stage> = (0..100).map(behind).collect();
         assert!(!fails_after(&moving));
-        let receives: Vec<Stage> = (0..100).map(|received| Stage::Behind { received, applied: 0 }).collect();
+        let receives: Vec<Stage> =
+            (0..100).map(|received| Stage::Behind { received, applied: 0 }).collect();
         assert!(!fails_after(&receives));
     }
 

@@ -23,7 +23,8 @@ use crate::telemetry;
 /// Timeout for `etcd --version`.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Whether etcd inherits an environment variable of the agent. etcd must get neither `ETCD_*` settings nor proxies, through which etcd would connect to the peers.
+/// Whether etcd inherits an environment variable of the agent. etcd must get neither `ETCD_*`
+/// settings nor proxies, through which etcd would connect to the peers.
 fn is_inherited(name: &str) -> bool {
     let lower = name.to_ascii_lowercase();
     !lower.starts_with("etcd_")
@@ -43,8 +44,8 @@ pub struct Binary {
 pub enum NoBinary {
     /// There is no etcd in `PATH`.
     #[error(
-        "the image has no etcd in its PATH ({0}): etcd-druid's images hold etcd-wrapper instead; give an etcd image with \
-         spec.etcd.image or --etcd-image"
+        "the image has no etcd in its PATH ({0}): etcd-druid's images hold etcd-wrapper instead; \
+         give an etcd image with spec.etcd.image or --etcd-image"
     )]
     Missing(String),
     /// The binary can't be run, or doesn't print a release.
@@ -60,12 +61,14 @@ pub enum NoBinary {
 impl Binary {
     /// Finds etcd in `PATH`, and asks the binary for its release.
     pub async fn find(search: &std::ffi::OsStr) -> Result<Self, NoBinary> {
-        let found =
-            std::env::split_paths(search).map(|directory| directory.join("etcd")).find(|path| path.is_file());
+        let found = std::env::split_paths(search)
+            .map(|directory| directory.join("etcd"))
+            .find(|path| path.is_file());
         let path = found.ok_or_else(|| NoBinary::Missing(search.to_string_lossy().into_owned()))?;
 
         let asked =
-            timeout(VERSION_TIMEOUT, command(&path).arg("--version").stdin(Stdio::null()).output()).await;
+            timeout(VERSION_TIMEOUT, command(&path).arg("--version").stdin(Stdio::null()).output())
+                .await;
         let output = match asked {
             Ok(Ok(output)) => String::from_utf8_lossy(&output.stdout).into_owned(),
             Ok(Err(error)) => return Err(NoBinary::Mute { path, said: error.to_string() }),
@@ -123,13 +126,24 @@ impl Child {
         let lines = Arc::new(Mutex::new(Lines::default()));
         let closed = CancellationToken::new();
         let readers = [
-            forward_output(process.stdout.take(), Arc::clone(&lines), hidden_levels, closed.clone()),
-            forward_output(process.stderr.take(), Arc::clone(&lines), hidden_levels, closed.clone()),
+            forward_output(
+                process.stdout.take(),
+                Arc::clone(&lines),
+                hidden_levels,
+                closed.clone(),
+            ),
+            forward_output(
+                process.stderr.take(),
+                Arc::clone(&lines),
+                hidden_levels,
+                closed.clone(),
+            ),
         ];
         Ok(Self { process, lines, readers, closed })
     }
 
-    /// Waits until etcd's output is closed, which happens at etcd's exit. Unlike [`Self::ended`], this doesn't borrow the child.
+    /// Waits until etcd's output is closed, which happens at etcd's exit. Unlike [`Self::ended`],
+    /// this doesn't borrow the child.
     pub(in crate::agent) fn output_closed(&self) -> WaitForCancellationFutureOwned {
         self.closed.clone().cancelled_owned()
     }
@@ -147,19 +161,24 @@ impl Child {
     /// Names the given members that have no connection to this member.
     pub fn unreached<'a>(&self, members: impl Iterator<Item = &'a Member>) -> Vec<String> {
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        members.filter(|member| !lines.streams.is_reached_by(member.id)).map(Member::title).collect()
+        members
+            .filter(|member| !lines.streams.is_reached_by(member.id))
+            .map(Member::title)
+            .collect()
     }
 
     pub(crate) fn is_reached_by(&self, member: crate::member::MemberId) -> bool {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).streams.is_reached_by(member)
     }
 
-    /// Returns the last message about a peer connection that was rejected by this member or by the peer.
+    /// Returns the last message about a peer connection that was rejected by this member or by the
+    /// peer.
     pub fn rejected(&self) -> Option<String> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).rejected()
     }
 
-    /// Returns what to add to a message about a missing quorum if packets to a peer are lost, and otherwise an empty text.
+    /// Returns what to add to a message about a missing quorum if packets to a peer are lost, and
+    /// otherwise an empty text.
     pub(in crate::agent) fn network_hint(&self) -> &'static str {
         if self.lines.lock().unwrap_or_else(PoisonError::into_inner).has_peer_timeouts() {
             "; connections to a peer time out: check its node, and the network"
@@ -177,7 +196,8 @@ impl Child {
     pub async fn ended(&mut self) -> Ended {
         let status = self.process.wait().await;
         for reader in self.readers.iter_mut().filter(|reader| !reader.is_finished()) {
-            // This reads the rest of etcd's output, unless a process that etcd left behind keeps the pipe open.
+            // This reads the rest of etcd's output, unless a process that etcd left behind keeps
+            // the pipe open.
             let _ = timeout(Duration::from_secs(1), reader).await;
         }
         self.describe(status)
@@ -186,8 +206,9 @@ impl Child {
     fn describe(&self, status: io::Result<ExitStatus>) -> Ended {
         if status.as_ref().is_ok_and(|status| status.signal() == Some(Signal::KILL.as_raw())) {
             // etcd's last output has nothing to do with a kill.
-            let message = "etcd was killed (signal 9), which is mostly a lack of memory: look at the pod's last state and \
-                           events, and raise spec.etcd.resources.limits.memory";
+            let message = "etcd was killed (signal 9), which is mostly a lack of memory: look at \
+                           the pod's last state and events, and raise \
+                           spec.etcd.resources.limits.memory";
             return Ended { why: WaitReason::EtcdCrashLooping, message: message.to_owned() };
         }
 
@@ -297,9 +318,9 @@ impl LevelFilter<'_> {
 mod tests {
     use super::*;
 
-    /// Creates a directory with this script as its `etcd`. Another process writes the file: a child that another thread
-    /// starts meanwhile would inherit this process's descriptor for a moment, and a file that is open for writing can't
-    /// be executed.
+    /// Creates a directory with this script as its `etcd`. Another process writes the file: a child
+    /// that another thread starts meanwhile would inherit this process's descriptor for a moment,
+    /// and a file that is open for writing can't be executed.
     fn script(text: &str) -> (tempfile::TempDir, PathBuf) {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("etcd");
@@ -329,8 +350,9 @@ mod tests {
 
     #[tokio::test]
     async fn exit_is_explained_by_its_output() {
-        let (directory, _) =
-            script(&format!("{VERSION_LINE}\necho 'panic: tocommit(8) is out of range' >&2\nexit 2"));
+        let (directory, _) = script(&format!(
+            "{VERSION_LINE}\necho 'panic: tocommit(8) is out of range' >&2\nexit 2"
+        ));
         let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
         let ended = Child::start(&binary, Path::new("/none")).unwrap().ended().await;
         assert_eq!(ended.why, WaitReason::DataLost);
@@ -340,7 +362,8 @@ mod tests {
 
     #[tokio::test]
     async fn kill_is_not_explained_by_its_output() {
-        let (directory, _) = script(&format!("{VERSION_LINE}\necho 'crc mismatch' >&2\nkill -9 $$"));
+        let (directory, _) =
+            script(&format!("{VERSION_LINE}\necho 'crc mismatch' >&2\nkill -9 $$"));
         let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
         let ended = Child::start(&binary, Path::new("/none")).unwrap().ended().await;
         assert_eq!(ended.why, WaitReason::EtcdCrashLooping);
@@ -351,7 +374,8 @@ mod tests {
     #[tokio::test]
     async fn stop_kills_a_process_that_ignores_sigterm() {
         for trap in ["", "trap '' TERM"] {
-            let (directory, _) = script(&format!("{VERSION_LINE}\n{trap}\nwhile :; do sleep 0.05; done"));
+            let (directory, _) =
+                script(&format!("{VERSION_LINE}\n{trap}\nwhile :; do sleep 0.05; done"));
             let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
             let mut child = Child::start(&binary, Path::new("/none")).unwrap();
             child.stop(Duration::from_millis(300)).await.unwrap();

@@ -1,4 +1,5 @@
-//! The last lines of etcd's container log, and which line explains etcd's exit. The very last line seldom does.
+//! The last lines of etcd's container log, and which line explains etcd's exit. The very last line
+//! seldom does.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -22,7 +23,8 @@ pub struct Lines {
     pub streams: Streams,
     whole: VecDeque<String>,
     part: Vec<u8>,
-    /// The first line about a crash, or about the member's removal. More lines than are kept may follow.
+    /// The first line about a crash, or about the member's removal. More lines than are kept may
+    /// follow.
     crash: Option<String>,
     /// When a connection to a peer has last timed out.
     peer_timeout: Option<Instant>,
@@ -33,8 +35,8 @@ const REMOVED_WORDS: &str = "permanently removed from the cluster";
 // Remedies that several lines share.
 const IMAGE_REMEDY: &str = "use an image of the cluster's minor, or one above";
 const HOST_NAMES_REMEDY: &str = "put the member's host names into its peer certificate";
-const V2_REMEDY: &str =
-    "the cluster once had keys of the v2 API, which etcd 3.6 rejects: join or run it with an image of 3.5";
+const V2_REMEDY: &str = "the cluster once had keys of the v2 API, which etcd 3.6 rejects: join or \
+                         run it with an image of 3.5";
 const MEMBERSHIP_REMEDY: &str = "the membership changed in between; tried again";
 
 /// What lines of etcd 3.4 to 3.7 mean. The most telling lines come first.
@@ -43,13 +45,13 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
     ("incompatible with current running cluster", WaitReason::Version, IMAGE_REMEDY),
     ("is not compatible; too high", WaitReason::Version, IMAGE_REMEDY),
     ("invalid downgrade", WaitReason::Version, IMAGE_REMEDY),
-    // etcd 3.7 can't read entries of the v2 API any more, in which 3.5 stores its members' attributes (tried with
-    // 3.7.3).
+    // etcd 3.7 can't read entries of the v2 API any more, in which 3.5 stores its members'
+    // attributes (tried with 3.7.3).
     (
         "unmarshal should never fail",
         WaitReason::Version,
-        "the log still contains entries of etcd 3.5, which 3.7 can't read: run 3.6 until it has taken about 10000 \
-         writes",
+        "the log still contains entries of etcd 3.5, which 3.7 can't read: run 3.6 until it has \
+         taken about 10000 writes",
     ),
     ("disallowed v2 WAL", WaitReason::Version, V2_REMEDY),
     ("illegal v2store content", WaitReason::Version, V2_REMEDY),
@@ -65,13 +67,21 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
     ),
     ("expired certificate", WaitReason::Certificate, "renew the certificate"),
     ("certificate has expired", WaitReason::Certificate, "renew the certificate"),
-    ("bad certificate", WaitReason::Certificate, "the other side rejects the peer certificate: see its log"),
+    (
+        "bad certificate",
+        WaitReason::Certificate,
+        "the other side rejects the peer certificate: see its log",
+    ),
     (
         "first record does not look like a TLS handshake",
         WaitReason::Certificate,
         "one side has TLS, the other has not",
     ),
-    ("cluster ID mismatch", WaitReason::ForeignData, "two clusters meet: look where the peer URLs lead to"),
+    (
+        "cluster ID mismatch",
+        WaitReason::ForeignData,
+        "two clusters meet: look where the peer URLs lead to",
+    ),
     (
         "has already been bootstrapped",
         WaitReason::DataLost,
@@ -84,7 +94,11 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
     ("member count is unequal", WaitReason::SourceMismatch, MEMBERSHIP_REMEDY),
     ("no match found for existing member", WaitReason::SourceMismatch, MEMBERSHIP_REMEDY),
     ("address already in use", WaitReason::Configuration, "another process listens on that port"),
-    ("couldn't find local name", WaitReason::Configuration, "the bootstrap permit does not name this member"),
+    (
+        "couldn't find local name",
+        WaitReason::Configuration,
+        "the bootstrap permit does not name this member",
+    ),
     ("failed to verify flags", WaitReason::Configuration, "correct the setting that is named"),
     ("no such file or directory", WaitReason::Configuration, "is the Secret there, with this key?"),
     ("permission denied", WaitReason::Configuration, "let the pod's user write the volume"),
@@ -106,7 +120,10 @@ impl Lines {
     fn end_line(&mut self) {
         let line = String::from_utf8_lossy(&std::mem::take(&mut self.part)).into_owned();
         self.streams.line(&line);
-        if line.starts_with("panic: ") || line.starts_with("fatal error: ") || line.contains(REMOVED_WORDS) {
+        if line.starts_with("panic: ")
+            || line.starts_with("fatal error: ")
+            || line.contains(REMOVED_WORDS)
+        {
             self.crash.get_or_insert_with(|| line.clone());
         }
         if line.contains("i/o timeout") && line.contains("remote-peer-id") {
@@ -119,7 +136,8 @@ impl Lines {
         }
     }
 
-    /// Returns why etcd exited, if the output shows a cause: the reason, and etcd's message with the remedy.
+    /// Returns why etcd exited, if the output shows a cause: the reason, and etcd's message with
+    /// the remedy.
     pub fn reason(&self) -> Option<(WaitReason, String)> {
         for (needle, why, remedy) in MEANINGS {
             if let Some(line) = self.whole.iter().rev().find(|line| line.contains(needle)) {
@@ -141,7 +159,8 @@ impl Lines {
 
     /// Returns the last host name that etcd couldn't resolve.
     pub(crate) fn unresolved(&self) -> Option<String> {
-        let (_, rest) = self.whole.iter().rev().find_map(|line| line.split_once("dial tcp: lookup "))?;
+        let (_, rest) =
+            self.whole.iter().rev().find_map(|line| line.split_once("dial tcp: lookup "))?;
         rest.split([' ', ':']).next().map(str::to_owned)
     }
 
@@ -160,7 +179,11 @@ impl Lines {
 
     /// Returns the last line that isn't empty.
     pub fn last(&self) -> Option<String> {
-        self.whole.iter().rev().find(|line| !line.trim().is_empty()).map(|line| summarize_line(line))
+        self.whole
+            .iter()
+            .rev()
+            .find(|line| !line.trim().is_empty())
+            .map(|line| summarize_line(line))
     }
 }
 
@@ -211,8 +234,8 @@ mod tests {
 
     #[test]
     fn panic_is_found_above_its_stack_trace() {
-        let panic =
-            "panic: unmarshal should never fail (proto: cannot parse invalid wire-format data) [recovered]\n";
+        let panic = "panic: unmarshal should never fail (proto: cannot parse invalid wire-format \
+                     data) [recovered]\n";
         let trace = "go.etcd.io/etcd/pkg/v3/schedule.(*fifo).run(0xc000)\n".repeat(40);
         let (why, message) = lines(&format!("{panic}{trace}")).reason().unwrap();
         assert_eq!(why, WaitReason::Version);

@@ -1,4 +1,5 @@
-//! Reaps orphaned processes. Orphans become children of a container's first process, which must collect their exit status.
+//! Reaps orphaned processes. Orphans become children of a container's first process, which must
+//! collect their exit status.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,11 +8,12 @@ use std::time::Duration;
 use rustix::process::{Pid, WaitOptions, waitpid};
 use tokio::time::interval;
 
-/// Time between two checks. A zombie that is still there at the second check is an orphan: the agent collects etcd's
-/// own exit status at once.
+/// Time between two checks. A zombie that is still there at the second check is an orphan: the
+/// agent collects etcd's own exit status at once.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Reaps orphaned processes as long as the agent runs. There are none unless the agent is the first process.
+/// Reaps orphaned processes as long as the agent runs. There are none unless the agent is the first
+/// process.
 pub async fn run() {
     let mut ticks = interval(POLL_INTERVAL);
     let mut seen = BTreeSet::new();
@@ -46,7 +48,8 @@ fn is_zombie_of(id: i32, parent: u32) -> bool {
     let Ok(text) = fs::read_to_string(format!("/proc/{id}/stat")) else { return false };
     // The process's name in brackets may contain anything.
     let mut fields = text.rsplit(')').next().unwrap_or_default().split_whitespace();
-    fields.next() == Some("Z") && fields.next().and_then(|parent| parent.parse().ok()) == Some(parent)
+    fields.next() == Some("Z")
+        && fields.next().and_then(|parent| parent.parse().ok()) == Some(parent)
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Creates etcd's configuration file from the member's configuration, with the keys that the binary knows.
+//! Creates etcd's configuration file from the member's configuration, with the keys that the binary
+//! knows.
 
 use std::path::Path;
 
@@ -70,7 +71,8 @@ impl Settings<'_> {
         let mut file = Map::new();
         let mut set = |key: &str, value: Value| file.insert(key.to_owned(), value);
         let Config { endpoints, etcd, .. } = self.config;
-        let listen = |scheme: Scheme, port: u16| format!("{}://{}:{port}", scheme.name(), self.listen);
+        let listen =
+            |scheme: Scheme, port: u16| format!("{}://{}:{port}", scheme.name(), self.listen);
 
         set("name", json!(self.config.member(self.ordinal)));
         set("data-dir", json!(self.data));
@@ -89,7 +91,8 @@ impl Settings<'_> {
         set("backend-bbolt-freelist-type", json!(etcd.freelist_type));
 
         let (state, initial_cluster) = match self.begin {
-            // etcd requires the member's own name in the value, even if there is a WAL and the value is ignored.
+            // etcd requires the member's own name in the value, even if there is a WAL and the
+            // value is ignored.
             StartMode::Again => ("existing", self.config.initial_cluster()),
             StartMode::New { initial_cluster, .. } => ("new", initial_cluster.clone()),
             StartMode::Existing { initial_cluster } => ("existing", initial_cluster.clone()),
@@ -111,7 +114,8 @@ impl Settings<'_> {
         Ok(Value::Object(file))
     }
 
-    /// Like [`Self::file`], with the settings that a pod has beyond the configuration. With `closed_to`, the client port listens only on that address.
+    /// Like [`Self::file`], with the settings that a pod has beyond the configuration. With
+    /// `closed_to`, the client port listens only on that address.
     pub(in crate::agent) fn file_for(
         &self,
         mounted: &Mounted,
@@ -131,7 +135,10 @@ impl Settings<'_> {
         if modes.clients.is_plain {
             for key in ["listen-client-urls", "advertise-client-urls"] {
                 let url = file.get(key).and_then(Value::as_str).unwrap_or_default();
-                file.insert(key.to_owned(), format!("{url},{}", Scheme::Http.applied_to(url)).into());
+                file.insert(
+                    key.to_owned(),
+                    format!("{url},{}", Scheme::Http.applied_to(url)).into(),
+                );
             }
         }
 
@@ -149,16 +156,22 @@ impl Settings<'_> {
             file.insert("peer-transport-security".to_owned(), peers);
         }
 
-        // A member needs a quorum to switch back to plain HTTP, and peers that reject each other's addresses have no quorum.
+        // A member needs a quorum to switch back to plain HTTP, and peers that reject each other's
+        // addresses have no quorum.
         if modes.peers.is_plain
             && !modes.peers.is_automatic
             && self.config.endpoints.peer_scheme == Scheme::Https
         {
             if self.release.minor.can_skip_client_san_verification() {
-                let skip = Map::from_iter([("skip-client-san-verification".to_owned(), json!(true))]);
-                file.insert("peer-transport-security".to_owned(), transport_security(peer_paths, skip));
+                let skip =
+                    Map::from_iter([("skip-client-san-verification".to_owned(), json!(true))]);
+                file.insert(
+                    "peer-transport-security".to_owned(),
+                    transport_security(peer_paths, skip),
+                );
             } else {
-                // 3.5 has no key for this setting, but unmarshals the file into its internal structure.
+                // 3.5 has no key for this setting, but unmarshals the file into its internal
+                // structure.
                 file.insert("PeerTLSInfo".to_owned(), json!({"SkipClientSANVerify": true}));
             }
         }
@@ -183,7 +196,8 @@ impl Settings<'_> {
     }
 }
 
-/// Returns the log levels that the further settings hide. etcd still writes these lines, since they tell the agent which peers have connected.
+/// Returns the log levels that the further settings hide. etcd still writes these lines, since they
+/// tell the agent which peers have connected.
 pub(in crate::agent) fn hidden_levels(further: &settings::Settings) -> &'static [&'static str] {
     match further.get(LOG_LEVEL).and_then(Value::as_str) {
         Some("warn") => &["info"],
@@ -192,7 +206,8 @@ pub(in crate::agent) fn hidden_levels(further: &settings::Settings) -> &'static 
     }
 }
 
-/// Adds the entries of the further settings to the configuration file. A log level that hides lines is left out.
+/// Adds the entries of the further settings to the configuration file. A log level that hides lines
+/// is left out.
 pub(in crate::agent) fn with_further(
     mut file: Value,
     further: &settings::Settings,
@@ -214,9 +229,9 @@ fn transport_security(paths: &Paths, mut section: Map<String, Value>) -> Value {
     Value::Object(section)
 }
 
-/// Returns `initial-cluster` for a joining member: every URL of every member in the live list, verbatim, since etcd
-/// exits on anything else. etcd doesn't check the names of other members, but would treat two members with the same
-/// name as one, and parses the list as a URL's query.
+/// Returns `initial-cluster` for a joining member: every URL of every member in the live list,
+/// verbatim, since etcd exits on anything else. etcd doesn't check the names of other members, but
+/// would treat two members with the same name as one, and parses the list as a URL's query.
 pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
     let (id, name) = own;
     let mut taken = std::collections::BTreeSet::from([name.to_owned()]);
@@ -241,7 +256,11 @@ mod tests {
     use crate::agent::testing::{config, others, voter};
     use crate::member::TlsFiles;
 
-    fn file(config: &Config, (minor, patch): (u64, u64), begin: &StartMode) -> Result<Value, Unknown> {
+    fn file(
+        config: &Config,
+        (minor, patch): (u64, u64),
+        begin: &StartMode,
+    ) -> Result<Value, Unknown> {
         let mounted = Mounted::below(Path::new("/"));
         let (client, peer) = (mounted.paths(&TlsFiles::CLIENT), mounted.paths(&TlsFiles::PEER));
         let settings = Settings {
@@ -258,8 +277,10 @@ mod tests {
 
     #[test]
     fn new_cluster_has_the_permits_token_and_members() {
-        let begin =
-            StartMode::New { token: "uid-1/1".to_owned(), initial_cluster: "a=http://a:2380".to_owned() };
+        let begin = StartMode::New {
+            token: "uid-1/1".to_owned(),
+            initial_cluster: "a=http://a:2380".to_owned(),
+        };
         let file = file(&config(3, &[]), (6, 16), &begin).unwrap();
         assert_eq!(file["initial-cluster-state"], "new");
         assert_eq!(file["initial-cluster-token"], "uid-1/1");
@@ -272,8 +293,10 @@ mod tests {
 
     #[test]
     fn existing_member_never_bootstraps() {
-        for begin in [StartMode::Again, StartMode::Existing { initial_cluster: "a=http://a:2380".to_owned() }]
-        {
+        for begin in [
+            StartMode::Again,
+            StartMode::Existing { initial_cluster: "a=http://a:2380".to_owned() },
+        ] {
             let file = file(&config(3, &[]), (6, 16), &begin).unwrap();
             assert_eq!(file["initial-cluster-state"], "existing");
             assert!(file.get("initial-cluster-token").is_none());

@@ -1,6 +1,7 @@
-//! Detects which members can reach this member, from etcd's container log. Each member opens connections to the peers that it receives messages from, and the log names the peer by member id. Such a connection proves that the peer can
-//! reach this member, which etcd itself never checks. This works behind address translation too, where an IP address
-//! would prove nothing.
+//! Detects which members can reach this member, from etcd's container log. Each member opens
+//! connections to the peers that it receives messages from, and the log names the peer by member
+//! id. Such a connection proves that the peer can reach this member, which etcd itself never
+//! checks. This works behind address translation too, where an IP address would prove nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 

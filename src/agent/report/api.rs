@@ -1,4 +1,5 @@
-//! Reads what the controller has written for this agent, and writes the agent's report. The agent accesses objects by name only.
+//! Reads what the controller has written for this agent, and writes the agent's report. The agent
+//! accesses objects by name only.
 
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret};
 use kube::api::{Api, ObjectMeta, Patch, PatchParams};
@@ -11,9 +12,10 @@ use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
 use crate::member::users::Users;
 use crate::member::{
-    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord, Config,
-    DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST,
-    RemovalRequest, Report, SeenStarts, Starts, TASK_REQUEST, TooLong, WaitReason, format,
+    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord,
+    Config, DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef,
+    REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts, TASK_REQUEST, TooLong, WaitReason,
+    format,
 };
 
 use crate::agent::decide::Blocked;
@@ -156,10 +158,14 @@ impl ApiServer {
     /// Reads the wanted users, if the controller has listed any.
     pub(crate) async fn users(&self) -> Result<Option<Users>, ApiFault> {
         let (name, map) = self.config_map().await?;
-        let users = map.data.as_ref().and_then(|data| data.get(Users::KEY)).map(|text| format::decode(text));
-        users
-            .transpose()
-            .map_err(|fault| unusable_content("configmap", &name, format!("{}: {fault}", Users::KEY)))
+        let users = map
+            .data
+            .as_ref()
+            .and_then(|data| data.get(Users::KEY))
+            .map(|text| format::decode(text));
+        users.transpose().map_err(|fault| {
+            unusable_content("configmap", &name, format!("{}: {fault}", Users::KEY))
+        })
     }
 
     /// Reads the drain time, if the controller has set one and the API server answers.
@@ -168,14 +174,18 @@ impl ApiServer {
         map.data?.get(DRAIN_KEY)?.parse().ok()
     }
 
-    /// Reads the UID of this pod's PVC. Returns `None` if the PVC is gone, or the controller hasn't granted access.
+    /// Reads the UID of this pod's PVC. Returns `None` if the PVC is gone, or the controller hasn't
+    /// granted access.
     pub(crate) async fn claim_uid(&self) -> Result<Option<String>, ApiFault> {
         let (_, map) = self.config_map().await?;
         let data = map.data.unwrap_or_default();
         let Some(template) = data.get(CLAIM_TEMPLATE_KEY) else { return Ok(None) };
 
         let name = format!("{template}-{}", self.identity.pod);
-        match self.target("get", "persistentvolumeclaims", &name).call(self.claims.get_metadata(&name)).await
+        match self
+            .target("get", "persistentvolumeclaims", &name)
+            .call(self.claims.get_metadata(&name))
+            .await
         {
             Ok(claim) => Ok(claim.metadata.uid),
             Err(error) if error.is_not_found() || error.is_forbidden() => Ok(None),
@@ -195,12 +205,15 @@ impl ApiServer {
         let name = &self.identity.pod;
         let status = self.target("get", "pods", name).call(self.pods.get(name)).await?.status;
         let conditions = status.and_then(|status| status.conditions).unwrap_or_default();
-        Ok(conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True"))
+        Ok(conditions
+            .iter()
+            .any(|condition| condition.type_ == "Ready" && condition.status == "True"))
     }
 
     /// Reads when a pod was created. Returns `None` if the pod is being deleted, or can't be read.
     pub(crate) async fn created(&self, pod: &str) -> Option<jiff::Timestamp> {
-        let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await.ok()?.metadata;
+        let metadata =
+            self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await.ok()?.metadata;
         if metadata.deletion_timestamp.is_some() {
             return None;
         }
@@ -212,8 +225,10 @@ impl ApiServer {
         &self,
         place: &PasswordRef,
     ) -> Result<Zeroizing<String>, PasswordError> {
-        let secret =
-            self.target("get", "secrets", &place.secret).call(self.secrets.get(&place.secret)).await?;
+        let secret = self
+            .target("get", "secrets", &place.secret)
+            .call(self.secrets.get(&place.secret))
+            .await?;
         let value = secret.data.and_then(|mut data| data.remove(&place.key));
         let value = value.map(|value| Zeroizing::new(value.0));
         Ok(place.parse_password(value.as_ref().map(|value| value.as_slice()))?)
@@ -222,7 +237,8 @@ impl ApiServer {
     /// Reads this agent's own pod.
     pub async fn own_pod(&self) -> Result<OwnPod, ApiFault> {
         let name = &self.identity.pod;
-        let metadata = self.target("get", "pods", name).call(self.pods.get_metadata(name)).await?.metadata;
+        let metadata =
+            self.target("get", "pods", name).call(self.pods.get_metadata(name)).await?.metadata;
         if metadata.uid.as_ref() != Some(&self.identity.uid) {
             return Err(ApiFault::AnotherPod(name.clone()));
         }
@@ -287,26 +303,41 @@ impl ApiServer {
             Err(error) => return Err(error.into()),
         };
 
-        let report: Option<Report> = decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
+        let report: Option<Report> =
+            decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
         let Some(report) = report.filter(|report| report.etcd == etcd) else {
-            return Ok((Sibling { pod: pod.to_owned(), volume: None, why: None }, Stamp::default()));
+            return Ok((
+                Sibling { pod: pod.to_owned(), volume: None, why: None },
+                Stamp::default(),
+            ));
         };
 
         let why = report.waiting.map(|waiting| waiting.why);
-        let text = metadata.annotations.as_ref().and_then(|annotations| annotations.get(MEMBER_REPORT));
+        let text =
+            metadata.annotations.as_ref().and_then(|annotations| annotations.get(MEMBER_REPORT));
         let stamp = text.map(|text| Stamp::read(text)).unwrap_or_default();
         Ok((Sibling { pod: pod.to_owned(), volume: Some(report.volume), why }, stamp))
     }
 
     /// Writes the report. With `unchanged`, the write fails if the pod has changed since that read.
-    pub async fn report(&self, annotation: &str, unchanged: Option<&OwnPod>) -> Result<(), ApiFault> {
+    pub async fn report(
+        &self,
+        annotation: &str,
+        unchanged: Option<&OwnPod>,
+    ) -> Result<(), ApiFault> {
         let name = &self.identity.pod;
         let version = unchanged.and_then(|pod| pod.version.as_ref());
         let metadata = match version {
             Some(version) => {
-                json!({ "uid": self.identity.uid, "resourceVersion": version, "annotations": { MEMBER_REPORT: annotation } })
+                json!({
+                    "uid": self.identity.uid,
+                    "resourceVersion": version,
+                    "annotations": { MEMBER_REPORT: annotation }
+                })
             }
-            None => json!({ "uid": self.identity.uid, "annotations": { MEMBER_REPORT: annotation } }),
+            None => {
+                json!({ "uid": self.identity.uid, "annotations": { MEMBER_REPORT: annotation } })
+            }
         };
 
         let patch = Patch::Merge(json!({ "metadata": metadata }));
@@ -342,7 +373,8 @@ impl OwnPod {
         self.action_request.as_ref()
     }
 
-    /// Returns the controller's request, if the request is a [`TaskRequest`](crate::member::TaskRequest).
+    /// Returns the controller's request, if the request is a
+    /// [`TaskRequest`](crate::member::TaskRequest).
     #[deprecated = "it knows only the first tasks"]
     #[allow(deprecated)]
     pub const fn task_request(&self) -> Option<&crate::member::TaskRequest> {

@@ -1,4 +1,5 @@
-//! Derives from etcd's metrics how much CPU and memory etcd has used in the last hour, and whether the disk is slow.
+//! Derives from etcd's metrics how much CPU and memory etcd has used in the last hour, and whether
+//! the disk is slow.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -11,7 +12,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(20);
 const SAMPLE_LIFETIME: Duration = Duration::from_hours(1);
 /// Memory of the agent, which shares the container.
 const AGENT_BYTES: u64 = 16 << 20;
-/// The buckets of etcd's histogram count as slow from this bound on. etcd's documentation asks for less than 10 ms.
+/// The buckets of etcd's histogram count as slow from this bound on. etcd's documentation asks for
+/// less than 10 ms.
 const SLOW_FSYNC_MILLISECONDS: u64 = 32;
 /// Fewer writes have no 99th percentile.
 const FSYNCS_MIN: u64 = 200;
@@ -37,7 +39,8 @@ struct Bucket {
 
 impl UsageSample {
     fn read(metrics: &str, time: Instant) -> Option<Self> {
-        let value = |name: &str| metrics.lines().find_map(|line| parse_number(line.strip_prefix(name)?));
+        let value =
+            |name: &str| metrics.lines().find_map(|line| parse_number(line.strip_prefix(name)?));
 
         Some(Self {
             time,
@@ -54,7 +57,8 @@ impl UsageSample {
     }
 }
 
-/// Parses a value of a metric. Prometheus' format has floating-point numbers, which `Duration` rounds without a cast.
+/// Parses a value of a metric. Prometheus' format has floating-point numbers, which `Duration`
+/// rounds without a cast.
 fn parse_number(text: &str) -> Option<Duration> {
     Duration::try_from_secs_f64(text.trim().parse().ok()?).ok()
 }
@@ -87,13 +91,17 @@ impl Meter {
             self.fsync().filter(|time| *time >= SLOW_FSYNC_MILLISECONDS).unwrap_or_default();
     }
 
-    /// Returns the 99th percentile of the writes between the first and the last sample, in milliseconds.
+    /// Returns the 99th percentile of the writes between the first and the last sample, in
+    /// milliseconds.
     fn fsync(&self) -> Option<u64> {
         let first = self.0.front()?;
         let last = self.0.back()?;
         let mut buckets = Vec::new();
         for (before, after) in first.fsyncs.iter().zip(&last.fsyncs) {
-            buckets.push(Bucket { bound: after.bound, count: after.count.saturating_sub(before.count) });
+            buckets.push(Bucket {
+                bound: after.bound,
+                count: after.count.saturating_sub(before.count),
+            });
         }
 
         let all = buckets.last()?.count;
@@ -116,8 +124,10 @@ mod tests {
         let mut note = |seconds, cpu: &str, memory: &str, [fast, slow]: [u32; 2]| {
             let bucket = "etcd_disk_wal_fsync_duration_seconds_bucket";
             let metrics = format!(
-                "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total {cpu}\nprocess_resident_memory_bytes {memory}\n\
-                 {bucket}{{le=\"0.008\"}} {fast}\n{bucket}{{le=\"0.064\"}} {0}\n{bucket}{{le=\"+Inf\"}} {0}\n",
+                "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total {cpu}\n\
+                 process_resident_memory_bytes {memory}\n\
+                 {bucket}{{le=\"0.008\"}} {fast}\n{bucket}{{le=\"0.064\"}} {0}\n\
+                 {bucket}{{le=\"+Inf\"}} {0}\n",
                 fast + slow
             );
             meter.note(&metrics, start + Duration::from_secs(seconds), &mut usage);

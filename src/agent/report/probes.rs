@@ -1,6 +1,6 @@
-//! Answers readiness and liveness probes over plain HTTP. The pod is ready if its member is a voter and answers a
-//! linearizable read. The pod is alive as long as the agent runs, since an alarm or a long snapshot must never lead to
-//! restarts.
+//! Answers readiness and liveness probes over plain HTTP. The pod is ready if its member is a voter
+//! and answers a linearizable read. The pod is alive as long as the agent runs, since an alarm or a
+//! long snapshot must never lead to restarts.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -15,17 +15,23 @@ use tokio::sync::oneshot;
 
 use crate::agent::etcd::local::Local;
 
-/// Answers probes as long as the process runs. Starts to listen once the agent has read the port from the configuration.
-pub async fn serve(address: IpAddr, port: oneshot::Receiver<u16>, local: Arc<Local>) -> io::Result<()> {
+/// Answers probes as long as the process runs. Starts to listen once the agent has read the port
+/// from the configuration.
+pub async fn serve(
+    address: IpAddr,
+    port: oneshot::Receiver<u16>,
+    local: Arc<Local>,
+) -> io::Result<()> {
     // The agent has exited without knowing the port.
     let Ok(port) = port.await else { return std::future::pending().await };
 
     let address = SocketAddr::new(address, port);
-    let listener = TcpListener::bind(address)
-        .await
-        .map_err(|error| io::Error::new(error.kind(), format!("can't listen on {address}: {error}")))?;
+    let listener = TcpListener::bind(address).await.map_err(|error| {
+        io::Error::new(error.kind(), format!("can't listen on {address}: {error}"))
+    })?;
 
-    let router = Router::new().route("/livez", get(alive)).route("/readyz", get(ready)).with_state(local);
+    let router =
+        Router::new().route("/livez", get(alive)).route("/readyz", get(ready)).with_state(local);
     axum::serve(listener, router).await
 }
 

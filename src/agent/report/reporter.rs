@@ -1,4 +1,5 @@
-//! Creates a member's report from what the agent knows, and writes the report after a change, or when a renewal is due.
+//! Creates a member's report from what the agent knows, and writes the report after a change, or
+//! when a renewal is due.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -40,20 +41,22 @@ enum Precondition<'a> {
     Unchanged(&'a OwnPod),
 }
 
-/// Time between two writes that differ only in the message of a wait. Endpoints that fail in turn must not cause a
-/// write each time.
+/// Time between two writes that differ only in the message of a wait. Endpoints that fail in turn
+/// must not cause a write each time.
 const MESSAGE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Time between two writes that differ only in a learner's progress. That is often enough for a person who watches the join.
+/// Time between two writes that differ only in a learner's progress. That is often enough for a
+/// person who watches the join.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time between two writes that differ only in the committed index, while etcd runs. When etcd exits, the last index is
-/// written at once.
+/// Time between two writes that differ only in the committed index, while etcd runs. When etcd
+/// exits, the last index is written at once.
 const COMMIT_INTERVAL: Duration = Duration::from_mins(10);
-/// Number of entries that must have been committed by then. Without writes to the cluster, there are no writes of the
-/// report either.
+/// Number of entries that must have been committed by then. Without writes to the cluster, there
+/// are no writes of the report either.
 const COMMIT_ENTRIES_MIN: u64 = 100;
-/// Replaces `COMMIT_INTERVAL` while a voter is missing. A write may then be on no more volumes than a quorum needs, so each entry counts.
+/// Replaces `COMMIT_INTERVAL` while a voter is missing. A write may then be on no more volumes than
+/// a quorum needs, so each entry counts.
 const DEGRADED_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Reporter {
@@ -93,8 +96,8 @@ impl Reporter {
         &mut self.report
     }
 
-    /// Sets what is in the volume, and which member the data belongs to. `begins` is true while etcd starts for the first
-    /// time and creates its data.
+    /// Sets what is in the volume, and which member the data belongs to. `begins` is true while
+    /// etcd starts for the first time and creates its data.
     pub fn volume(&mut self, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
         describe_volume(&mut self.report, pod, data, noted, begins);
     }
@@ -123,7 +126,9 @@ impl Reporter {
     /// Lets the controller recognise a member that the spec lists under an alias.
     fn note_urls(&mut self, id: MemberId, name: &str, peer_urls: &[String]) {
         if needs_alias(name) {
-            self.stamp.peer_checksums.insert(id, peer_urls.iter().map(|url| url_checksum(url)).collect());
+            self.stamp
+                .peer_checksums
+                .insert(id, peer_urls.iter().map(|url| url_checksum(url)).collect());
         }
     }
 
@@ -134,14 +139,19 @@ impl Reporter {
 
         let mut before = std::mem::take(&mut self.stamp.unhealthy_since);
         for member in self.report.members.iter().filter(|member| member.unhealthy) {
-            self.stamp.unhealthy_since.insert(member.id, before.remove(&member.id).unwrap_or_else(now));
+            self.stamp
+                .unhealthy_since
+                .insert(member.id, before.remove(&member.id).unwrap_or_else(now));
         }
 
-        // A voter may be back with other data. No report may show that voter as both healthy and compared.
+        // A voter may be back with other data. No report may show that voter as both healthy and
+        // compared.
         if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
             self.stamp.comparison.take_if(|comparison| comparison.occasion.is_some());
             // Later learners don't read the members that this member has found equal.
-            for group in self.stamp.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups) {
+            for group in
+                self.stamp.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups)
+            {
                 group.retain(|id| !before.contains_key(id));
             }
         }
@@ -150,7 +160,8 @@ impl Reporter {
     /// Sets the voters that are healthy, and whose peer port can't be reached.
     pub(in crate::agent) fn set_unreached(&mut self, voters: impl Iterator<Item = MemberId>) {
         let mut before = std::mem::take(&mut self.stamp.unreached_since);
-        self.stamp.unreached_since = voters.map(|id| (id, before.remove(&id).unwrap_or_else(now))).collect();
+        self.stamp.unreached_since =
+            voters.map(|id| (id, before.remove(&id).unwrap_or_else(now))).collect();
     }
 
     /// Sets the member's role, which is `None` while etcd doesn't run.
@@ -167,8 +178,8 @@ impl Reporter {
         }
     }
 
-    /// Sets how far a learner has caught up with the leader. Voters have no progress, nor have learners without a known
-    /// leader.
+    /// Sets how far a learner has caught up with the leader. Voters have no progress, nor have
+    /// learners without a known leader.
     pub fn progress(&mut self, learner: &StatusResponse, leader: Option<&StatusResponse>) {
         if !learner.is_learner {
             self.report.progress = None;
@@ -182,8 +193,8 @@ impl Reporter {
         });
     }
 
-    /// Sets what the member waits for, or `None`. The start of the wait only changes with the reason, since the message
-    /// often has a number that changes.
+    /// Sets what the member waits for, or `None`. The start of the wait only changes with the
+    /// reason, since the message often has a number that changes.
     pub fn waits(&mut self, blocked: Option<&Blocked>) {
         let before = self.report.waiting.take();
         let Some(blocked) = blocked else { return };
@@ -191,7 +202,8 @@ impl Reporter {
             Some(before) if before.why == blocked.why => before.since,
             _ => now(),
         };
-        self.report.waiting = Some(Waiting { why: blocked.why, message: blocked.message.clone(), since });
+        self.report.waiting =
+            Some(Waiting { why: blocked.why, message: blocked.message.clone(), since });
     }
 
     /// Writes the report after a change, or when a renewal is due.
@@ -212,15 +224,18 @@ impl Reporter {
         Ok(())
     }
 
-    /// Writes the report in any case, even if only the message of a wait has changed: that message would soon be replaced.
+    /// Writes the report in any case, even if only the message of a wait has changed: that message
+    /// would soon be replaced.
     pub async fn write_at_once(&mut self) -> Result<(), ApiFault> {
         self.write_if(Precondition::None).await
     }
 
-    /// Marks the bootstrap permit with this token as used. The write fails if the pod has changed since `pod` was read.
-    /// The report no longer shows a wait, since the member waited for this permit.
+    /// Marks the bootstrap permit with this token as used. The write fails if the pod has changed
+    /// since `pod` was read. The report no longer shows a wait, since the member waited for this
+    /// permit.
     pub async fn take(&mut self, pod: &OwnPod, token: &str) -> Result<(), ApiFault> {
-        let new = Report { used_permit: Some(token.to_owned()), waiting: None, ..self.report.clone() };
+        let new =
+            Report { used_permit: Some(token.to_owned()), waiting: None, ..self.report.clone() };
         let before = std::mem::replace(&mut self.report, new);
         let written = self.write_if(Precondition::Unchanged(pod)).await;
         if written.is_err() {
@@ -236,7 +251,8 @@ impl Reporter {
         precondition: Precondition<'_>,
     ) -> Result<(), ApiFault> {
         let stamp = Stamp { written: Some(now()), ..self.stamp.clone() };
-        let annotation = report.annotation_with(&self.security, usage, &stamp).map_err(ApiFault::TooLong)?;
+        let annotation =
+            report.annotation_with(&self.security, usage, &stamp).map_err(ApiFault::TooLong)?;
         let pod = match precondition {
             Precondition::None => None,
             Precondition::Unchanged(pod) => Some(pod),
@@ -308,11 +324,18 @@ impl From<&Member> for Listed {
     }
 }
 
-/// Sets in a pod's report what is in the volume, and which member the data belongs to. `begins` is true while etcd starts
-/// for the first time and creates its data.
-pub fn describe_volume(report: &mut Report, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
+/// Sets in a pod's report what is in the volume, and which member the data belongs to. `begins` is
+/// true while etcd starts for the first time and creates its data.
+pub fn describe_volume(
+    report: &mut Report,
+    pod: &str,
+    data: &Data,
+    noted: &RecordState,
+    begins: bool,
+) {
     report.volume = volume_of(data, noted, begins);
-    // If the volume belonged to another pod before, that pod's record says nothing about this member.
+    // If the volume belonged to another pod before, that pod's record says nothing about this
+    // member.
     let own = noted.readable().filter(|record| record.pod == pod).map(|record| &record.membership);
     report.left = matches!(own, Some(MembershipState::Left { .. }));
 
@@ -400,8 +423,12 @@ mod tests {
 
     #[test]
     fn committed_index_is_written_soon_without_a_voter() {
-        let members =
-            vec![Listed { id: MemberId(7), name: "main-1".to_owned(), learner: false, unhealthy: true }];
+        let members = vec![Listed {
+            id: MemberId(7),
+            name: "main-1".to_owned(),
+            learner: false,
+            unhealthy: true,
+        }];
         let committed_up_to = |index| Report {
             committed: Some(index),
             members: members.clone(),
@@ -416,10 +443,14 @@ mod tests {
     #[test]
     fn volume_with_a_record_is_not_empty() {
         let (member, cluster) = (MemberId(7), ClusterId(9));
-        let noted = RecordState::Record(Box::new(record(MembershipState::Running { id: member, cluster })));
+        let noted =
+            RecordState::Record(Box::new(record(MembershipState::Running { id: member, cluster })));
         assert_eq!(volume_of(&Data::None, &RecordState::None, false), member::Volume::Empty);
         assert!(matches!(volume_of(&Data::None, &noted, false), member::Volume::Unreadable(_)));
-        assert!(matches!(volume_of(&Data::Half, &RecordState::None, false), member::Volume::Unreadable(_)));
+        assert!(matches!(
+            volume_of(&Data::Half, &RecordState::None, false),
+            member::Volume::Unreadable(_)
+        ));
 
         let data = member::Volume::Data { member, cluster, starts: 3 };
         assert_eq!(volume_of(&Data::Log { member, cluster }, &noted, false), data);
@@ -428,7 +459,8 @@ mod tests {
     #[test]
     fn record_of_another_pod_gives_no_member_id() {
         let (id, cluster) = (MemberId(7), ClusterId(9));
-        let noted = RecordState::Record(Box::new(record(MembershipState::Rejoining { id, cluster })));
+        let noted =
+            RecordState::Record(Box::new(record(MembershipState::Rejoining { id, cluster })));
         let mut described = report(WaitReason::Unreachable, "");
         for (pod, ids) in [("main-0", (Some(id), Some(cluster))), ("main-1", (None, None))] {
             describe_volume(&mut described, pod, &Data::None, &noted, false);
@@ -456,9 +488,10 @@ mod tests {
                 volume_of(&data, &noted(MembershipState::Running { id, cluster }), true),
                 member::Volume::Empty
             );
-            for state in
-                [MembershipState::Bootstrapping { token: "1".to_owned() }, MembershipState::Asked { cluster }]
-            {
+            for state in [
+                MembershipState::Bootstrapping { token: "1".to_owned() },
+                MembershipState::Asked { cluster },
+            ] {
                 assert_eq!(volume_of(&data, &noted(state), false), member::Volume::Empty);
             }
         }

@@ -24,9 +24,12 @@ use crate::agent::volume::succession::{cluster_in_volume, next_move};
 use crate::data_dir::database::has_removed;
 use crate::member::{MemberId, WaitReason};
 
-/// Longest time between two observations while a member waits. Each observation sends requests to the API server and the cluster.
+/// Longest time between two observations while a member waits. Each observation sends requests to
+/// the API server and the cluster.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// Replaces `POLL_INTERVAL` while a member waits for its bootstrap permit. The pods that have seen their permit elect a leader in little more than this time. If the cluster is recorded before a pod sees its permit, a new member replaces that pod's member.
+/// Replaces `POLL_INTERVAL` while a member waits for its bootstrap permit. The pods that have seen
+/// their permit elect a leader in little more than this time. If the cluster is recorded before a
+/// pod sees its permit, a new member replaces that pod's member.
 const PERMIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The permit normally comes within this time. Until then, a member polls at the shortest interval.
 const PERMIT_EXPECTED_WITHIN: Duration = Duration::from_secs(15);
@@ -48,7 +51,9 @@ impl Agent {
                     self.set_withdrawal(None);
                     let waited = self.log_wait(&blocked);
                     let longest = match blocked.why {
-                        WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED_WITHIN => SHORTEST_INTERVAL,
+                        WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED_WITHIN => {
+                            SHORTEST_INTERVAL
+                        }
                         WaitReason::AwaitingBootstrap => PERMIT_POLL_INTERVAL,
                         _ => POLL_INTERVAL,
                     };
@@ -59,7 +64,9 @@ impl Agent {
                     self.set_withdrawal(None);
                     self.log_wait(&blocked);
                     let began = Instant::now();
-                    if timeout(wait.max(EXIT_REPORT_TIMEOUT), self.report_wait(Some(&blocked))).await.is_err()
+                    if timeout(wait.max(EXIT_REPORT_TIMEOUT), self.report_wait(Some(&blocked)))
+                        .await
+                        .is_err()
                     {
                         tracing::warn!("the report can't be written: no answer");
                     }
@@ -86,7 +93,8 @@ impl Agent {
         unusable_volume(error)
     }
 
-    /// Logs what the agent waits for, if that has changed. Returns how long the agent has waited for a reason of this kind.
+    /// Logs what the agent waits for, if that has changed. Returns how long the agent has waited
+    /// for a reason of this kind.
     fn log_wait(&mut self, blocked: &Blocked) -> Duration {
         let before = self.waiting.take();
         if before.as_ref().is_none_or(|(before, _)| before != blocked) {
@@ -101,7 +109,8 @@ impl Agent {
         since.elapsed()
     }
 
-    /// Observes, decides, and takes one step. An error always comes from the volume: the agent reports the error and tries again.
+    /// Observes, decides, and takes one step. An error always comes from the volume: the agent
+    /// reports the error and tries again.
     async fn reconcile(&mut self, shutdown: &CancellationToken) -> io::Result<Next> {
         let observation = match self.observe().await {
             Ok(observation) => observation,
@@ -125,7 +134,9 @@ impl Agent {
         }
 
         let database = self.context.volume.database();
-        if let Some(record) = note_of_removal(facts, |id| has_removed(&database, id.0).unwrap_or(false)) {
+        if let Some(record) =
+            note_of_removal(facts, |id| has_removed(&database, id.0).unwrap_or(false))
+        {
             self.context.volume.record().write(&record)?;
             return Ok(Next::Now);
         }
@@ -150,14 +161,21 @@ impl Agent {
         self.act(decided.step, observation, shutdown).await
     }
 
-    /// Moves data if a new cluster has succeeded the member's, or helps to prepare a new cluster. Returns `None` if nothing is in the way
-    /// of the member's own next step.
-    async fn follow_succession(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> io::Result<Option<Next>> {
+    /// Moves data if a new cluster has succeeded the member's, or helps to prepare a new cluster.
+    /// Returns `None` if nothing is in the way of the member's own next step.
+    async fn follow_succession(
+        &mut self,
+        facts: &Facts,
+        pod: Option<&OwnPod>,
+    ) -> io::Result<Option<Next>> {
         let recorded = facts.controller_view().and_then(|view| view.formed);
         if let Some(recorded) = recorded {
             let holds_another = cluster_in_volume(facts).is_some_and(|held| held != recorded);
-            let former =
-                if holds_another { self.context.api.former_clusters().await } else { Ok(Vec::new()) };
+            let former = if holds_another {
+                self.context.api.former_clusters().await
+            } else {
+                Ok(Vec::new())
+            };
             let former = match former {
                 Ok(former) => former,
                 Err(fault) => return Ok(Some(Blocked::from(fault).into())),
@@ -205,7 +223,8 @@ impl Agent {
             Step::StartExisting(id) => {
                 self.start_learner(&facts, FirstStart { id, tries: 0 }, shutdown).await
             }
-            // These steps are decided only if there is a member list. `Leave` is the exception, and checks for the list itself.
+            // These steps are decided only if there is a member list. `Leave` is the exception, and
+            // checks for the list itself.
             Step::RemoveOwn(id) => self.remove_own(&facts, seen, id).await,
             Step::RemoveStray(id) => Ok(join::remove(seen, id).await),
             Step::Leave(id) => self.leave_while_stopped(&facts, seen, id).await,
@@ -261,8 +280,8 @@ impl Agent {
     }
 }
 
-/// Explains a failed file operation on the volume. etcd isn't running at this point, so the agent loses nothing by
-/// waiting.
+/// Explains a failed file operation on the volume. etcd isn't running at this point, so the agent
+/// loses nothing by waiting.
 fn unusable_volume(error: &io::Error) -> Next {
     let (why, remedy) = match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {

@@ -1,4 +1,5 @@
-//! Collects the facts for a decision while etcd doesn't run, and prepares the report from these facts.
+//! Collects the facts for a decision while etcd doesn't run, and prepares the report from these
+//! facts.
 
 use std::fs::TryLockError;
 use std::time::{Duration, Instant};
@@ -16,7 +17,8 @@ use crate::agent::volume::record::RecordState;
 use crate::member::{Config, Scheme, Starts, WaitReason};
 
 impl Agent {
-    /// Reads the volume, the API server and the cluster. Fails if no decision may be based on the result.
+    /// Reads the volume, the API server and the cluster. Fails if no decision may be based on the
+    /// result.
     pub(super) async fn observe(&mut self) -> Result<Observation, Blocked> {
         let blocked_by_lock = self.lock_volume();
         let stored = self.context.volume.record().read();
@@ -40,19 +42,24 @@ impl Agent {
 
         let ordinal = self.own_ordinal(&config)?;
         let read_view = async {
-            self.read_controller_view(&config, &starts?, ordinal).await.map_err(|fault| fault.to_string())
+            self.read_controller_view(&config, &starts?, ordinal)
+                .await
+                .map_err(|fault| fault.to_string())
         };
 
         let (controller_view, view_time) = timed(read_view).await;
         if controller_view.is_ok() {
             self.unanswered_since = None;
         } else if self.unanswered_since.is_none() {
-            // A request whose packets are dropped fails only after its timeout, which counts as time without an answer.
+            // A request whose packets are dropped fails only after its timeout, which counts as
+            // time without an answer.
             self.unanswered_since = Instant::now().checked_sub(config_time + view_time);
         }
 
-        let formed = controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
-        // If the volume is empty, the first observation doesn't know yet which endpoints still lead to the member's cluster.
+        let formed =
+            controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
+        // If the volume is empty, the first observation doesn't know yet which endpoints still lead
+        // to the member's cluster.
         let seen = if self.observer.belongs_to(formed) && seen.is_err() {
             self.observer.observe().await
         } else {
@@ -119,9 +126,9 @@ impl Agent {
         Ok(Observation { facts, seen: seen.ok() })
     }
 
-    /// Locks the volume. Returns why the agent must wait if another process uses the volume: Kubernetes replaces a pod
-    /// that is deleted by force before its processes have exited. If the storage supports no locks, the agent works
-    /// without one.
+    /// Locks the volume. Returns why the agent must wait if another process uses the volume:
+    /// Kubernetes replaces a pod that is deleted by force before its processes have exited. If the
+    /// storage supports no locks, the agent works without one.
     fn lock_volume(&mut self) -> Option<Blocked> {
         if self.lock.is_some() {
             return None;
@@ -129,11 +136,13 @@ impl Agent {
 
         match self.context.volume.lock() {
             Err(TryLockError::WouldBlock) => {
-                let message = "another process is at work on the volume, mostly that of a pod which was deleted by force: \
-                               waits for its end";
+                let message = "another process is at work on the volume, mostly that of a pod \
+                               which was deleted by force: waits for its end";
                 return Some(Blocked::new(WaitReason::Configuration, message));
             }
-            Err(TryLockError::Error(error)) => tracing::debug!(%error, "the volume can't be locked"),
+            Err(TryLockError::Error(error)) => {
+                tracing::debug!(%error, "the volume can't be locked")
+            }
             Ok(lock) => self.lock = Some(lock),
         }
 
@@ -206,7 +215,8 @@ impl Agent {
         report.committed = self.log_end.map(|end| end.committed);
         report.alarms.clear();
         report.holds_v2 = None;
-        report.etcd_version = self.context.binary.as_ref().ok().map(|binary| binary.release.to_string());
+        report.etcd_version =
+            self.context.binary.as_ref().ok().map(|binary| binary.release.to_string());
 
         if let Some(token) = facts.controller_view().and_then(|view| view.used_permit.clone()) {
             report.used_permit = Some(token);

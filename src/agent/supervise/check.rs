@@ -71,13 +71,16 @@ impl Agent {
             Some(Err(fault)) if fault.kind == Kind::Authentication => {
                 return Ok(self.supervise_without_user().await);
             }
-            // The member keeps its role, so that the controller doesn't take the request for the comparison back.
+            // The member keeps its role, so that the controller doesn't take the request for the
+            // comparison back.
             Some(Err(_)) if run.comparer.is_at_work() => {
                 let message = "etcd doesn't answer while the members' keys are compared";
                 self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
                 return Ok(CheckOutcome::Again(BUSY_INTERVAL));
             }
-            Some(Err(fault)) => return self.supervise_starting(facts, run, &fault.to_string()).await,
+            Some(Err(fault)) => {
+                return self.supervise_starting(facts, run, &fault.to_string()).await;
+            }
             None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };
 
@@ -85,7 +88,8 @@ impl Agent {
         if let Some(reporter) = &mut self.reporter {
             let report = reporter.report();
             report.committed = committed;
-            report.quota_used = quota_used(status.db_size.unsigned_abs(), facts.config.etcd.quota_bytes);
+            report.quota_used =
+                quota_used(status.db_size.unsigned_abs(), facts.config.etcd.quota_bytes);
         }
 
         if run.task.is_none()
@@ -95,7 +99,9 @@ impl Agent {
         {
             return Ok(outcome);
         }
-        if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await? == Departure::Left {
+        if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await?
+            == Departure::Left
+        {
             self.set_withdrawal(None);
             return Ok(CheckOutcome::Stop);
         }
@@ -107,19 +113,28 @@ impl Agent {
         self.supervise_voter(facts, run, &status, pod.as_ref()).await
     }
 
-    /// Compares the member list of an etcd that has no leader with etcd's listener, and with the spec.
-    async fn check_own_list(&mut self, facts: &Facts, run: &mut EtcdRun) -> io::Result<Option<CheckOutcome>> {
+    /// Compares the member list of an etcd that has no leader with etcd's listener, and with the
+    /// spec.
+    async fn check_own_list(
+        &mut self,
+        facts: &Facts,
+        run: &mut EtcdRun,
+    ) -> io::Result<Option<CheckOutcome>> {
         let is_switching = facts.config.endpoints.peer_scheme != self.wanted_peer_scheme;
         if is_switching
             && run.started.elapsed() > REACHED_WITHIN
             && self.has_registered_peer_scheme(facts, run.record.membership.cluster()).await
         {
-            return self.restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme).map(Some);
+            return self
+                .restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme)
+                .map(Some);
         }
 
-        // Otherwise the list has fitted when etcd started, and a question would only delay the requests that recover the cluster.
-        let is_unproved =
-            facts.live().is_none() && !run.has_fitting_list && run.started.elapsed() > REACHED_WITHIN;
+        // Otherwise the list has fitted when etcd started, and a question would only delay the
+        // requests that recover the cluster.
+        let is_unproved = facts.live().is_none()
+            && !run.has_fitting_list
+            && run.started.elapsed() > REACHED_WITHIN;
         if !is_switching && !is_unproved {
             return Ok(None);
         }
@@ -140,11 +155,13 @@ impl Agent {
             return Ok(None);
         };
 
-        self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}")))).await;
+        self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}"))))
+            .await;
         Ok(Some(CheckOutcome::Again(BUSY_INTERVAL)))
     }
 
-    /// Whether etcd was started without the API server, as a member of a cluster that a new cluster has succeeded.
+    /// Whether etcd was started without the API server, as a member of a cluster that a new cluster
+    /// has succeeded.
     async fn is_succeeded(&mut self, run: &mut EtcdRun) -> bool {
         if !run.is_unconfirmed {
             return false;
@@ -160,7 +177,8 @@ impl Agent {
         former.is_ok_and(|former| former.contains(&cluster))
     }
 
-    /// Records the ids of a newly formed cluster and of this member, as soon as there is a WAL with these ids.
+    /// Records the ids of a newly formed cluster and of this member, as soon as there is a WAL with
+    /// these ids.
     fn record_ids(&mut self, record: &mut Record) -> io::Result<()> {
         let data = self.context.volume.observe();
         if matches!(record.membership, MembershipState::Bootstrapping { .. })
@@ -182,7 +200,8 @@ impl Agent {
         Ok(())
     }
 
-    /// Records the scheme that the member is registered with now, for a start without a member list.
+    /// Records the scheme that the member is registered with now, for a start without a member
+    /// list.
     pub(super) fn restart_with_peer_scheme(
         &self,
         record: &mut Record,
@@ -195,15 +214,16 @@ impl Agent {
         Ok(CheckOutcome::Stop)
     }
 
-    /// Checks an etcd that requires a user, which the agent doesn't have. What etcd answers without a user is enough to
-    /// serve and to report.
+    /// Checks an etcd that requires a user, which the agent doesn't have. What etcd answers without
+    /// a user is enough to serve and to report.
     async fn supervise_without_user(&mut self) -> CheckOutcome {
         self.report_authentication(Some(Authentication::Denied));
         match self.context.local.role_without_user().await {
             Ok(Role::Learner) => {
                 let blocked = Blocked::new(
                     WaitReason::Authentication,
-                    "it can't be promoted while the cluster demands a user: name root's password in spec.etcd.authSecretRef",
+                    "it can't be promoted while the cluster demands a user: name root's password \
+                     in spec.etcd.authSecretRef",
                 );
 
                 if let Some(reporter) = &mut self.reporter {
@@ -218,7 +238,8 @@ impl Agent {
                 self.report_voter(role, list).await
             }
             Err(fault) => {
-                let message = format!("etcd demands a user, and doesn't tell how it is without one: {fault}");
+                let message =
+                    format!("etcd demands a user, and doesn't tell how it is without one: {fault}");
                 self.report_wait(Some(&Blocked::new(WaitReason::Authentication, message))).await;
                 CheckOutcome::Again(BUSY_INTERVAL)
             }

@@ -14,7 +14,8 @@ use crate::member::{MemberId, WaitReason};
 
 /// An etcd that has run for this long has started successfully.
 const STABLE_UPTIME: Duration = Duration::from_mins(1);
-/// Number of exits in a row after which the agent explains how to replace data that etcd reports as damaged.
+/// Number of exits in a row after which the agent explains how to replace data that etcd reports as
+/// damaged.
 const EARLY_EXITS_MAX: u32 = 2;
 /// Time limit for reporting, after etcd's exit, where the WAL ends.
 const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -35,12 +36,15 @@ impl Agent {
         let wait = self.backoff.failed();
         self.early_exits += 1;
 
-        // Advise replacing the data only if etcd itself reports damage. A learner copies the data again without help.
-        let is_damaged =
-            why == WaitReason::DataLost && self.early_exits >= EARLY_EXITS_MAX && run.join.is_none();
+        // Advise replacing the data only if etcd itself reports damage. A learner copies the data
+        // again without help.
+        let is_damaged = why == WaitReason::DataLost
+            && self.early_exits >= EARLY_EXITS_MAX
+            && run.join.is_none();
         let remedy = if is_damaged && matches!(facts.data, Data::Log { .. }) {
             format!(
-                ". While the other members have a quorum, delete the PVC of pod {} and the pod: the member joins again",
+                ". While the other members have a quorum, delete the PVC of pod {} and the pod: \
+                 the member joins again",
                 facts.pod()
             )
         } else {
@@ -50,7 +54,8 @@ impl Agent {
         Next::Restart(Blocked::new(why, message), wait)
     }
 
-    /// Stops etcd at the agent's shutdown, once other members have taken over the leadership and the clients.
+    /// Stops etcd at the agent's shutdown, once other members have taken over the leadership and
+    /// the clients.
     pub(super) async fn stop(&mut self, facts: &Facts, mut run: EtcdRun) -> io::Result<()> {
         let status = self.context.local.status().await;
         if let Some(Ok(status)) = status {
@@ -67,7 +72,8 @@ impl Agent {
         Ok(())
     }
 
-    /// Reports where the WAL ends before the pod is gone. A volume that holds less at the next start was rolled back.
+    /// Reports where the WAL ends before the pod is gone. A volume that holds less at the next
+    /// start was rolled back.
     async fn report_end(&mut self) {
         let Some(end) = self.context.volume.log_end() else { return };
         let Some(reporter) = &mut self.reporter else { return };

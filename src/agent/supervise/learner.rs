@@ -1,4 +1,5 @@
-//! Promotes a learner once `membership::promotion` allows the promotion, and gives up a join that makes no progress.
+//! Promotes a learner once `membership::promotion` allows the promotion, and gives up a join that
+//! makes no progress.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -68,7 +69,8 @@ impl Agent {
         Ok(CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
 
-    /// Promotes the learner, or returns why the promotion must wait. The next check shows the result, as reported by etcd.
+    /// Promotes the learner, or returns why the promotion must wait. The next check shows the
+    /// result, as reported by etcd.
     async fn promote(
         &mut self,
         facts: &Facts,
@@ -79,7 +81,8 @@ impl Agent {
         let own = MemberId(status.header.as_ref()?.member_id);
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
         let leader = read_reference(seen).await;
-        let learner = self.await_index(leader.as_ref().map_or(0, |leader| leader.raft_applied_index)).await;
+        let learner =
+            self.await_index(leader.as_ref().map_or(0, |leader| leader.raft_applied_index)).await;
         let view = View {
             own,
             live: &seen.live,
@@ -93,7 +96,8 @@ impl Agent {
         // After the join, a learner is a repair or a further member, and waits for no comparison.
         if facts.config.source.is_some() {
             let comparison = self.compare_with_source(facts, run, own, seen).await;
-            blocked = blocked.or_else(|| blocker_of_data(comparison.as_ref(), run.comparer.percent()));
+            blocked =
+                blocked.or_else(|| blocker_of_data(comparison.as_ref(), run.comparer.percent()));
         }
 
         if blocked.is_some() {
@@ -124,7 +128,8 @@ impl Agent {
         }
     }
 
-    /// Reports the progress of a snapshot that is being received, and otherwise what the join waits for.
+    /// Reports the progress of a snapshot that is being received, and otherwise what the join waits
+    /// for.
     async fn report_join(&mut self, run: &mut EtcdRun, blocked: Option<&Blocked>) {
         let Some(progress) = run.copy().and_then(CopyWatch::describe) else {
             return self.report_wait(blocked).await;
@@ -142,8 +147,8 @@ impl Agent {
         }
     }
 
-    /// Aborts a copy that would fill the leader's quota. Stopping etcd needs no answer over a link that
-    /// the snapshot fills. The next decision removes the learner.
+    /// Aborts a copy that would fill the leader's quota. Stopping etcd needs no answer over a link
+    /// that the snapshot fills. The next decision removes the learner.
     pub(super) async fn withdraw_learner(&mut self, mut run: EtcdRun) -> io::Result<Next> {
         let shortage = run.copy().and_then(CopyWatch::shortage).unwrap_or_default();
         run.child.stop(Duration::ZERO).await?;
@@ -191,11 +196,14 @@ impl Agent {
             let healthy = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
             let members = healthy.map(|voter| voter.id).chain([own]).collect();
             let proved = self.find_proved(facts, seen).await.unwrap_or_default();
-            run.comparer.begin(ComparedMembers { proved, ..self.members_to_compare(seen, members) });
+            run.comparer
+                .begin(ComparedMembers { proved, ..self.members_to_compare(seen, members) });
         }
 
         if let Some(reporter) = &mut self.reporter
-            && comparison.as_ref().is_some_and(|comparison| comparison.verdict != Verdict::Undecided)
+            && comparison
+                .as_ref()
+                .is_some_and(|comparison| comparison.verdict != Verdict::Undecided)
         {
             reporter.stamp().comparison.clone_from(&comparison);
         }
@@ -212,15 +220,17 @@ impl Agent {
         let awaits_backlog = run.copy().is_some_and(CopyWatch::awaits_backlog);
         let mut blocked = explain_no_answer(facts, run, fault);
         if awaits_backlog && blocked.why == WaitReason::CatchingUp {
-            let message =
-                "applies the writes since its snapshot. If that lasts, the link is too slow for them";
+            let message = "applies the writes since its snapshot. If that lasts, the link is too \
+                           slow for them";
             blocked = Blocked::new(WaitReason::CatchingUp, message);
         }
 
         // After a long copy, etcd answers only after applying all writes since the snapshot.
-        let applied = position(&self.context.volume.database()).map_or(0, |position| position.index);
+        let applied =
+            position(&self.context.volume.database()).map_or(0, |position| position.index);
         let received = self.context.volume.received();
-        let stage = if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
+        let stage =
+            if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
         if let Some(id) = failed_join(run, stage)
             && let Ok(seen) = self.observer.observe().await
             && self.give_up(&mut run.record, id, &seen).await? == Removal::Presumed
@@ -245,7 +255,8 @@ async fn read_reference(seen: &Seen) -> Option<StatusResponse> {
     Some(reference)
 }
 
-/// Explains why a started etcd doesn't answer yet: by what etcd itself logs, or by the voters that have no connection.
+/// Explains why a started etcd doesn't answer yet: by what etcd itself logs, or by the voters that
+/// have no connection.
 fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
     if let Some((why, message)) = run.child.complaint() {
         return Blocked::new(why, message);
@@ -253,8 +264,9 @@ fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
     if let Some(host) = run.child.unresolved()
         && run.started.elapsed() > RESOLVED_WITHIN
     {
-        let message =
-            format!("etcd can't resolve its peer {host}: if that pod runs, look at the cluster's DNS");
+        let message = format!(
+            "etcd can't resolve its peer {host}: if that pod runs, look at the cluster's DNS"
+        );
         return Blocked::new(WaitReason::Unreachable, message);
     }
 
@@ -269,7 +281,8 @@ fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
     }
 }
 
-/// Returns the member's id if this check shows that the join has failed. While a promotion may still take effect, the member may be a voter already, so the agent doesn't give up.
+/// Returns the member's id if this check shows that the join has failed. While a promotion may
+/// still take effect, the member may be a voter already, so the agent doesn't give up.
 fn failed_join(run: &mut EtcdRun, stage: Stage) -> Option<MemberId> {
     let may_vote = run.promoted.is_some_and(|asked| asked.elapsed() < PROMOTION);
     let stage = if may_vote { Stage::Excused } else { stage };
@@ -281,12 +294,15 @@ fn failed_join(run: &mut EtcdRun, stage: Stage) -> Option<MemberId> {
 const fn join_stage(blocked: Option<&Blocked>, received: u64, applied: u64) -> Stage {
     match blocked {
         Some(Blocked { why: WaitReason::CatchingUp, .. }) => Stage::Behind { received, applied },
-        Some(Blocked { why: WaitReason::Unreachable | WaitReason::Certificate, .. }) => Stage::Unreached,
+        Some(Blocked { why: WaitReason::Unreachable | WaitReason::Certificate, .. }) => {
+            Stage::Unreached
+        }
         Some(_) | None => Stage::Excused,
     }
 }
 
 fn explain_failed_join(blocked: &Blocked, id: MemberId) -> Blocked {
-    let message = format!("{}: nothing moved any more; it took itself out as member {id}", blocked.message);
+    let message =
+        format!("{}: nothing moved any more; it took itself out as member {id}", blocked.message);
     Blocked::new(blocked.why, message)
 }

@@ -1,4 +1,5 @@
-//! Supervises a running etcd: reports the member's role, promotes a learner, removes members on request, and handles etcd's exit.
+//! Supervises a running etcd: reports the member's role, promotes a learner, removes members on
+//! request, and handles etcd's exit.
 
 mod check;
 mod exit;
@@ -33,10 +34,11 @@ use crate::member::MemberId;
 
 /// Time between two checks of a settled voter.
 const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
-/// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the drain time.
+/// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the
+/// drain time.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(18);
-/// How long a requested promotion may still take effect, whatever etcd answered. This is longer than etcd itself waits
-/// for a decision.
+/// How long a requested promotion may still take effect, whatever etcd answered. This is longer
+/// than etcd itself waits for a decision.
 pub const PROMOTION: Duration = Duration::from_secs(30);
 /// The agent reports the voters that haven't connected to a joining member within this time.
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
@@ -149,7 +151,8 @@ impl Agent {
                 CheckOutcome::Failed(blocked) => {
                     run.child.stop(SHUTDOWN_GRACE).await?;
                     let wait = self.backoff.failed();
-                    let message = format!("{}, and joins again in {} s", blocked.message, wait.as_secs());
+                    let message =
+                        format!("{}, and joins again in {} s", blocked.message, wait.as_secs());
                     let blocked = Blocked::new(blocked.why, message);
                     self.report_wait_at_once(&blocked).await;
                     return Ok(Next::Pause(blocked, wait));

@@ -1,4 +1,5 @@
-//! Carries out the controller's requests to remove this member or another member, and to compare the voters.
+//! Carries out the controller's requests to remove this member or another member, and to compare
+//! the voters.
 
 use std::io;
 
@@ -53,8 +54,11 @@ impl Agent {
         let seen = match self.observer.observe().await {
             Ok(seen) => seen,
             Err(unseen) => {
-                self.report_wait(Some(&Blocked::new(unseen.why, format!("is to leave; {}", unseen.message))))
-                    .await;
+                self.report_wait(Some(&Blocked::new(
+                    unseen.why,
+                    format!("is to leave; {}", unseen.message),
+                )))
+                .await;
                 return Ok(Departure::Stays);
             }
         };
@@ -77,13 +81,19 @@ impl Agent {
         }
     }
 
-    /// Removes another member at the controller's request, and reports the progress. Returns whether the removal is still pending.
-    pub(in crate::agent) async fn evict_on_request(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> bool {
+    /// Removes another member at the controller's request, and reports the progress. Returns
+    /// whether the removal is still pending.
+    pub(in crate::agent) async fn evict_on_request(
+        &mut self,
+        facts: &Facts,
+        pod: Option<&OwnPod>,
+    ) -> bool {
         let Some(pod) = pod else { return false };
         let eviction = match pod.eviction_request() {
             None => None,
             Some(request) => {
-                let waiting = self.evict(&facts.config, request).await.err().map(|why| why.to_string());
+                let waiting =
+                    self.evict(&facts.config, request).await.err().map(|why| why.to_string());
                 Some(Eviction { member: request.member, waiting })
             }
         };
@@ -95,8 +105,13 @@ impl Agent {
         waits
     }
 
-    /// Removes another member while the others keep quorum. Returns `Ok` once the member is no longer listed.
-    async fn evict(&mut self, config: &Config, request: &EvictionRequest) -> Result<(), EvictionError> {
+    /// Removes another member while the others keep quorum. Returns `Ok` once the member is no
+    /// longer listed.
+    async fn evict(
+        &mut self,
+        config: &Config,
+        request: &EvictionRequest,
+    ) -> Result<(), EvictionError> {
         let seen = self.observer.observe().await.map_err(EvictionError::NoMemberList)?;
         let member = leave::evicted(&seen.live, request).map_err(EvictionError::OtherMember)?;
         let Some(member) = member else { return Ok(()) };
@@ -112,11 +127,13 @@ impl Agent {
         removal.map_err(|blocked| EvictionError::Blocked { name: member.name.clone(), blocked })
     }
 
-    /// Compares all voters for as long as the controller's request stands. The result is reported only for that long.
+    /// Compares all voters for as long as the controller's request stands. The result is reported
+    /// only for that long.
     pub(super) async fn compare_on_request(&mut self, comparer: &mut Comparer, pod: &OwnPod) {
         let Some(reporter) = &mut self.reporter else { return };
         comparer.note_members(&reporter.report().members);
-        let Some(request) = pod.action_request().filter(|request| request.task.is_comparison()) else {
+        let Some(request) = pod.action_request().filter(|request| request.task.is_comparison())
+        else {
             comparer.reset();
             reporter.stamp().comparing = None;
             reporter.stamp().comparison.take_if(|reported| reported.occasion.is_some());
@@ -129,8 +146,12 @@ impl Agent {
         if comparer.is_due()
             && let Ok(seen) = self.observer.observe().await
         {
-            let subject = self.members_to_compare(&seen, seen.live.voters().map(|voter| voter.id).collect());
-            comparer.begin(ComparedMembers { allows_pause: request.task == Action::HashMembers, ..subject });
+            let subject =
+                self.members_to_compare(&seen, seen.live.voters().map(|voter| voter.id).collect());
+            comparer.begin(ComparedMembers {
+                allows_pause: request.task == Action::HashMembers,
+                ..subject
+            });
         }
     }
 

@@ -12,8 +12,8 @@ use crate::pb::etcdserverpb::StatusResponse;
 /// Time after which an applied entry is on the disk, too.
 const SYNCED_WITHIN: Duration = Duration::from_secs(10);
 
-/// How far a running etcd has applied the WAL. etcd may apply an entry a moment before the entry is on this member's disk, so only
-/// an index that was observed some time ago counts.
+/// How far a running etcd has applied the WAL. etcd may apply an entry a moment before the entry is
+/// on this member's disk, so only an index that was observed some time ago counts.
 #[derive(Debug, Default)]
 pub(in crate::agent) struct AppliedIndex {
     written: Option<u64>,
@@ -35,7 +35,8 @@ impl AppliedIndex {
 }
 
 impl Agent {
-    /// Reports whether the WAL holds requests of the v2 API. Only for voters, since a voter has received the whole WAL.
+    /// Reports whether the WAL holds requests of the v2 API. Only for voters, since a voter has
+    /// received the whole WAL.
     pub(super) async fn report_v2(&mut self, watched: &mut Watched) {
         let Ok(binary) = &self.context.binary else { return };
         watched.observe(binary.release, &self.context.volume).await;
@@ -60,7 +61,8 @@ impl Agent {
     }
 }
 
-/// Returns the percentage of the quota that a database uses, in coarse steps, so that the report rarely changes.
+/// Returns the percentage of the quota that a database uses, in coarse steps, so that the report
+/// rarely changes.
 pub(super) fn quota_used(database: u64, quota: u64) -> Option<u8> {
     const PERCENT_MIN: u64 = 80;
     const PERCENT_STEP: u64 = 5;

@@ -13,7 +13,8 @@ use crate::etcd_client::{Fault, Kind, List};
 use crate::member::{MemberId, Role, Scheme, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
 
-/// A new cluster is open to all clients until authentication is enabled, which normally happens this soon after the start.
+/// A new cluster is open to all clients until authentication is enabled, which normally happens
+/// this soon after the start.
 const ENABLED_WITHIN: Duration = Duration::from_secs(15);
 
 impl Agent {
@@ -71,7 +72,8 @@ impl Agent {
             reporter.stamp().term = (role == Role::Leader).then_some(status.raft_term);
         }
 
-        // The first check waits for an election. Later checks would only delay the requests that recover the cluster.
+        // The first check waits for an election. Later checks would only delay the requests that
+        // recover the cluster.
         if status.leader == 0 && run.is_without_quorum {
             let blocked = Blocked::new(
                 WaitReason::Unhealthy,
@@ -89,7 +91,9 @@ impl Agent {
         let list = match endpoint.list(status.version.parse().ok()).await {
             Ok(list) => Ok(list),
             // The member list may require a user even if the status doesn't.
-            Err(fault) if fault.kind == Kind::Authentication => self.context.local.list_without_user().await,
+            Err(fault) if fault.kind == Kind::Authentication => {
+                self.context.local.list_without_user().await
+            }
             Err(fault) => Err(fault),
         };
 
@@ -101,8 +105,10 @@ impl Agent {
         self.check_authentication(&endpoint, &mut run.logins).await;
 
         if let Err(fault) = self.register_peer_scheme(facts, own, &endpoint, &list).await {
-            let message =
-                format!("its peer URL can't get the scheme {}: {fault}", self.wanted_peer_scheme.name());
+            let message = format!(
+                "its peer URL can't get the scheme {}: {fault}",
+                self.wanted_peer_scheme.name()
+            );
             self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
             return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
@@ -136,7 +142,11 @@ impl Agent {
     }
 
     /// Reports a voter with the member list, or with the reason why there is no list.
-    pub(super) async fn report_voter(&mut self, role: Role, list: Result<List, Fault>) -> CheckOutcome {
+    pub(super) async fn report_voter(
+        &mut self,
+        role: Role,
+        list: Result<List, Fault>,
+    ) -> CheckOutcome {
         let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };
         reporter.role(Some(role));
 
@@ -150,7 +160,9 @@ impl Agent {
                 reporter.set_unreached(unreached.difference(&unhealthy).copied());
                 None
             }
-            Err(fault) => Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}"))),
+            Err(fault) => {
+                Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}")))
+            }
         };
 
         self.report_wait(blocked.as_ref()).await;

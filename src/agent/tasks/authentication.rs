@@ -1,4 +1,5 @@
-//! Enables and disables authentication. Each request can be repeated, and the agent signs its own tokens, so no interruption locks the agent out.
+//! Enables and disables authentication. Each request can be repeated, and the agent signs its own
+//! tokens, so no interruption locks the agent out.
 
 use super::TaskOutcome;
 use super::users::{ExistingNames, UserChange};
@@ -8,7 +9,8 @@ use crate::member::PasswordRef;
 use crate::member::security::ROOT;
 use crate::member::users::Users;
 
-/// Carries out the request of a controller that knows no declared users. Existing declared users stay unchanged.
+/// Carries out the request of a controller that knows no declared users. Existing declared users
+/// stay unchanged.
 pub(super) async fn enable(
     own: Endpoint,
     api: ApiServer,
@@ -21,8 +23,9 @@ pub(super) async fn enable(
 
 pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> TaskOutcome {
     let wanted = api.users().await?;
-    let wanted =
-        wanted.filter(|wanted| wanted.revision == revision).ok_or("the wanted users have changed again")?;
+    let wanted = wanted
+        .filter(|wanted| wanted.revision == revision)
+        .ok_or("the wanted users have changed again")?;
     apply(&own, &api, &wanted, Unwanted::Remove).await
 }
 
@@ -33,11 +36,19 @@ enum Unwanted {
     Remove,
 }
 
-async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwanted) -> TaskOutcome {
+async fn apply(
+    own: &Endpoint,
+    api: &ApiServer,
+    wanted: &Users,
+    leftovers: Unwanted,
+) -> TaskOutcome {
     own.wait_until_passwords_can_be_set().await?;
     let present = ExistingNames { users: own.list_users().await?, roles: own.list_roles().await? };
-    let mut steps =
-        if leftovers == Unwanted::Remove { present.removals(api.etcd(), wanted) } else { Vec::new() };
+    let mut steps = if leftovers == Unwanted::Remove {
+        present.removals(api.etcd(), wanted)
+    } else {
+        Vec::new()
+    };
     steps.extend(present.additions(api.etcd(), wanted));
 
     let mut result = "the users have the passwords in their Secrets";
@@ -66,8 +77,8 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwan
     let mut names = wanted.declared.iter().map(|user| &user.name);
     if let Some(name) = names.find(|name| present.is_foreign(name)) {
         let message = format!(
-            "etcd has a user {name} without a role of etcd-warden, which stays as it is: declare another name, or run \
-             etcdctl user delete {name}"
+            "etcd has a user {name} without a role of etcd-warden, which stays as it is: declare \
+             another name, or run etcdctl user delete {name}"
         );
         return Err(message.into());
     }

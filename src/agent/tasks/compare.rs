@@ -1,4 +1,5 @@
-//! Compares the keys of the voters after the alarm `CORRUPT`, and clears the alarm once the voters agree.
+//! Compares the keys of the voters after the alarm `CORRUPT`, and clears the alarm once the voters
+//! agree.
 
 use std::sync::Arc;
 
@@ -24,7 +25,9 @@ impl Agent {
         let work = async move {
             let agreed = require_agreement(voters, "the alarm stays. Restore a backup").await?;
             let alarms = own.alarms().await?;
-            for alarm in alarms.iter().filter(|alarm| alarm.kind == AlarmType::Corrupt.as_str_name()) {
+            for alarm in
+                alarms.iter().filter(|alarm| alarm.kind == AlarmType::Corrupt.as_str_name())
+            {
                 own.disarm(AlarmType::Corrupt, alarm.member).await?;
             }
             Ok(format!("{agreed}; the alarm is cleared"))
@@ -38,8 +41,12 @@ impl Agent {
     ) -> Result<ComparedMembers, NoMemberList> {
         let seen = self.observe_cluster().await?;
         let voters = seen.live.voters().map(|voter| voter.id).filter(|id| Some(*id) != without);
-        // The alarm has stopped all writes already, and etcd would raise the alarm again if the hashes differ.
-        Ok(ComparedMembers { allows_pause: true, ..self.members_to_compare(&seen, voters.collect()) })
+        // The alarm has stopped all writes already, and etcd would raise the alarm again if the
+        // hashes differ.
+        Ok(ComparedMembers {
+            allows_pause: true,
+            ..self.members_to_compare(&seen, voters.collect())
+        })
     }
 }
 
@@ -51,6 +58,8 @@ async fn require_agreement(voters: ComparedMembers, advice: &str) -> TaskOutcome
         }
         Verdict::Equal => Ok(message),
         Verdict::Different => Err(format!("the other voters differ: {message}; {advice}").into()),
-        Verdict::NoHash | Verdict::Undecided => Err(format!("can't compare the voters: {message}").into()),
+        Verdict::NoHash | Verdict::Undecided => {
+            Err(format!("can't compare the voters: {message}").into())
+        }
     }
 }

@@ -14,7 +14,8 @@ use crate::text::size;
 
 /// A gain of this many bytes is always worth a defragmentation.
 const WORTHWHILE_BYTES: i64 = 100 << 20;
-/// A smaller gain is never worth a defragmentation. Between the two limits, a fifth of the database is.
+/// A smaller gain is never worth a defragmentation. Between the two limits, a fifth of the database
+/// is.
 const NEGLIGIBLE_BYTES: i64 = 1 << 20;
 /// The alarm `NOSPACE` is cleared when all databases are below this percentage of the quota.
 const ROOMY_PERCENT: u64 = 90;
@@ -42,14 +43,17 @@ impl Agent {
         let total = size(status.db_size.unsigned_abs());
         let used = size(status.db_size_in_use.unsigned_abs());
         if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
-            return Ok(finished_work(format!("its database stays as it is: {used} of {total} are in use")));
+            return Ok(finished_work(format!(
+                "its database stays as it is: {used} of {total} are in use"
+            )));
         }
 
         let free = self.context.volume.free()?;
         if free < status.db_size_in_use.unsigned_abs() {
             let free = size(free);
-            let why =
-                format!("can't defragment {total}: that needs {used} next to it, and the volume has {free}");
+            let why = format!(
+                "can't defragment {total}: that needs {used} next to it, and the volume has {free}"
+            );
             return Err(why.into());
         }
 
@@ -72,13 +76,21 @@ impl Agent {
         Ok(work.boxed())
     }
 
-    /// Clears the alarms `NOSPACE` once all databases have room again, and adds that to the result `done`.
-    pub(super) async fn after_defragmentation(&mut self, facts: &Facts, done: String) -> TaskOutcome {
+    /// Clears the alarms `NOSPACE` once all databases have room again, and adds that to the result
+    /// `done`.
+    pub(super) async fn after_defragmentation(
+        &mut self,
+        facts: &Facts,
+        done: String,
+    ) -> TaskOutcome {
         let quota = facts.config.etcd.quota_bytes;
         let endpoint = self.own_etcd()?;
         let alarms = endpoint.alarms().await?;
-        let full: Vec<MemberId> =
-            alarms.iter().filter(|alarm| alarm.kind == "NOSPACE").map(|alarm| alarm.member).collect();
+        let full: Vec<MemberId> = alarms
+            .iter()
+            .filter(|alarm| alarm.kind == "NOSPACE")
+            .map(|alarm| alarm.member)
+            .collect();
         if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
             return Ok(done);
         }
@@ -97,14 +109,18 @@ fn can_pause(live: &Live, own: MemberId) -> bool {
     voters < 3 || others.count() >= quorum(voters)
 }
 
-/// Whether a defragmentation gains enough for the time in which the member doesn't answer. While the cluster accepts no writes, etcd doesn't notice what a compaction has freed, so only a defragmentation can show the gain.
+/// Whether a defragmentation gains enough for the time in which the member doesn't answer. While
+/// the cluster accepts no writes, etcd doesn't notice what a compaction has freed, so only a
+/// defragmentation can show the gain.
 const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
     let gain = size.saturating_sub(used);
     let gains_a_fifth = gain >= NEGLIGIBLE_BYTES && gain.saturating_mul(5) >= size;
     is_full || gain >= WORTHWHILE_BYTES || gains_a_fifth
 }
 
-/// Whether every running voter has a database well below the quota. A voter whose size is unknown may be full. A voter that is down may wait for this very alarm to clear, and raises the alarm again on returning with a full database.
+/// Whether every running voter has a database well below the quota. A voter whose size is unknown
+/// may be full. A voter that is down may wait for this very alarm to clear, and raises the alarm
+/// again on returning with a full database.
 fn have_room(seen: &Seen, quota: u64) -> bool {
     let mut voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
     voters.all(|voter| {
@@ -120,7 +136,8 @@ mod tests {
 
     #[test]
     fn member_pauses_only_if_the_others_are_a_quorum() {
-        // The first member is this one. `v` is a healthy voter, `-` an unhealthy one, and `l` a learner.
+        // The first member is this one. `v` is a healthy voter, `-` an unhealthy one, and `l` a
+        // learner.
         let pauses = |roles: &str| {
             let members = (0..).zip(roles.chars()).map(|(number, role)| {
                 let mut member = others(number);

@@ -15,7 +15,8 @@ use crate::pb::etcdserverpb::DowngradeAction;
 
 /// How long the members may take to convert their data.
 const CONVERSION_TIMEOUT: Duration = Duration::from_mins(3);
-/// How long all members must have the earlier version. A cluster whose last member has just got the later version is about to raise the cluster version.
+/// How long all members must have the earlier version. A cluster whose last member has just got the
+/// later version is about to raise the cluster version.
 const STABLE_TIME: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -27,7 +28,8 @@ struct MemberAddress {
 
 impl Agent {
     pub(super) async fn enable_downgrade(&mut self, minor: &str) -> Result<Work, Failure> {
-        let minor = Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
+        let minor =
+            Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
         let members = self.observe_cluster().await?.live.members;
         let mut peers = Vec::new();
         for member in members {
@@ -40,7 +42,12 @@ impl Agent {
     }
 }
 
-async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<MemberAddress>, minor: Minor) -> TaskOutcome {
+async fn enable(
+    own: Endpoint,
+    mounted: Mounted,
+    peers: Vec<MemberAddress>,
+    minor: Minor,
+) -> TaskOutcome {
     let began = Instant::now();
     let mut since = Instant::now();
     loop {
@@ -63,11 +70,17 @@ async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<MemberAddress>, mino
 }
 
 /// Names a member whose data isn't known to be of this minor.
-async fn find_unconverted(mounted: &Mounted, peers: &[MemberAddress], minor: Minor) -> Option<String> {
+async fn find_unconverted(
+    mounted: &Mounted,
+    peers: &[MemberAddress],
+    minor: Minor,
+) -> Option<String> {
     for MemberAddress { title: member, url } in peers {
         match storage_minor(mounted, url).await {
             Ok(found) if found == minor => {}
-            Ok(found) => return Some(format!("the data of {member} is still that of etcd {found}")),
+            Ok(found) => {
+                return Some(format!("the data of {member} is still that of etcd {found}"));
+            }
             Err(fault) => return Some(format!("{member}: {fault}")),
         }
     }

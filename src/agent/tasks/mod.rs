@@ -1,5 +1,5 @@
-//! Carries out what the controller asks a member to do once. The long part of a task runs in the background, so that the agent
-//! keeps reporting.
+//! Carries out what the controller asks a member to do once. The long part of a task runs in the
+//! background, so that the agent keeps reporting.
 
 mod authentication;
 mod compact;
@@ -31,7 +31,8 @@ const RESULT_CHARS_MAX: usize = 300;
 struct NoMemberList(Unseen);
 
 impl Agent {
-    /// Begins a task. Returns `None` if the task was done for this occasion already, or runs apart from the other tasks.
+    /// Begins a task. Returns `None` if the task was done for this occasion already, or runs apart
+    /// from the other tasks.
     pub(super) async fn begin_task(
         &mut self,
         facts: &Facts,
@@ -44,7 +45,9 @@ impl Agent {
 
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let work = match request.task {
-            Action::Task(Task::Defragment { seconds }) => self.defragment(facts, own, status, seconds).await,
+            Action::Task(Task::Defragment { seconds }) => {
+                self.defragment(facts, own, status, seconds).await
+            }
             Action::Task(Task::Lead) => self.lead(own).await.map(finished_work),
             Action::Compact { revision } => {
                 self.own_etcd().map(|own| compact::compact(own, revision).boxed())
@@ -55,12 +58,15 @@ impl Agent {
                 let api = self.context.api.clone();
                 let root = root.clone();
                 let application = application.clone();
-                self.own_etcd().map(|own| authentication::enable(own, api, root, application).boxed())
+                self.own_etcd()
+                    .map(|own| authentication::enable(own, api, root, application).boxed())
             }
-            Action::SyncUsers { ref revision } => self
-                .own_etcd()
-                .map(|own| authentication::sync(own, self.context.api.clone(), revision.clone()).boxed()),
-            Action::DisableAuthentication => self.own_etcd().map(|own| authentication::disable(own).boxed()),
+            Action::SyncUsers { ref revision } => self.own_etcd().map(|own| {
+                authentication::sync(own, self.context.api.clone(), revision.clone()).boxed()
+            }),
+            Action::DisableAuthentication => {
+                self.own_etcd().map(|own| authentication::disable(own).boxed())
+            }
             Action::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
             Action::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),
             Action::CompareMembers
@@ -77,7 +83,12 @@ impl Agent {
     }
 
     /// Completes a task, and puts the result into the next report.
-    pub(super) async fn end_task(&mut self, facts: &Facts, request: ActionRequest, done: TaskOutcome) {
+    pub(super) async fn end_task(
+        &mut self,
+        facts: &Facts,
+        request: ActionRequest,
+        done: TaskOutcome,
+    ) {
         let done = match (&request.task, done) {
             (Action::Task(Task::Defragment { .. }), Ok(done)) => {
                 self.after_defragmentation(facts, done).await
@@ -94,7 +105,8 @@ impl Agent {
             let message = shortened(&message, RESULT_CHARS_MAX);
             let tasks = &mut reporter.report().tasks;
 
-            // The controller of an earlier release finds its results here alone, and knows two kinds.
+            // The controller of an earlier release finds its results here alone, and knows two
+            // kinds.
             tasks.retain(|done| {
                 done.kind != kind && [Task::Lead.kind(), "defragment"].contains(&done.kind.as_str())
             });

@@ -1,8 +1,10 @@
 //! Plans the requests that give a cluster the wanted users.
 //!
-//! A role is filled only once, at creation, so a permission that a person revokes stays revoked. The role of a declared user is
-//! `etcd-warden:USER:ETCD:HASH`, and other prefixes give another role. That name also shows who has declared the user, even in a
-//! restored cluster. etcd has no transactions for users: an empty role that ends with `filling` or `granting` marks unfinished work.
+//! A role is filled only once, at creation, so a permission that a person revokes stays revoked.
+//! The role of a declared user is `etcd-warden:USER:ETCD:HASH`, and other prefixes give another
+//! role. That name also shows who has declared the user, even in a restored cluster. etcd has no
+//! transactions for users: an empty role that ends with `filling` or `granting` marks unfinished
+//! work.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +58,8 @@ impl<'a> Account<'a> {
             prefixes.insert(prefix.as_str(), PermissionType::Readwrite);
         }
 
-        let listed: Vec<_> = prefixes.iter().map(|(prefix, kind)| (prefix, kind.as_str_name())).collect();
+        let listed: Vec<_> =
+            prefixes.iter().map(|(prefix, kind)| (prefix, kind.as_str_name())).collect();
         let hash = sha256(json!(listed).to_string().as_bytes());
         let role = format!("{ROLE_PREFIX}{}:{etcd}:{hash:.12}", user.name);
         Self { name: &user.name, password: &user.password, role, prefixes }
@@ -110,10 +113,13 @@ impl ExistingNames {
     }
 
     fn roles_for(&self, user: &str) -> impl Iterator<Item = &String> {
-        self.roles.iter().filter(move |role| parse_role_owner(role).is_some_and(|owner| owner.user == user))
+        self.roles
+            .iter()
+            .filter(move |role| parse_role_owner(role).is_some_and(|owner| owner.user == user))
     }
 
-    /// Whether a person has created this user. Such a user stays unchanged, even if the spec declares the name.
+    /// Whether a person has created this user. Such a user stays unchanged, even if the spec
+    /// declares the name.
     pub(super) fn is_foreign(&self, user: &str) -> bool {
         self.has_user(user) && self.roles_for(user).next().is_none()
     }
@@ -254,8 +260,12 @@ mod tests {
                     UserChange::Permit { role, prefix, .. } => {
                         _ = self.roles.get_mut(&role).unwrap().insert(prefix.to_owned());
                     }
-                    UserChange::PutUser(user, _) => _ = self.users.entry(user.to_owned()).or_default(),
-                    UserChange::Grant { user, role } => _ = self.users.get_mut(user).unwrap().insert(role),
+                    UserChange::PutUser(user, _) => {
+                        _ = self.users.entry(user.to_owned()).or_default()
+                    }
+                    UserChange::Grant { user, role } => {
+                        _ = self.users.get_mut(user).unwrap().insert(role)
+                    }
                     UserChange::DeleteUser(user) => _ = self.users.remove(user).unwrap(),
                     UserChange::DeleteRole(role) => self.delete_role(&role),
                 }
@@ -287,9 +297,16 @@ mod tests {
         };
 
         let clean = specs.map(|spec| Store::default().synced("main", spec, ALL));
-        assert_eq!([clean[2].access("a"), clean[2].access(APPLICATION)], [vec!["/a", "/c"], vec![""]]);
+        assert_eq!(
+            [clean[2].access("a"), clean[2].access(APPLICATION)],
+            [vec!["/a", "/c"], vec![""]]
+        );
         for store in interrupted(&Store::default()).iter().flat_map(interrupted) {
-            assert_eq!(specs.map(|spec| store.clone().synced("main", spec, ALL)), clean, "{store:?}");
+            assert_eq!(
+                specs.map(|spec| store.clone().synced("main", spec, ALL)),
+                clean,
+                "{store:?}"
+            );
         }
     }
 
@@ -297,7 +314,9 @@ mod tests {
     fn user_keeps_a_prefix_while_its_others_change() {
         let store = Store::default().synced("main", &[("a", "/a /b")], ALL);
         for steps in 0..ALL {
-            assert!(store.clone().synced("main", &[("a", "/a /c")], steps).access("a").contains(&"/a"));
+            assert!(
+                store.clone().synced("main", &[("a", "/a /c")], steps).access("a").contains(&"/a")
+            );
         }
     }
 
@@ -324,7 +343,10 @@ mod tests {
     fn users_of_people_and_of_another_etcd_stay() {
         let mut store = Store::default().synced("former", &[("a", "/a")], ALL);
         store.users.insert("b".to_owned(), BTreeSet::new());
-        assert_eq!(store.clone().synced("main", &[("b", "/b")], ALL).synced("main", &[], ALL), store);
+        assert_eq!(
+            store.clone().synced("main", &[("b", "/b")], ALL).synced("main", &[], ALL),
+            store
+        );
         let adopted = store.synced("main", &[("a", "/a")], ALL);
         assert!(!adopted.synced("main", &[], ALL).users.contains_key("a"));
     }

@@ -1,4 +1,5 @@
-//! The tasks that only need the volume, and run whether or not etcd runs. These tasks prepare the data of a new cluster, and inspect and discard the data of other clusters.
+//! The tasks that only need the volume, and run whether or not etcd runs. These tasks prepare the
+//! data of a new cluster, and inspect and discard the data of other clusters.
 
 use std::fs;
 use std::time::Duration;
@@ -23,8 +24,9 @@ use crate::member::{Action, ClusterId, Preparation, Scheme};
 const QUICK_RESULT_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Agent {
-    /// Begins, ends or abandons a task. `pod` is `None` if the API server doesn't answer. Returns whether etcd must not run: a
-    /// write that etcd accepted after the data was copied would be missing in the new cluster.
+    /// Begins, ends or abandons a task. `pod` is `None` if the API server doesn't answer. Returns
+    /// whether etcd must not run: a write that etcd accepted after the data was copied would be
+    /// missing in the new cluster.
     pub(in crate::agent) async fn work_on_volume(
         &mut self,
         facts: &Facts,
@@ -43,7 +45,8 @@ impl Agent {
 
         // The facts are from before etcd started, when the volume may have had no data.
         let is_own = |from| has_wal_of(&self.context.volume, from);
-        let stops_etcd = matches!(&request.task, Action::Prepare(new) if new.from.is_some_and(is_own));
+        let stops_etcd =
+            matches!(&request.task, Action::Prepare(new) if new.from.is_some_and(is_own));
         let is_done = self
             .reporter
             .as_mut()
@@ -64,13 +67,15 @@ impl Agent {
         stops_etcd
     }
 
-    /// Aborts the task, and deletes prepared data. A request stays on the pod for as long as the operation may use the prepared data.
+    /// Aborts the task, and deletes prepared data. A request stays on the pod for as long as the
+    /// operation may use the prepared data.
     async fn abandon_volume_task(&mut self) {
         if let Some(running) = self.volume_task.running.take() {
             running.abort().await;
         }
 
-        let Some(Action::Prepare(_)) = self.volume_task.request.take().map(|request| request.task) else {
+        let Some(Action::Prepare(_)) = self.volume_task.request.take().map(|request| request.task)
+        else {
             return;
         };
 
@@ -93,7 +98,8 @@ impl Agent {
     }
 }
 
-/// Returns the facts with the peer scheme of a new cluster. The member may be in the middle of a switch to the other scheme.
+/// Returns the facts with the peer scheme of a new cluster. The member may be in the middle of a
+/// switch to the other scheme.
 fn with_peer_scheme_of(initial_cluster: &str, facts: &Facts) -> Facts {
     let has_tls = initial_cluster.contains("=https:");
     let mut in_new_cluster = facts.clone();
@@ -102,7 +108,9 @@ fn with_peer_scheme_of(initial_cluster: &str, facts: &Facts) -> Facts {
 }
 
 fn blocking(work: impl FnOnce() -> TaskOutcome + Send + 'static) -> Work {
-    tokio::task::spawn_blocking(work).map(|done| done.unwrap_or_else(|error| Err(error.into()))).boxed()
+    tokio::task::spawn_blocking(work)
+        .map(|done| done.unwrap_or_else(|error| Err(error.into())))
+        .boxed()
 }
 
 /// The volume has no WAL of a cluster, neither as its present data nor as former data.
@@ -126,7 +134,8 @@ fn inspect(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
 }
 
 fn discard(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
-    let deleted = volume.discardable(cluster).and_then(|all| all.iter().try_for_each(fs::remove_dir_all));
+    let deleted =
+        volume.discardable(cluster).and_then(|all| all.iter().try_for_each(fs::remove_dir_all));
     let data = if cluster == ClusterId(0) {
         "of a replaced member".to_owned()
     } else {
@@ -162,7 +171,9 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> TaskOutco
     let draft = Volume::new(&scratch.join("member"));
     outcome.restore(&tools, &draft.data(), &restored_member(facts, permit)).await?;
     if draft.observe() != (Data::Log { member: id, cluster }) {
-        return Err(format!("etcdutl has created another member than {id} of cluster {cluster}").into());
+        return Err(
+            format!("etcdutl has created another member than {id} of cluster {cluster}").into()
+        );
     }
 
     let record = facts.next_record(MembershipState::Running { id, cluster });

@@ -1,4 +1,5 @@
-//! Checks whether this process may read and write its volume. Storage that ignores `fsGroup` gives access to root only.
+//! Checks whether this process may read and write its volume. Storage that ignores `fsGroup` gives
+//! access to root only.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -30,11 +31,15 @@ impl fmt::Display for Denied {
         }
 
         let user = geteuid().as_raw();
-        write!(formatter, "user {user} may not read and write {path}{}", describe_owner(&self.path))?;
         write!(
             formatter,
-            ": the storage does not honour fsGroup, mostly: set spec.runAsRoot: true, or give the volume's files to \
-             user {user}"
+            "user {user} may not read and write {path}{}",
+            describe_owner(&self.path)
+        )?;
+        write!(
+            formatter,
+            ": the storage does not honour fsGroup, mostly: set spec.runAsRoot: true, or give the \
+             volume's files to user {user}"
         )
     }
 }
@@ -44,9 +49,11 @@ fn describe_owner(path: &Path) -> String {
     format!(" (of {}:{}, mode {:04o})", found.uid(), found.gid(), found.mode() & 0o7777)
 }
 
-/// Returns the first path that can't be read and written: the volume itself, etcd's data directory, or a file in that directory.
+/// Returns the first path that can't be read and written: the volume itself, etcd's data directory,
+/// or a file in that directory.
 pub fn denied(root: &Path, data: &Path) -> Option<Denied> {
-    let nested = [data.to_owned(), data.join("member"), data.join("member/wal"), data.join("member/snap")];
+    let nested =
+        [data.to_owned(), data.join("member"), data.join("member/wal"), data.join("member/snap")];
     let mut directories = std::iter::once(root.to_owned()).chain(nested);
     directories.find_map(|directory| check_directory(&directory, root))
 }

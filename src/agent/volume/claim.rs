@@ -1,4 +1,5 @@
-//! Notes on a volume which PVC the volume had when etcd last started. A volume that is restored from a snapshot has another PVC.
+//! Notes on a volume which PVC the volume had when etcd last started. A volume that is restored
+//! from a snapshot has another PVC.
 
 use std::fs;
 use std::io;
@@ -27,7 +28,10 @@ impl Volume {
         if self.last_claim().as_deref() == uid {
             return Ok(());
         }
-        replace_file(&self.root.join(CLAIM_FILE), &encode(&ClaimNote { uid: uid.map(str::to_owned) }))
+        replace_file(
+            &self.root.join(CLAIM_FILE),
+            &encode(&ClaimNote { uid: uid.map(str::to_owned) }),
+        )
     }
 }
 
@@ -39,7 +43,8 @@ mod tests {
 
     #[test]
     fn stored_note_is_read() {
-        let volume = Volume::new(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat/0.4.0/volume"));
+        let volume =
+            Volume::new(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat/0.4.0/volume"));
         assert_eq!(volume.last_claim().as_deref(), Some("5cc77241-f5b3-44c1-a918-56dbe002af24"));
     }
 }

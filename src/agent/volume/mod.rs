@@ -56,8 +56,8 @@ impl Volume {
         RecordFile::in_volume(&self.root)
     }
 
-    /// Locks the volume against other agents, until the returned file is closed. The kernel releases the lock however
-    /// the process ends.
+    /// Locks the volume against other agents, until the returned file is closed. The kernel
+    /// releases the lock however the process ends.
     pub fn lock(&self) -> Result<File, TryLockError> {
         let root = File::open(&self.root).map_err(TryLockError::Error)?;
         root.try_lock()?;
@@ -96,15 +96,17 @@ impl Volume {
         access::denied(&self.root, &self.data())
     }
 
-    /// Returns the size of all received snapshots, in bytes. A snapshot that is being received counts too, so that the
-    /// number shows progress.
+    /// Returns the size of all received snapshots, in bytes. A snapshot that is being received
+    /// counts too, so that the number shows progress.
     pub fn received(&self) -> u64 {
         self.snapshots().filter_map(|entry| entry.metadata().ok()).map(|found| found.len()).sum()
     }
 
-    /// Lists the files into which etcd receives snapshots. etcd renames each file once the snapshot is complete.
+    /// Lists the files into which etcd receives snapshots. etcd renames each file once the snapshot
+    /// is complete.
     pub(in crate::agent) fn partial_snapshots(&self) -> Vec<PathBuf> {
-        let partial = self.snapshots().filter(|entry| entry.file_name().to_string_lossy().starts_with("tmp"));
+        let partial =
+            self.snapshots().filter(|entry| entry.file_name().to_string_lossy().starts_with("tmp"));
         partial.map(|entry| entry.path()).collect()
     }
 
@@ -125,13 +127,18 @@ impl Volume {
 
     /// Returns the size of the data that was set aside, in bytes.
     pub(in crate::agent) fn aside_bytes(&self) -> u64 {
-        let folders = ["member/snap", "member/wal"].map(|folder| fs::read_dir(self.aside().join(folder)));
+        let folders =
+            ["member/snap", "member/wal"].map(|folder| fs::read_dir(self.aside().join(folder)));
         let files = folders.into_iter().flatten().flatten().flatten();
         // A WAL file may be sparse.
-        files.filter_map(|file| file.metadata().ok()).map(|file| file.blocks().saturating_mul(512)).sum()
+        files
+            .filter_map(|file| file.metadata().ok())
+            .map(|file| file.blocks().saturating_mul(512))
+            .sum()
     }
 
-    /// Renames the data directory, replacing an older copy, so that copies never fill up the volume.
+    /// Renames the data directory, replacing an older copy, so that copies never fill up the
+    /// volume.
     pub fn set_aside(&self) -> io::Result<()> {
         let data = self.data();
         let aside = self.aside();
@@ -142,7 +149,8 @@ impl Volume {
         sync_parent(&data)
     }
 
-    /// Returns an empty directory for the files of a recovery. What an earlier recovery has left there is deleted.
+    /// Returns an empty directory for the files of a recovery. What an earlier recovery has left
+    /// there is deleted.
     pub fn scratch(&self) -> io::Result<PathBuf> {
         self.end_recovery()?;
         let path = self.root.join(RECOVERY_PREFIX);
@@ -150,7 +158,8 @@ impl Volume {
         Ok(path)
     }
 
-    /// Returns where a recovered data directory waits until this bootstrap permit is used. A changed permit has another directory.
+    /// Returns where a recovered data directory waits until this bootstrap permit is used. A
+    /// changed permit has another directory.
     pub fn recovered(&self, permit: &BootstrapPermit) -> PathBuf {
         self.root.join(format!("{RECOVERY_PREFIX}-{}", sha256(format::encode(permit).as_bytes())))
     }
@@ -249,8 +258,9 @@ mod tests {
 
         assert_eq!(volume.received(), 6);
         assert_eq!(volume.newest_snapshot(), None);
-        let named = ["0000000000000002-0000000000000021.snap", "0000000000000002-0000000000000011.snap"]
-            .map(|name| snapshots.join(name));
+        let named =
+            ["0000000000000002-0000000000000021.snap", "0000000000000002-0000000000000011.snap"]
+                .map(|name| snapshots.join(name));
         for path in &named {
             fs::write(path, "").unwrap();
         }

@@ -1,7 +1,9 @@
-//! The agent's record next to etcd's data. The record has the history of the volume, so that an empty data directory is never
-//! mistaken for a new one.
+//! The agent's record next to etcd's data. The record has the history of the volume, so that an
+//! empty data directory is never mistaken for a new one.
 //!
-//! The record is never the reason to move data: etcd's own WAL shows which member the data belongs to. If the record is missing or truncated, only the history that no other file has is lost. A record of a later format is never changed.
+//! The record is never the reason to move data: etcd's own WAL shows which member the data belongs
+//! to. If the record is missing or truncated, only the history that no other file has is lost. A
+//! record of a later format is never changed.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -29,7 +31,8 @@ impl RecordFile {
 
     /// Reads the record.
     pub fn read(&self) -> RecordState {
-        let unreadable = |fault: String| RecordState::Unreadable(format!("{}: {fault}", self.path.display()));
+        let unreadable =
+            |fault: String| RecordState::Unreadable(format!("{}: {fault}", self.path.display()));
         match fs::read(&self.path) {
             Ok(bytes) => match decode(&String::from_utf8_lossy(&bytes)) {
                 Ok(record) => RecordState::Record(Box::new(record)),
@@ -43,10 +46,12 @@ impl RecordFile {
     /// Fails if a later release has written the record in a later format.
     pub(crate) fn check_format(&self) -> io::Result<()> {
         let text = fs::read_to_string(&self.path).unwrap_or_default();
-        check_version(&text).map_err(|why| io::Error::other(format!("{}: {why}", self.path.display())))
+        check_version(&text)
+            .map_err(|why| io::Error::other(format!("{}: {why}", self.path.display())))
     }
 
-    /// Writes the record. After a power failure, either the old or the new record is there, and complete.
+    /// Writes the record. After a power failure, either the old or the new record is there, and
+    /// complete.
     pub fn write(&self, record: &Record) -> io::Result<()> {
         self.check_format()?;
         self.clear_directory()?;
@@ -58,7 +63,8 @@ impl RecordFile {
         if !self.path.is_dir() {
             return Ok(());
         }
-        let mut names = (0..).map(|number| self.path.with_extension(format!("json.directory-{number}")));
+        let mut names =
+            (0..).map(|number| self.path.with_extension(format!("json.directory-{number}")));
         let Some(free) = names.find(|path| !path.exists()) else { return Ok(()) };
         fs::rename(&self.path, free)
     }
@@ -115,12 +121,13 @@ mod tests {
     fn record_shows_the_backup_which_pod_has_written_it() {
         let volume = tempfile::tempdir().unwrap();
         let is_written_by = |namespace: &str, name: &str| {
-            PodName { namespace: namespace.to_owned(), name: name.to_owned() }.has_written(volume.path())
+            PodName { namespace: namespace.to_owned(), name: name.to_owned() }
+                .has_written(volume.path())
         };
         assert!(!is_written_by("shop", "main-0"));
 
-        let written =
-            facts().next_record(MembershipState::Running { id: MemberId(7), cluster: ClusterId(9) });
+        let written = facts()
+            .next_record(MembershipState::Running { id: MemberId(7), cluster: ClusterId(9) });
         RecordFile::in_volume(volume.path()).write(&written).unwrap();
         assert!(is_written_by("shop", "main-0"));
         assert!(!is_written_by("staging", "main-0"));
@@ -150,7 +157,8 @@ mod tests {
     #[test]
     fn record_of_a_later_format_is_never_changed() {
         let volume = tempfile::tempdir().unwrap();
-        let (path, file) = (volume.path().join("etcd-warden.json"), RecordFile::in_volume(volume.path()));
+        let (path, file) =
+            (volume.path().join("etcd-warden.json"), RecordFile::in_volume(volume.path()));
         fs::write(&path, "{\"format\":2}").unwrap();
         let written = file.write(&record(MembershipState::Asked { cluster: ClusterId(9) }));
         assert!(written.unwrap_err().to_string().contains("use a later release"));

@@ -1,6 +1,8 @@
-//! The data of other clusters than the present cluster. Each cluster has a directory in the volume, which is laid out like the volume.
+//! The data of other clusters than the present cluster. Each cluster has a directory in the volume,
+//! which is laid out like the volume.
 //!
-//! Before the decision table, an agent sets aside the data of every cluster that the record calls former, and adopts prepared data of the recorded cluster. An ordinary start or join follows.
+//! Before the decision table, an agent sets aside the data of every cluster that the record calls
+//! former, and adopts prepared data of the recorded cluster. An ordinary start or join follows.
 //!
 //! | directory | content |
 //! |---|---|
@@ -39,13 +41,17 @@ pub(in crate::agent) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
     }
 }
 
-/// Decides the next move. `former` are the clusters that the recorded cluster has succeeded, and `is_prepared` says whether the volume has prepared data of the recorded cluster. Data of any other cluster stays, unless the prepared data needs the place.
+/// Decides the next move. `former` are the clusters that the recorded cluster has succeeded, and
+/// `is_prepared` says whether the volume has prepared data of the recorded cluster. Data of any
+/// other cluster stays, unless the prepared data needs the place.
 pub fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Option<Move> {
     let recorded = facts.controller_view()?.formed?;
     let has_no_data = facts.data == Data::None;
     match cluster_in_volume(facts) {
         // The record is moved before the data.
-        Some(held) if held == recorded => (is_prepared && has_no_data).then_some(Move::Adopt(recorded)),
+        Some(held) if held == recorded => {
+            (is_prepared && has_no_data).then_some(Move::Adopt(recorded))
+        }
         Some(held) if former.contains(&held) => Some(Move::Retire(held)),
         _ if !is_prepared => None,
         None if has_no_data && facts.record == RecordState::None => Some(Move::Adopt(recorded)),
@@ -90,15 +96,17 @@ impl Volume {
         }
     }
 
-    /// Lists the directories of a former cluster, of recoveries that were never used, and of a replaced member.
+    /// Lists the directories of a former cluster, of recoveries that were never used, and of a
+    /// replaced member.
     pub(in crate::agent) fn discardable(&self, cluster: ClusterId) -> io::Result<Vec<PathBuf>> {
         let former = [cluster, UNKNOWN_CLUSTER].map(|cluster| self.former(cluster).root);
         let mut discardable = Vec::new();
         for entry in fs::read_dir(&self.root)? {
             let path = entry?.path();
             let is_former = former.contains(&path.with_extension(""));
-            let is_of_recovery =
-                path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(RECOVERY_PREFIX));
+            let is_of_recovery = path
+                .file_name()
+                .is_some_and(|name| name.to_string_lossy().starts_with(RECOVERY_PREFIX));
             if is_former || is_of_recovery || path == self.aside() {
                 discardable.push(path);
             }
@@ -173,8 +181,12 @@ mod tests {
             volume.carry_out(Move::Retire(old)).unwrap();
         }
 
-        let mut kept: Vec<String> =
-            volume.discardable(old).unwrap().iter().flat_map(|path| whose(&Volume::new(path))).collect();
+        let mut kept: Vec<String> = volume
+            .discardable(old)
+            .unwrap()
+            .iter()
+            .flat_map(|path| whose(&Volume::new(path)))
+            .collect();
         kept.sort();
         assert_eq!(kept, ["first", "first", "second", "second"]);
     }

@@ -1,4 +1,7 @@
-//! Checks whether a WAL still has requests of the v2 API. etcd 3.5 wrote such a request whenever a member started. 3.6 reads these requests, and 3.7 exits at the first (tried with 3.7.3). etcd skips the requests that are older than the newest snapshot in the WAL, so a request no longer matters some `snapshotCount` writes later.
+//! Checks whether a WAL still has requests of the v2 API. etcd 3.5 wrote such a request whenever a
+//! member started. 3.6 reads these requests, and 3.7 exits at the first (tried with 3.7.3). etcd
+//! skips the requests that are older than the newest snapshot in the WAL, so a request no longer
+//! matters some `snapshotCount` writes later.
 
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
@@ -12,9 +15,11 @@ use crate::data_dir::wal::{ENTRY, ENTRY_MAX, SNAPSHOT, WalError};
 use crate::etcd::{Minor, Release};
 use crate::pb::walpb::{Entry, Snapshot, V2Request};
 
-/// Time after which a WAL with v2 requests is read again. Each snapshot also causes a read, but that isn't enough: the snapshot's file exists a moment before the WAL refers to the snapshot.
+/// Time after which a WAL with v2 requests is read again. Each snapshot also causes a read, but
+/// that isn't enough: the snapshot's file exists a moment before the WAL refers to the snapshot.
 const INTERVAL_WITH_V2: Duration = Duration::from_mins(5);
-/// Time after which a WAL without v2 requests is read again, since another member may still run 3.5.
+/// Time after which a WAL without v2 requests is read again, since another member may still run
+/// 3.5.
 const INTERVAL_WITHOUT_V2: Duration = Duration::from_hours(1);
 
 /// Whether the WAL in a data directory has a request of the v2 API after the newest snapshot.
@@ -49,10 +54,12 @@ fn is_v2(entry: &Entry) -> bool {
     const NORMAL: i64 = 0;
     const METHODS: [&str; 5] = ["DELETE", "POST", "PUT", "QGET", "SYNC"];
     let request = V2Request::decode(entry.data.as_slice());
-    entry.r#type == NORMAL && request.is_ok_and(|request| METHODS.contains(&request.method.as_str()))
+    entry.r#type == NORMAL
+        && request.is_ok_and(|request| METHODS.contains(&request.method.as_str()))
 }
 
-/// Remembers whether the WAL of a running etcd has v2 requests. The WAL has hundreds of megabytes, and so is read rarely.
+/// Remembers whether the WAL of a running etcd has v2 requests. The WAL has hundreds of megabytes,
+/// and so is read rarely.
 #[derive(Debug, Default)]
 pub struct Watched {
     last: Option<WalScan>,
@@ -71,7 +78,8 @@ impl Watched {
         self.last.as_ref().map(|seen| seen.holds)
     }
 
-    /// Reads the WAL if the answer may have changed. The answer only matters for 3.6: 3.7 can't follow an earlier minor, and later minors don't run on such a WAL.
+    /// Reads the WAL if the answer may have changed. The answer only matters for 3.6: 3.7 can't
+    /// follow an earlier minor, and later minors don't run on such a WAL.
     pub async fn observe(&mut self, etcd: Release, volume: &Volume) {
         if etcd.minor.next() != Minor::WITHOUT_V2 {
             return;
@@ -87,7 +95,9 @@ impl Watched {
         let read = tokio::task::spawn_blocking(move || holds_v2(&data)).await;
         match read {
             Ok(Ok(holds)) => self.last = Some(WalScan { at: now, snapshot, holds }),
-            Ok(Err(error)) => tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log"),
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log")
+            }
             Err(error) => tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log"),
         }
     }
@@ -119,7 +129,10 @@ mod tests {
 
     /// Creates a put of the v3 API: field 4 has the request, and field 100 the header.
     fn put(index: u64) -> Record {
-        entry(index, vec![0x22, 0x06, 0x0a, 0x01, b'k', 0x12, 0x01, b'v', 0xa2, 0x06, 0x02, 0x08, 0x07])
+        entry(
+            index,
+            vec![0x22, 0x06, 0x0a, 0x01, b'k', 0x12, 0x01, b'v', 0xa2, 0x06, 0x02, 0x08, 0x07],
+        )
     }
 
     fn snapshot(index: u64) -> Record {
@@ -133,7 +146,8 @@ mod tests {
         for (sequence, records) in files.iter().enumerate() {
             let mut bytes: Vec<u8> = records.iter().flat_map(framed).collect();
             bytes.extend([0; 64]);
-            std::fs::write(log.join(format!("{sequence:016x}-{:016x}.wal", sequence * 9)), bytes).unwrap();
+            std::fs::write(log.join(format!("{sequence:016x}-{:016x}.wal", sequence * 9)), bytes)
+                .unwrap();
         }
 
         holds_v2(directory.path()).unwrap()
@@ -152,7 +166,8 @@ mod tests {
 
     #[test]
     fn entries_of_3_6_are_no_v2_requests() {
-        let change = Entry { r#type: 1, term: 2, index: 3, data: V2Request::default().encode_to_vec() };
+        let change =
+            Entry { r#type: 1, term: 2, index: 3, data: V2Request::default().encode_to_vec() };
         let change = Record { r#type: ENTRY, crc: 0, data: change.encode_to_vec() };
         assert!(!holds(&[&[snapshot(0), put(1), entry(2, Vec::new()), change]]));
         assert!(!holds(&[]));
@@ -161,7 +176,9 @@ mod tests {
     #[test]
     fn log_with_v2_requests_is_read_more_often() {
         let (now, old) = (Instant::now(), Path::new("1.snap"));
-        let seen = |holds| Watched { last: Some(WalScan { at: now, snapshot: Some(old.to_owned()), holds }) };
+        let seen = |holds| Watched {
+            last: Some(WalScan { at: now, snapshot: Some(old.to_owned()), holds }),
+        };
         assert!(Watched::default().is_due(now, None));
         assert!(!seen(true).is_due(now, Some(old)));
         assert!(seen(true).is_due(now, Some(Path::new("2.snap"))));

@@ -1,6 +1,8 @@
-//! Finds records in the lines that log collectors return: inside any layers of JSON and text, and split into pieces.
+//! Finds records in the lines that log collectors return: inside any layers of JSON and text, and
+//! split into pieces.
 //!
-//! Each search returns whether the input was understood. Input that resembles a record but wasn't understood is reported.
+//! Each search returns whether the input was understood. Input that resembles a record but wasn't
+//! understood is reported.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -14,7 +16,8 @@ use super::lines::{LINE_MAX, Line};
 use super::parts::{JsonPart, JsonSplitter};
 use super::wrapping::{Wrapping, decode, has_users_text, key_of_line, resembles_record};
 
-/// A line of this length, in bytes, may be the first piece of a longer line. Docker and containerd split at 16 KiB.
+/// A line of this length, in bytes, may be the first piece of a longer line. Docker and containerd
+/// split at 16 KiB.
 const PIECE_MIN: usize = 16_000;
 /// Maximum nesting depth of texts within texts. Every layer is in memory.
 const LAYERS_MAX: usize = 8;
@@ -27,8 +30,8 @@ pub(super) type RecordOrSkip = Result<Recorded, (u64, Why)>;
 pub(super) struct RecordExtractor {
     /// Number of the present line.
     number: u64,
-    /// The beginning of a split line and the number of that line, for each stream. The key is `true` for standard error: the pieces of the two streams
-    /// can alternate.
+    /// The beginning of a split line and the number of that line, for each stream. The key is
+    /// `true` for standard error: the pieces of the two streams can alternate.
     split_lines: BTreeMap<bool, (u64, Vec<u8>)>,
     /// The line that is too long for memory.
     long_line: JsonSplitter,
@@ -51,11 +54,17 @@ impl RecordExtractor {
     pub(super) fn add(&mut self, number: u64, line: Line) {
         self.number = number;
         let searched = match line {
-            Line::Whole(line) => self.search_text(&line, Wrapping { is_line: true, ..Wrapping::default() }),
+            Line::Whole(line) => {
+                self.search_text(&line, Wrapping { is_line: true, ..Wrapping::default() })
+            }
             Line::TooLong(bytes) => {
                 let rest = mem::take(&mut self.long_line).end();
                 self.search_part(rest, Why::Torn);
-                if mem::take(&mut self.is_long_line_understood) { Ok(()) } else { Err(Why::TooLong(bytes)) }
+                if mem::take(&mut self.is_long_line_understood) {
+                    Ok(())
+                } else {
+                    Err(Why::TooLong(bytes))
+                }
             }
         };
 
@@ -68,7 +77,9 @@ impl RecordExtractor {
     pub(super) fn add_chunk(&mut self, number: u64, chunk: &[u8]) {
         self.number = number;
         let mut parts = mem::take(&mut self.long_line);
-        parts.add(chunk, LINE_MAX, &mut |part| self.search_part(part, Why::TooLong(LINE_MAX as u64)));
+        parts.add(chunk, LINE_MAX, &mut |part| {
+            self.search_part(part, Why::TooLong(LINE_MAX as u64))
+        });
         self.long_line = parts;
     }
 
@@ -96,7 +107,11 @@ impl RecordExtractor {
         let inner = wrapping.behind(text);
         let (text, wrapping) = wrapping.strip_cri(text).unwrap_or((text, wrapping));
         if let Some(json) = parse_rest(text) {
-            return if self.search_value(&json, inner) { Ok(()) } else { self.report_if_record(text, why) };
+            return if self.search_value(&json, inner) {
+                Ok(())
+            } else {
+                self.report_if_record(text, why)
+            };
         }
         if wrapping.is_line && self.join_piece(text, wrapping) {
             return Ok(());
@@ -145,7 +160,9 @@ impl RecordExtractor {
             }
             // An empty string must not make the object around it count as understood.
             Value::String(text) if text.is_empty() && self.split_lines.is_empty() => false,
-            Value::String(text) if wrapping.is_line || text.contains('{') || text.starts_with("eyJ") => {
+            Value::String(text)
+                if wrapping.is_line || text.contains('{') || text.starts_with("eyJ") =>
+            {
                 self.search_text(text.trim_end_matches(['\r', '\n']).as_bytes(), wrapping).is_ok()
             }
             _ => false,
@@ -155,7 +172,9 @@ impl RecordExtractor {
     fn search_object(&mut self, object: &Map<String, Value>, wrapping: Wrapping) -> bool {
         let mut fault = None;
         if object.contains_key("decision") && object.contains_key("stage") {
-            let Err(why) = self.read_record(wrapping.restore(object).as_bytes()) else { return true };
+            let Err(why) = self.read_record(wrapping.restore(object).as_bytes()) else {
+                return true;
+            };
             // A collector that extracts some fields may keep the whole line next to those fields.
             fault = Some(why);
         }
@@ -169,8 +188,8 @@ impl RecordExtractor {
         let key_of_line = key_of_line(object);
         let mut is_understood = false;
         for (key, value) in object.iter().filter(|(key, _)| !has_users_text(key)) {
-            is_understood |=
-                self.search_value(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
+            is_understood |= self
+                .search_value(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
         }
 
         match fault {
@@ -219,7 +238,8 @@ impl RecordExtractor {
             // Some collectors keep a line twice: as text, and parsed.
             (Some(recorded), Some(Ok(last))) if is_same_review(&recorded.entry, &last.entry) => {}
             (Some(recorded), _) => {
-                // Records are on standard output, so a split record before this one will never be complete.
+                // Records are on standard output, so a split record before this one will never be
+                // complete.
                 self.abandon_split_line(/* is_stderr */ false);
                 self.found.push_back(Ok(recorded));
             }
@@ -230,13 +250,15 @@ impl RecordExtractor {
     }
 
     fn report_if_reshaped(&mut self, value: &Value) -> bool {
-        let why =
-            Why::NotRecord("a collector has rearranged its fields: export the original lines".to_owned());
+        let why = Why::NotRecord(
+            "a collector has rearranged its fields: export the original lines".to_owned(),
+        );
         self.report_if_record(value.to_string().as_bytes(), why).is_ok()
     }
 
     fn report_if_record(&mut self, text: &[u8], why: Why) -> Result<(), Why> {
-        let is_record = resembles_record(text) || (why == Why::Torn && text.starts_with(RECORD_PREFIX));
+        let is_record =
+            resembles_record(text) || (why == Why::Torn && text.starts_with(RECORD_PREFIX));
         if !is_record {
             return Err(why);
         }
@@ -250,7 +272,8 @@ impl RecordExtractor {
     }
 }
 
-/// Whether two records differ at most in their time, which a collector may have replaced with the time of collection.
+/// Whether two records differ at most in their time, which a collector may have replaced with the
+/// time of collection.
 fn is_same_review(one: &Entry, other: &Entry) -> bool {
     one.uid == other.uid && *one == Entry { time: one.time.clone(), ..other.clone() }
 }

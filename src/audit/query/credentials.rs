@@ -5,7 +5,8 @@ use serde_json::Value;
 use crate::util::credentials::{Credentials, SecretWords};
 use crate::util::tree::{Tree, parse_value};
 
-/// Returns the line of a record without its credentials, or `None` if the record has no credentials.
+/// Returns the line of a record without its credentials, or `None` if the record has no
+/// credentials.
 pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
     let mut record = parse_value(str::from_utf8(line).ok()?);
 
@@ -17,7 +18,8 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
     }
 
     for before in items(&mut record, "before") {
-        let path = before.get("path").and_then(|path| path.as_str()?.parse::<jsonptr::PointerBuf>().ok());
+        let path =
+            before.get("path").and_then(|path| path.as_str()?.parse::<jsonptr::PointerBuf>().ok());
         if let Some(path) = path
             && let Some(value) = before.get_mut("value")
         {

@@ -1,11 +1,13 @@
 //! Finds whole JSON values in other text.
 //!
-//! A fragment of JSON isn't searched: the fragment may be a piece of a record, in whose manifest a user's text could pose as another record.
+//! A fragment of JSON isn't searched: the fragment may be a piece of a record, in whose manifest a
+//! user's text could pose as another record.
 
 use memchr::{memchr2, memchr2_iter, memmem};
 use serde_json::{Deserializer, Value};
 
-/// The most quotes and braces before a value. Parsing is tried at each, and may read the rest of the text.
+/// The most quotes and braces before a value. Parsing is tried at each, and may read the rest of
+/// the text.
 const ATTEMPTS_MAX: usize = 256;
 
 /// Parses a text that is an array or a string, or that ends with its only object.
@@ -31,7 +33,8 @@ pub(super) fn next_value(text: &[u8]) -> Option<(Value, &[u8])> {
             continue;
         }
         if let Some((value, after)) = parse_first(rest) {
-            let is_in_fragment = matches!(after, [b',', b'"', ..] | [b'}', ..]) && value.is_object();
+            let is_in_fragment =
+                matches!(after, [b',', b'"', ..] | [b'}', ..]) && value.is_object();
             return (!is_in_fragment).then_some((value, after));
         }
     }
@@ -39,7 +42,8 @@ pub(super) fn next_value(text: &[u8]) -> Option<(Value, &[u8])> {
     None
 }
 
-/// Whether a text is the incomplete beginning of a line that the server writes. The lines of the server's own log begin with `timestamp`.
+/// Whether a text is the incomplete beginning of a line that the server writes. The lines of the
+/// server's own log begin with `timestamp`.
 pub(super) fn is_beginning(text: &[u8]) -> bool {
     text.starts_with(br#"{"time"#) && parse_first(text).is_none()
 }

@@ -7,8 +7,8 @@ use serde_json::Value;
 use crate::audit::{Before, Decision, Object, Stage, User};
 use crate::text::quoted;
 
-/// A record without the manifest, which is the longest part and rarely needed: see [`Evidence`]. Unknown fields are
-/// ignored, and fields that only some records have may be missing.
+/// A record without the manifest, which is the longest part and rarely needed: see [`Evidence`].
+/// Unknown fields are ignored, and fields that only some records have may be missing.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", expecting = "a record, which is an object")]
 pub struct Entry {
@@ -104,7 +104,8 @@ impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         let Ok(at) = text.parse::<Timestamp>() else {
-            let message = format!("its time {} isn't RFC 3339, up to {:.0}", quoted(&text), Timestamp::MAX);
+            let message =
+                format!("its time {} isn't RFC 3339, up to {:.0}", quoted(&text), Timestamp::MAX);
             return Err(serde::de::Error::custom(message));
         };
 
@@ -121,14 +122,16 @@ impl Time {
 }
 
 impl Entry {
-    /// Whether a query has inferred that the CRD rejected the request. A rejection that the server has recorded has a code.
+    /// Whether a query has inferred that the CRD rejected the request. A rejection that the server
+    /// has recorded has a code.
     pub(crate) fn is_crd_rejection(&self) -> bool {
         self.decision == Decision::Rejected && self.stage == Stage::Mutate && self.code.is_none()
     }
 
     /// Returns the sorted ids of the violated rules, each once.
     pub fn rules(&self) -> Vec<&str> {
-        let mut rules: Vec<&str> = self.violations.iter().map(|violation| violation.rule.as_str()).collect();
+        let mut rules: Vec<&str> =
+            self.violations.iter().map(|violation| violation.rule.as_str()).collect();
         rules.sort_unstable();
         rules.dedup();
         rules
@@ -171,7 +174,12 @@ pub(in crate::audit) mod tests {
     use serde_json::json;
 
     /// Returns an entry with one violation of each of these rules.
-    pub(in crate::audit) fn entry(time: &str, namespace: &str, user: &str, rules: &[&'static str]) -> Entry {
+    pub(in crate::audit) fn entry(
+        time: &str,
+        namespace: &str,
+        user: &str,
+        rules: &[&'static str],
+    ) -> Entry {
         let mut record = Record { time: time.into(), ..record() };
         record.object.namespace = namespace.into();
         record.user.name = user.into();
@@ -180,7 +188,12 @@ pub(in crate::audit) mod tests {
     }
 
     fn finding(rule: &'static str) -> Finding {
-        Finding { rule, field: "spec.replicas".into(), cause: "FieldValueInvalid", message: "no".into() }
+        Finding {
+            rule,
+            field: "spec.replicas".into(),
+            cause: "FieldValueInvalid",
+            message: "no".into(),
+        }
     }
 
     /// Returns a record with every field set.
@@ -211,9 +224,13 @@ pub(in crate::audit) mod tests {
     fn key_that_serde_json_reserves_is_read_as_written() {
         let map = json!({"$serde_json::private::RawValue": "1"});
         let before = vec![Before { path: "/a".parse().unwrap(), value: Some(map.clone()) }];
-        let written =
-            Record { manifest: Manifest::from_serializable(&map), before: Some(before), ..record() };
-        let evidence: Evidence = serde_json::from_str(&serde_json::to_string(&written).unwrap()).unwrap();
+        let written = Record {
+            manifest: Manifest::from_serializable(&map),
+            before: Some(before),
+            ..record()
+        };
+        let evidence: Evidence =
+            serde_json::from_str(&serde_json::to_string(&written).unwrap()).unwrap();
 
         assert_eq!(written.manifest.unwrap().value(), map);
         assert_eq!((evidence.manifest, evidence.before), (Some(map), written.before));
@@ -227,13 +244,19 @@ pub(in crate::audit) mod tests {
         let written = full();
         assert_eq!((entry.stage, entry.decision), (written.stage, written.decision));
         assert_eq!((entry.time.text.clone(), entry.uid.clone()), (written.time, written.uid));
-        assert_eq!((entry.operation(), entry.object()), ("CREATE/status".into(), "shop/main".into()));
+        assert_eq!(
+            (entry.operation(), entry.object()),
+            ("CREATE/status".into(), "shop/main".into())
+        );
         assert_eq!((entry.object, entry.user), (written.object, written.user));
         assert_eq!((entry.dry_run, entry.enforcement.as_deref()), (true, written.enforcement));
         assert_eq!((entry.code, entry.message), (written.code, written.message));
         assert_eq!(entry.violations[0].rule, written.violations[0].rule);
         assert_eq!(entry.violations_left_out, written.violations_left_out);
-        assert_eq!((entry.warnings, entry.duration_micros), (written.warnings, written.duration_micros));
+        assert_eq!(
+            (entry.warnings, entry.duration_micros),
+            (written.warnings, written.duration_micros)
+        );
 
         let manifest = written.manifest.map(|manifest| manifest.value());
         assert_eq!((evidence.manifest, evidence.before), (manifest, written.before));
@@ -246,7 +269,10 @@ pub(in crate::audit) mod tests {
             "operation": "CREATE", "object": {}, "of-the-future": {"a": []},
         });
         let entry: Entry = serde_json::from_value(least).unwrap();
-        assert_eq!((entry.rules(), entry.time.to_the_second().as_str()), (vec![], "2026-11-29T16:00:00Z"));
+        assert_eq!(
+            (entry.rules(), entry.time.to_the_second().as_str()),
+            (vec![], "2026-11-29T16:00:00Z")
+        );
     }
 
     #[test]

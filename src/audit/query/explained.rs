@@ -20,7 +20,8 @@ struct StoredViolations {
     violations: Vec<MessageParts>,
 }
 
-/// The fields that a record has next to a violation's message. Records of 0.3.0 and earlier lack these fields.
+/// The fields that a record has next to a violation's message. Records of 0.3.0 and earlier lack
+/// these fields.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct MessageParts {

@@ -73,7 +73,9 @@ impl Pattern {
     /// Whether the pattern matches the whole text.
     pub fn takes(&self, text: &str) -> bool {
         let mut pieces = self.0.split('*');
-        let Some(mut rest) = pieces.next().and_then(|first| text.strip_prefix(first)) else { return false };
+        let Some(mut rest) = pieces.next().and_then(|first| text.strip_prefix(first)) else {
+            return false;
+        };
         let mut pieces: Vec<&str> = pieces.collect();
         let Some(last) = pieces.pop() else { return rest.is_empty() };
 
@@ -129,8 +131,14 @@ mod tests {
             (|f| f.rules = vec!["type".into()], true),
             (|f| f.rules = vec!["labels".into()], false),
             (|f| f.warnings = vec!["even-replicas"], true),
-            (|f| (f.rules, f.warnings) = (vec!["labels".into()], vec!["of", "even-replicas"]), true),
-            (|f| (f.rules, f.warnings) = (vec!["labels".into()], vec!["of", "odd", "ports"]), false),
+            (
+                |f| (f.rules, f.warnings) = (vec!["labels".into()], vec!["of", "even-replicas"]),
+                true,
+            ),
+            (
+                |f| (f.rules, f.warnings) = (vec!["labels".into()], vec!["of", "odd", "ports"]),
+                false,
+            ),
             (|f| f.uids = vec!["705a".into()], true),
             (|f| f.uids = vec!["05ab".into()], false),
             (|f| (f.namespaces, f.rules) = (vec!["shop".into()], vec!["labels".into()]), false),

@@ -61,9 +61,9 @@ pub enum Why {
 }
 
 impl Recorded {
-    /// Reads the record in a line, even after other text: log collectors put the pod or the time before each
-    /// line. Returns `None` if the line is blank, or belongs to the server's own log, which a
-    /// container's log collector mixes in.
+    /// Reads the record in a line, even after other text: log collectors put the pod or the time
+    /// before each line. Returns `None` if the line is blank, or belongs to the server's own log,
+    /// which a container's log collector mixes in.
     pub fn read(line: Line) -> Result<Option<Self>, Why> {
         let mut line = match line {
             Line::TooLong(bytes) => return Err(Why::TooLong(bytes)),
@@ -100,7 +100,8 @@ impl Recorded {
         &self.prefix
     }
 
-    /// Returns the record as the log has it, without the newline and without a log collector's prefix.
+    /// Returns the record as the log has it, without the newline and without a log collector's
+    /// prefix.
     pub fn line(&self) -> &[u8] {
         &self.line
     }
@@ -138,7 +139,11 @@ impl Recorded {
 
     /// Returns the changed levels in the syntax of `--rule-levels`.
     pub(crate) fn describe_levels(&self) -> String {
-        self.levels().iter().map(|(rule, level)| format!("{rule}={level}")).collect::<Vec<_>>().join(", ")
+        self.levels()
+            .iter()
+            .map(|(rule, level)| format!("{rule}={level}"))
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     /// Frees unused memory, for callers that keep many records.
@@ -161,7 +166,8 @@ fn parse_entry(text: &[u8]) -> Result<Option<Entry>, Why> {
     }
 }
 
-/// Splits a line before the server's first object, or else before the first `{`. Returns `None` unless other text and then white space precede the object.
+/// Splits a line before the server's first object, or else before the first `{`. Returns `None`
+/// unless other text and then white space precede the object.
 fn split_prefix(line: &[u8]) -> Option<(&[u8], &[u8])> {
     // The lines of the server's own log begin with `timestamp`.
     let at = memchr::memmem::find(line, br#"{"time"#).or_else(|| memchr::memchr(b'{', line))?;
@@ -188,8 +194,8 @@ impl LogLine<'_> {
 }
 
 fn classify_error(text: &[u8], error: &serde_json::Error) -> Why {
-    // First check whether the text is JSON at all: a line that begins with a date begins with a number, and the parser
-    // would only report that a number isn't a record.
+    // First check whether the text is JSON at all: a line that begins with a date begins with a
+    // number, and the parser would only report that a number isn't a record.
     let syntax = serde_json::from_slice::<IgnoredAny>(text).err();
     match syntax.as_ref().unwrap_or(error).classify() {
         serde_json::error::Category::Eof => Why::Torn,
@@ -239,7 +245,8 @@ pub(in crate::audit) mod tests {
         for (text, expected) in [
             (
                 "1",
-                "not a record: invalid type: integer `1`, expected a record, which is an object, at byte 1",
+                "not a record: invalid type: integer `1`, expected a record, which is an object, \
+                 at byte 1",
             ),
             ("[]", "not a record: invalid length 0, expected a record, which is an object"),
         ] {
@@ -247,7 +254,11 @@ pub(in crate::audit) mod tests {
         }
 
         let odd = whole.replace("\"user\":{", "\"user\":1,\"x\":{");
-        assert!(why_of(&odd).contains("expected an object with name and groups"), "{}", why_of(&odd));
+        assert!(
+            why_of(&odd).contains("expected an object with name and groups"),
+            "{}",
+            why_of(&odd)
+        );
         let long = Recorded::read(Line::TooLong(9)).unwrap_err();
         assert_eq!(long.to_string(), "9 bytes long, which no record is");
     }
@@ -262,7 +273,8 @@ pub(in crate::audit) mod tests {
 
     #[test]
     fn log_line_of_other_program_is_skipped() {
-        let other = r#"{"timestamp":"2026-11-29T16:00:00Z","level":"INFO","target":"kube::client"}"#;
+        let other =
+            r#"{"timestamp":"2026-11-29T16:00:00Z","level":"INFO","target":"kube::client"}"#;
         assert!(why_of(other).starts_with("not a record"));
     }
 

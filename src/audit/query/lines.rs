@@ -57,7 +57,8 @@ impl<R: BufRead> Lines<R> {
         }
     }
 
-    /// Like [`Self::next_whole`], but first returns the bytes of a line that is too long, in chunks.
+    /// Like [`Self::next_whole`], but first returns the bytes of a line that is too long, in
+    /// chunks.
     pub(super) fn next_step(&mut self) -> io::Result<ReadStep> {
         loop {
             let available = match self.input.fill_buf() {
@@ -108,7 +109,8 @@ impl<R: BufRead> Lines<R> {
         (self.length > 0).then(|| self.take())
     }
 
-    /// Discards the unfinished line and continues at offset `byte`, which is the end of a whole line or 0.
+    /// Discards the unfinished line and continues at offset `byte`, which is the end of a whole
+    /// line or 0.
     pub fn go_on_from(&mut self, byte: u64) {
         self.unfinished.clear();
         self.length = 0;

@@ -25,7 +25,8 @@ pub type Item = Result<Recorded, Skipped>;
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The log doesn't exist.
-    #[error("there is no audit log {path}: name the file that the server's --audit-log names, or - for standard input", path = .0.display())]
+    #[error("there is no audit log {path}: name the file that the server's --audit-log names, or - \
+             for standard input", path = .0.display())]
     Missing(PathBuf),
     /// The log can't be read.
     #[error("can't read the audit log {path}: {cause}", path = .path.display())]
@@ -56,8 +57,12 @@ fn display_name(file: &str) -> &str {
 }
 
 /// The first bytes of compressed files, and the program that decompresses each.
-const COMPRESSION_FORMATS: [(&[u8], &str); 4] =
-    [(b"\x1f\x8b", "zcat"), (b"\x28\xb5\x2f\xfd", "zstdcat"), (b"\xfd7zXZ\x00", "xzcat"), (b"BZh", "bzcat")];
+const COMPRESSION_FORMATS: [(&[u8], &str); 4] = [
+    (b"\x1f\x8b", "zcat"),
+    (b"\x28\xb5\x2f\xfd", "zstdcat"),
+    (b"\xfd7zXZ\x00", "xzcat"),
+    (b"BZh", "bzcat"),
+];
 
 /// One log: a file with its rotated files, or a stream.
 #[derive(Debug)]
@@ -116,15 +121,20 @@ impl CurrentFile {
         Self::new(path.display().to_string(), Input::File(Arc::clone(&file)), Some((file, id)))
     }
 
-    /// Detects the file's format, if no line was read yet. Converts a file that isn't lines of UTF-8, and returns an error for a compressed file.
+    /// Detects the file's format, if no line was read yet. Converts a file that isn't lines of
+    /// UTF-8, and returns an error for a compressed file.
     fn prepare(mut self) -> Result<Self, LogError> {
         if self.lines.read() != (0, 0) {
             return Ok(self);
         }
 
-        let begins =
-            self.lines.ahead().map_err(|cause| LogError::unreadable(Path::new(&self.name), cause))?;
-        if let Some((_, program)) = COMPRESSION_FORMATS.iter().find(|(magic, _)| begins.starts_with(magic)) {
+        let begins = self
+            .lines
+            .ahead()
+            .map_err(|cause| LogError::unreadable(Path::new(&self.name), cause))?;
+        if let Some((_, program)) =
+            COMPRESSION_FORMATS.iter().find(|(magic, _)| begins.starts_with(magic))
+        {
             return Err(LogError::Compressed { file: self.name, program });
         }
 
@@ -146,13 +156,14 @@ impl LogError {
 }
 
 impl Log {
-    /// Returns files next to the log that look like rotated files but aren't read: the server doesn't
-    /// name rotated files like that.
+    /// Returns files next to the log that look like rotated files but aren't read: the server
+    /// doesn't name rotated files like that.
     pub fn passed_over(&self) -> Vec<PathBuf> {
         if self.path == Path::new(STDIN) {
             return Vec::new();
         }
-        // The log itself can be read. If the folder can't be listed, nothing is missing that the user asked for.
+        // The log itself can be read. If the folder can't be listed, nothing is missing that the
+        // user asked for.
         series::passed_over(&self.path).unwrap_or_default()
     }
 
@@ -182,7 +193,8 @@ impl Log {
             // A pipe has no rotated files.
             Ok(found) if !found.is_file() => {
                 let file = Arc::new(File::open(path).map_err(unreadable)?);
-                log.current = Some(CurrentFile::new(path.display().to_string(), Input::File(file), None));
+                log.current =
+                    Some(CurrentFile::new(path.display().to_string(), Input::File(file), None));
             }
             _ => {
                 log.waiting = match series::open(path) {
@@ -234,11 +246,16 @@ impl Log {
         self
     }
 
-    /// Returns the next record or skipped line, or `None` at the end. If the log is followed, more may come later.
+    /// Returns the next record or skipped line, or `None` at the end. If the log is followed, more
+    /// may come later.
     pub fn next_item(&mut self) -> Result<Option<Item>, LogError> {
         loop {
             if let Some(found) = self.extractor.take() {
-                return Ok(Some(found.map_err(|(line, why)| Skipped { file: self.file.clone(), line, why })));
+                return Ok(Some(found.map_err(|(line, why)| Skipped {
+                    file: self.file.clone(),
+                    line,
+                    why,
+                })));
             }
             let Some(current) = self.current.take() else {
                 let Some(opened) = self.waiting.pop_front() else { return Ok(None) };
@@ -252,7 +269,10 @@ impl Log {
                 ReadStep::Line(line) => self.extractor.add(lines.number(), line),
                 ReadStep::Chunk(chunk) => self.extractor.add_chunk(lines.number() + 1, &chunk),
                 ReadStep::End => {
-                    match self.handle_end().map_err(|cause| LogError::unreadable(&self.path, cause))? {
+                    match self
+                        .handle_end()
+                        .map_err(|cause| LogError::unreadable(&self.path, cause))?
+                    {
                         EndOfInput::More => {}
                         EndOfInput::ForNow => return Ok(None),
                         EndOfInput::OfFile => self.close_current(),
@@ -277,7 +297,8 @@ impl Log {
         self.is_stream
     }
 
-    /// Whether no more lines can come. This is possible for a followed log, too, if the log is a stream that has ended.
+    /// Whether no more lines can come. This is possible for a followed log, too, if the log is a
+    /// stream that has ended.
     pub fn is_over(&self) -> bool {
         self.current.is_none() && self.waiting.is_empty()
     }
@@ -319,10 +340,13 @@ enum EndOfInput {
     More,
 }
 
-/// Compares a file's length with the number of bytes that were read. If the file is shorter, the writer removed half a
-/// line, or a person truncated the file: seeks back to the last whole line, or to the start. Returns
-/// `None` if the length is the same.
-fn changed_length(file: &File, lines: &mut Lines<BufReader<Input>>) -> io::Result<Option<EndOfInput>> {
+/// Compares a file's length with the number of bytes that were read. If the file is shorter, the
+/// writer removed half a line, or a person truncated the file: seeks back to the last whole line,
+/// or to the start. Returns `None` if the length is the same.
+fn changed_length(
+    file: &File,
+    lines: &mut Lines<BufReader<Input>>,
+) -> io::Result<Option<EndOfInput>> {
     let (whole, read) = lines.read();
     let length = file.metadata()?.len();
     if length < read {
@@ -335,8 +359,13 @@ fn changed_length(file: &File, lines: &mut Lines<BufReader<Input>>) -> io::Resul
     Ok((length > read).then_some(EndOfInput::More))
 }
 
-/// Opens the files of the log at `path` that are newer than the current one. If the current file no longer exists, opens the files that aren't known yet.
-fn open_newer_files(path: &Path, current: FileId, known: &mut Vec<FileId>) -> io::Result<Vec<OpenedFile>> {
+/// Opens the files of the log at `path` that are newer than the current one. If the current file no
+/// longer exists, opens the files that aren't known yet.
+fn open_newer_files(
+    path: &Path,
+    current: FileId,
+    known: &mut Vec<FileId>,
+) -> io::Result<Vec<OpenedFile>> {
     // Between the two renames of a rotation, no file has this name.
     if FileId::at(path).map_or(true, |now| now == current) {
         return Ok(Vec::new());
@@ -377,7 +406,11 @@ mod tests {
             found.push(match item {
                 Ok(recorded) => recorded.entry.uid,
                 Err(skipped) => {
-                    let file = Path::new(&skipped.file).file_name().unwrap().to_string_lossy().into_owned();
+                    let file = Path::new(&skipped.file)
+                        .file_name()
+                        .unwrap()
+                        .to_string_lossy()
+                        .into_owned();
                     format!("{file}:{} {}", skipped.line, skipped.why)
                 }
             });
@@ -416,7 +449,8 @@ mod tests {
         assert!(error.starts_with("there is no audit log "), "{error}");
         assert!(error.contains("audit.log: name"), "{error}");
 
-        let error = Log::open(&directory.path().join("no-folder/audit.log")).unwrap_err().to_string();
+        let error =
+            Log::open(&directory.path().join("no-folder/audit.log")).unwrap_err().to_string();
         assert!(error.starts_with("there is no audit log "), "{error}");
         let error = Log::open(directory.path()).unwrap_err().to_string();
         assert!(error.contains("is a folder: name the audit log in it"), "{error}");

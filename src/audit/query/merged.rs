@@ -5,7 +5,8 @@ use std::path::Path;
 use super::item::{Recorded, Skipped};
 use super::log::{Log, LogError};
 
-/// Merges the records of several logs, such as those of two servers, by time. Records of the same log keep their order.
+/// Merges the records of several logs, such as those of two servers, by time. Records of the same
+/// log keep their order.
 #[derive(Debug)]
 pub struct Merged {
     logs: Vec<(Log, Option<Recorded>)>,
@@ -18,7 +19,10 @@ impl Merged {
     }
 
     /// Returns the next record. Passes the lines that are skipped on the way to `skip`.
-    pub fn next_record(&mut self, skip: &mut dyn FnMut(Skipped)) -> Result<Option<Recorded>, LogError> {
+    pub fn next_record(
+        &mut self,
+        skip: &mut dyn FnMut(Skipped),
+    ) -> Result<Option<Recorded>, LogError> {
         // Merging needs the next record of every log. A single log doesn't need that, and a
         // followed log may not have one yet.
         if let [(log, _)] = self.logs.as_mut_slice() {
@@ -30,7 +34,8 @@ impl Merged {
         }
 
         let first = self.logs.iter_mut().filter(|(_, ahead)| ahead.is_some());
-        let first = first.min_by_key(|(_, ahead)| ahead.as_ref().map(|recorded| recorded.entry.time.at));
+        let first =
+            first.min_by_key(|(_, ahead)| ahead.as_ref().map(|recorded| recorded.entry.time.at));
         Ok(first.and_then(|(_, ahead)| ahead.take()))
     }
 
@@ -60,7 +65,10 @@ impl Merged {
     }
 }
 
-fn next_record_of(log: &mut Log, skip: &mut dyn FnMut(Skipped)) -> Result<Option<Recorded>, LogError> {
+fn next_record_of(
+    log: &mut Log,
+    skip: &mut dyn FnMut(Skipped),
+) -> Result<Option<Recorded>, LogError> {
     loop {
         match log.next_item()? {
             Some(Ok(recorded)) => return Ok(Some(recorded)),
@@ -82,7 +90,8 @@ mod tests {
         let log = |name: &str, seconds: &[u32]| {
             let mut text = String::from("foreign\n");
             for second in seconds {
-                let record = recorded(|record| record.time = format!("2026-11-29T16:00:{second:02}Z"));
+                let record =
+                    recorded(|record| record.time = format!("2026-11-29T16:00:{second:02}Z"));
                 text += &(String::from_utf8(record.line().to_vec()).unwrap() + "\n");
             }
 
@@ -91,13 +100,17 @@ mod tests {
             Log::open(&path).unwrap()
         };
 
-        let mut merged = Merged::new(vec![log("a", &[1, 4, 5]), log("b", &[2, 3, 6]), log("c", &[])]);
+        let mut merged =
+            Merged::new(vec![log("a", &[1, 4, 5]), log("b", &[2, 3, 6]), log("c", &[])]);
         let (mut times, mut skipped) = (Vec::new(), 0);
         while let Some(recorded) = merged.next_record(&mut |_| skipped += 1).unwrap() {
             times.push(recorded.entry.time.text[17..19].to_owned());
         }
 
-        assert_eq!((times, skipped), (["01", "02", "03", "04", "05", "06"].map(String::from).to_vec(), 3));
+        assert_eq!(
+            (times, skipped),
+            (["01", "02", "03", "04", "05", "06"].map(String::from).to_vec(), 3)
+        );
         assert!(merged.is_over());
     }
 }

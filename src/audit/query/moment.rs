@@ -5,7 +5,8 @@ use jiff::Timestamp;
 use crate::util::time::{parse_ago, parse_date};
 
 /// Parses a time that is relative to `now`, such as `2h`, `1h30m` or `7d` ago; or absolute, such as
-/// `2026-11-29T16:00:00Z` with any offset. Without an offset, as in `2026-11-29` or `2026-11-29T16:00`, the time is UTC like the times in the log.
+/// `2026-11-29T16:00:00Z` with any offset. Without an offset, as in `2026-11-29` or
+/// `2026-11-29T16:00`, the time is UTC like the times in the log.
 pub fn moment(text: &str, now: Timestamp) -> Option<Timestamp> {
     parse_ago(text, now).or_else(|| parse_date(text))
 }

@@ -6,7 +6,8 @@ use jiff::Timestamp;
 
 use super::item::Recorded;
 
-/// Keeps the newest records, whatever the order of arrival. Limits the number of records and their total bytes.
+/// Keeps the newest records, whatever the order of arrival. Limits the number of records and their
+/// total bytes.
 #[derive(Debug)]
 pub struct Newest {
     most: usize,
@@ -52,7 +53,8 @@ mod tests {
     use super::*;
     use crate::audit::query::item::tests::recorded;
 
-    /// Adds four records, of which the third arrives last. Returns the kept uids, and how many records were dropped.
+    /// Adds four records, of which the third arrives last. Returns the kept uids, and how many
+    /// records were dropped.
     fn newest(most: usize, bytes_max: usize) -> (Vec<String>, u64) {
         let mut newest = Newest::new(most, bytes_max);
         for (uid, minute) in [("1", 1), ("2", 2), ("4", 3), ("3", 2)] {

@@ -1,4 +1,5 @@
-//! Finds the requests that `/mutate` recorded and `/validate` never saw: the CRD has rejected those requests in between. A provisional record proves no rejection, and is never reported.
+//! Finds the requests that `/mutate` recorded and `/validate` never saw: the CRD has rejected those
+//! requests in between. A provisional record proves no rejection, and is never reported.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -35,15 +36,21 @@ struct UnpairedRecords {
 
 impl UnpairedRecords {
     fn add(&mut self, key: PairKey, recorded: Option<Recorded>) {
-        let bytes = RECORD_BYTES + recorded.as_ref().map_or(0, |recorded| 2 * recorded.line().len());
+        let bytes =
+            RECORD_BYTES + recorded.as_ref().map_or(0, |recorded| 2 * recorded.line().len());
         self.records.insert(key, recorded.map(Box::new));
         self.order.push_back((key, bytes));
         self.bytes += bytes;
     }
 
-    /// Removes the record of the same request that is nearest in time, at most `before` milliseconds earlier or `after`
-    /// milliseconds later. Returns whether there was such a record.
-    fn remove_partner(&mut self, PairKey { request, millis, .. }: PairKey, before: i64, after: i64) -> bool {
+    /// Removes the record of the same request that is nearest in time, at most `before`
+    /// milliseconds earlier or `after` milliseconds later. Returns whether there was such a record.
+    fn remove_partner(
+        &mut self,
+        PairKey { request, millis, .. }: PairKey,
+        before: i64,
+        after: i64,
+    ) -> bool {
         let first_at = |millis| PairKey { request, millis, number: 0 };
         let earlier = self.records.range(first_at(millis - before)..first_at(millis)).next_back();
         let later = self.records.range(first_at(millis)..first_at(millis + after)).next();
@@ -53,7 +60,8 @@ impl UnpairedRecords {
         nearest.is_some_and(|key| self.records.remove(&key).is_some())
     }
 
-    /// Drops the oldest entries until at most `bytes_max` bytes are left. Stops early at an entry that has kept the whole record, and returns that record.
+    /// Drops the oldest entries until at most `bytes_max` bytes are left. Stops early at an entry
+    /// that has kept the whole record, and returns that record.
     fn shrink_to(&mut self, bytes_max: usize) -> Option<Recorded> {
         while self.bytes > bytes_max {
             let (key, bytes) = self.order.pop_front()?;
@@ -66,7 +74,8 @@ impl UnpairedRecords {
     }
 }
 
-/// Pairs the records of the two webhooks. The records may come in any order, since two servers may be involved.
+/// Pairs the records of the two webhooks. The records may come in any order, since two servers may
+/// be involved.
 #[derive(Debug, Default)]
 pub(crate) struct Pairs {
     hasher: RandomState,
@@ -76,7 +85,8 @@ pub(crate) struct Pairs {
 }
 
 impl Pairs {
-    /// The two reviews of one request have different uids, and the API server changes the object in between.
+    /// The two reviews of one request have different uids, and the API server changes the object in
+    /// between.
     fn key(&mut self, recorded: &Recorded) -> PairKey {
         let entry = &recorded.entry;
         // The API server also turns `generateName` into a name.
@@ -84,8 +94,13 @@ impl Pairs {
             && memchr::memmem::find(recorded.line(), br#""generateName""#).is_some();
         let name = (!is_generated).then_some(&entry.object.name);
         let what = (&entry.operation, &entry.subresource, entry.dry_run);
-        let request =
-            self.hasher.hash_one((what, &entry.user.name, &entry.object.namespace, name, entry.rules()));
+        let request = self.hasher.hash_one((
+            what,
+            &entry.user.name,
+            &entry.object.namespace,
+            name,
+            entry.rules(),
+        ));
 
         self.added += 1;
         PairKey { request, millis: entry.time.at.as_millisecond(), number: self.added }
@@ -101,7 +116,8 @@ impl Pairs {
         if recorded.entry.decision == Decision::Found {
             if !self.decided.remove_partner(key, CLOCK_SKEW_MILLIS, STAGE_GAP_MILLIS) {
                 recorded.shrink();
-                // A provisional record waits too, so that the matching record of `/validate` isn't paired with a wrong one.
+                // A provisional record waits too, so that the matching record of `/validate` isn't
+                // paired with a wrong one.
                 self.found.add(key, (!recorded.is_provisional()).then_some(recorded));
             }
             return None;
@@ -114,7 +130,8 @@ impl Pairs {
         Some(recorded)
     }
 
-    /// Returns a record of `/mutate` without a partner. Before the end of the log, returns only a record that no longer fits in memory.
+    /// Returns a record of `/mutate` without a partner. Before the end of the log, returns only a
+    /// record that no longer fits in memory.
     pub(crate) fn next_alone(&mut self, is_end: bool) -> Option<Recorded> {
         self.found.shrink_to(if is_end { 0 } else { BYTES_MAX })
     }

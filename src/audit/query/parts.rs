@@ -46,7 +46,8 @@ impl JsonSplitter {
             if !self.is_open() {
                 take(JsonPart::Whole(mem::take(&mut self.current)));
             } else if self.current.len() >= bytes_max && (1..=DEPTH_MAX).contains(&self.depth) {
-                // The value is read again without the opening bracket, so that each inner value becomes a part.
+                // The value is read again without the opening bracket, so that each inner value
+                // becomes a part.
                 let too_long = mem::take(&mut self.current);
                 reread.extend(too_long.into_iter().skip(1).rev());
                 *self = Self::default();

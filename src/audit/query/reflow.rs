@@ -53,7 +53,8 @@ impl<R: Read> Read for Reflow<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let read = self.input.read(buffer)?;
-            let kept: Vec<u8> = buffer.iter().take(read).filter_map(|byte| self.convert(*byte)).collect();
+            let kept: Vec<u8> =
+                buffer.iter().take(read).filter_map(|byte| self.convert(*byte)).collect();
             if read == 0 || !kept.is_empty() {
                 return kept.as_slice().read(buffer);
             }

@@ -15,7 +15,8 @@ impl Selector {
         Self { filter, pairs: None }
     }
 
-    /// Adds the CRD's rejections if these decisions ask for rejections. The decision `found` already selects those records.
+    /// Adds the CRD's rejections if these decisions ask for rejections. The decision `found`
+    /// already selects those records.
     pub(crate) fn add_crd_rejections(&mut self, decisions: &[Decision]) {
         if decisions.contains(&Decision::Rejected) && !decisions.contains(&Decision::Found) {
             self.pairs = Some(Pairs::default());
@@ -30,7 +31,8 @@ impl Selector {
     pub(crate) fn select(&mut self, recorded: Recorded) -> Option<Recorded> {
         let selected = self.filter.takes(&recorded.entry);
         let Some(pairs) = &mut self.pairs else { return selected.then_some(recorded) };
-        let copy = (selected && recorded.entry.decision == Decision::Found).then(|| recorded.clone());
+        let copy =
+            (selected && recorded.entry.decision == Decision::Found).then(|| recorded.clone());
         let passed_on = pairs.add(recorded);
         if selected { passed_on.or(copy) } else { None }
     }

@@ -20,7 +20,8 @@ pub(super) struct OpenedFile {
     pub(super) id: FileId,
 }
 
-/// Device, inode and, where the file system has one, the creation time: the inode of a deleted file is used again.
+/// Device, inode and, where the file system has one, the creation time: the inode of a deleted file
+/// is used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FileId {
     device: u64,
@@ -48,7 +49,8 @@ impl From<&Metadata> for FileId {
     }
 }
 
-/// Returns a path that leads to the file behind standard input. On macOS, `/dev/stdin` is no link to that file.
+/// Returns a path that leads to the file behind standard input. On macOS, `/dev/stdin` is no link
+/// to that file.
 pub(super) fn path_of_stdin() -> PathBuf {
     #[cfg(target_vendor = "apple")]
     if let Ok(path) = rustix::fs::getpath(io::stdin()) {
@@ -62,21 +64,29 @@ pub(super) fn open(path: &Path) -> io::Result<Vec<OpenedFile>> {
     loop {
         let files = open_once(path)?;
         // If the log was rotated in the meantime, files could be missing or in the wrong order.
-        if files.last().is_none_or(|newest| FileId::at(&newest.path).is_ok_and(|now| now == newest.id)) {
+        if files
+            .last()
+            .is_none_or(|newest| FileId::at(&newest.path).is_ok_and(|now| now == newest.id))
+        {
             return Ok(files);
         }
     }
 }
 
-/// Opens the files while the server may be rotating the log. The server renames the oldest file first, each to the next number. Opening the newest first may find a renamed file twice, while the other order would miss the file. The folder's list may lack a number that is free only for a moment, so the numbers
-/// next to the listed ones are tried, too.
+/// Opens the files while the server may be rotating the log. The server renames the oldest file
+/// first, each to the next number. Opening the newest first may find a renamed file twice, while
+/// the other order would miss the file. The folder's list may lack a number that is free only for a
+/// moment, so the numbers next to the listed ones are tried, too.
 fn open_once(path: &Path) -> io::Result<Vec<OpenedFile>> {
     let mut files: Vec<OpenedFile> = Vec::new();
     files.extend(open_if_exists(path.to_owned())?);
     let listed = list_rotation_numbers(path)?;
-    let numbers: BTreeSet<u64> = listed.into_iter().flat_map(|number| number - 1..=number + 1).collect();
+    let numbers: BTreeSet<u64> =
+        listed.into_iter().flat_map(|number| number - 1..=number + 1).collect();
     for number in numbers.into_iter().filter(|number| *number > 0) {
-        let Some(old) = open_if_exists(path.with_added_extension(number.to_string()))? else { continue };
+        let Some(old) = open_if_exists(path.with_added_extension(number.to_string()))? else {
+            continue;
+        };
         if files.iter().all(|known| known.id != old.id) {
             files.push(old);
         }
@@ -105,7 +115,9 @@ fn list_rotation_numbers(path: &Path) -> io::Result<Vec<u64>> {
     let mut numbers = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();
-        numbers.extend(name.to_str().and_then(|name| parse_rotation_number(name.strip_prefix(&prefix)?)));
+        numbers.extend(
+            name.to_str().and_then(|name| parse_rotation_number(name.strip_prefix(&prefix)?)),
+        );
     }
     Ok(numbers)
 }
@@ -135,8 +147,8 @@ fn is_rotated_by_other_tool(log: &str, name: &str) -> bool {
         && !belongs_to_log(log, name)
 }
 
-/// Whether the server that writes the log uses `name`: for the log, for a rotated file, or for the lock. A file written
-/// there would be read as a part of the log, or be lost in the next rotation.
+/// Whether the server that writes the log uses `name`: for the log, for a rotated file, or for the
+/// lock. A file written there would be read as a part of the log, or be lost in the next rotation.
 pub(super) fn claims(log: &Path, name: &Path) -> bool {
     let wanted = resolve_names(name);
     for (log_folder, log) in resolve_names(log) {
@@ -173,7 +185,8 @@ fn live_log_name(name: &str) -> &str {
 fn belongs_to_log(log: &str, name: &str) -> bool {
     let end = name.strip_prefix(log);
     end.is_some_and(|end| {
-        matches!(end, "" | ".lock") || end.strip_prefix('.').and_then(parse_rotation_number).is_some()
+        matches!(end, "" | ".lock")
+            || end.strip_prefix('.').and_then(parse_rotation_number).is_some()
     })
 }
 
@@ -182,10 +195,11 @@ fn folder(path: &Path) -> Option<&Path> {
     Some(if folder.as_os_str().is_empty() { Path::new(".") } else { folder })
 }
 
-/// Parses the number of a rotated file. Returns `None` for `0`, `01` or `+1`: the server writes no such name, and none
-/// beyond the greatest `--audit-max-files`.
+/// Parses the number of a rotated file. Returns `None` for `0`, `01` or `+1`: the server writes no
+/// such name, and none beyond the greatest `--audit-max-files`.
 fn parse_rotation_number(text: &str) -> Option<u64> {
-    let number = text.parse::<u32>().ok().filter(|number| *number > 0 && number.to_string() == text)?;
+    let number =
+        text.parse::<u32>().ok().filter(|number| *number > 0 && number.to_string() == text)?;
     Some(number.into())
 }
 
@@ -194,20 +208,31 @@ mod tests {
     use super::*;
 
     fn names(path: &Path) -> Vec<String> {
-        let name = |opened: OpenedFile| opened.path.file_name().unwrap().to_string_lossy().into_owned();
+        let name =
+            |opened: OpenedFile| opened.path.file_name().unwrap().to_string_lossy().into_owned();
         open(path).unwrap().into_iter().map(name).collect()
     }
 
     #[test]
     fn open_sorts_files_by_number() {
         let directory = tempfile::tempdir().unwrap();
-        for name in
-            ["a.log", "a.log.1", "a.log.2", "a.log.10", "a.log.lock", "a.log.01", "a.log.2.gz", "b.log.1"]
-        {
+        for name in [
+            "a.log",
+            "a.log.1",
+            "a.log.2",
+            "a.log.10",
+            "a.log.lock",
+            "a.log.01",
+            "a.log.2.gz",
+            "b.log.1",
+        ] {
             fs::write(directory.path().join(name), name).unwrap();
         }
 
-        assert_eq!(names(&directory.path().join("a.log")), ["a.log.10", "a.log.2", "a.log.1", "a.log"]);
+        assert_eq!(
+            names(&directory.path().join("a.log")),
+            ["a.log.10", "a.log.2", "a.log.1", "a.log"]
+        );
         assert_eq!(names(&directory.path().join("a.log.2")), ["a.log.2"]);
         fs::remove_file(directory.path().join("a.log")).unwrap();
         assert_eq!(names(&directory.path().join("a.log")), ["a.log.10", "a.log.2", "a.log.1"]);
@@ -215,7 +240,8 @@ mod tests {
 
         fs::write(directory.path().join("a.log-20261129"), "").unwrap();
         fs::write(directory.path().join("a.log.html"), "").unwrap();
-        let others = ["a.log-20261129", "a.log.01", "a.log.2.gz"].map(|name| directory.path().join(name));
+        let others =
+            ["a.log-20261129", "a.log.01", "a.log.2.gz"].map(|name| directory.path().join(name));
         assert_eq!(passed_over(&directory.path().join("a.log")).unwrap(), others);
     }
 

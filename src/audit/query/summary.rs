@@ -11,7 +11,8 @@ use super::item::Recorded;
 use super::tally::{Row, Tally};
 use super::timeline::{Span, Timeline};
 
-/// Counts records by decision, rule, namespace, user, object and time. The summary's size is bounded, whatever the log contains.
+/// Counts records by decision, rule, namespace, user, object and time. The summary's size is
+/// bounded, whatever the log contains.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
     /// The selected decisions. Records with another decision count only in `decisions`.
@@ -86,7 +87,8 @@ impl Summary {
         }
     }
 
-    /// Returns the summary for serialization. `skipped` is the number of lines that weren't records.
+    /// Returns the summary for serialization. `skipped` is the number of lines that weren't
+    /// records.
     pub fn told(&self, skipped: u64) -> SummaryJson<'_> {
         let text = |time: &Option<Time>| time.as_ref().map(|time| time.text.clone());
         SummaryJson {
@@ -106,7 +108,8 @@ impl Summary {
     }
 }
 
-/// Returns the rules that a record violates. If there are none, returns a text with the record's status code, if any.
+/// Returns the rules that a record violates. If there are none, returns a text with the record's
+/// status code, if any.
 fn rules_or_code(entry: &Entry) -> Vec<String> {
     match (entry.rules(), entry.code) {
         (rules, _) if !rules.is_empty() => rules.into_iter().map(str::to_owned).collect(),
@@ -180,8 +183,10 @@ mod tests {
         }
 
         let table = |rows: &[(&str, u64)]| {
-            let items: Vec<_> =
-                rows.iter().map(|(name, records)| json!({"name": name, "records": records})).collect();
+            let items: Vec<_> = rows
+                .iter()
+                .map(|(name, records)| json!({"name": name, "records": records}))
+                .collect();
             json!({"items": items, "others": 0})
         };
 

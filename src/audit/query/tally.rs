@@ -5,14 +5,15 @@ use std::collections::HashMap;
 
 use crate::text::shortened;
 
-/// Number of names that remain after the rare ones are folded. Counts are exact for up to twice as many names.
+/// Number of names that remain after the rare ones are folded. Counts are exact for up to twice as
+/// many names.
 const KEPT_NAMES: usize = 5000;
 
 /// Maximum length of a name, in characters. Longer names are shortened.
 const NAME_MAX: usize = 256;
 
-/// Counts how often each name occurs. If there are too many names, the rarest are folded into one count. The count of
-/// a name is then a lower bound.
+/// Counts how often each name occurs. If there are too many names, the rarest are folded into one
+/// count. The count of a name is then a lower bound.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
     counts: HashMap<String, u64>,
@@ -43,10 +44,14 @@ impl Tally {
         *self.counts.entry(shortened(name, NAME_MAX)).or_default() += 1;
     }
 
-    /// Returns the names that are counted separately, the most frequent first, and equally frequent ones by name.
+    /// Returns the names that are counted separately, the most frequent first, and equally frequent
+    /// ones by name.
     pub fn rows(&self) -> Vec<Row> {
-        let mut rows: Vec<Row> =
-            self.counts.iter().map(|(name, count)| Row { name: name.clone(), count: *count }).collect();
+        let mut rows: Vec<Row> = self
+            .counts
+            .iter()
+            .map(|(name, count)| Row { name: name.clone(), count: *count })
+            .collect();
         rows.sort_unstable_by(|one, other| {
             (Reverse(one.count), &one.name).cmp(&(Reverse(other.count), &other.name))
         });
@@ -81,7 +86,10 @@ mod tests {
         for name in ["b", "a", "c", "c", "a", "c"] {
             tally.add(name);
         }
-        assert_eq!((tally.rows(), tally.folded()), (vec![row("c", 3), row("a", 2), row("b", 1)], 0));
+        assert_eq!(
+            (tally.rows(), tally.folded()),
+            (vec![row("c", 3), row("a", 2), row("b", 1)], 0)
+        );
     }
 
     #[test]

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-/// Lengths of spans in seconds, each a multiple of the one before. The first is an hour, which users need most often;
-/// the others are for longer periods.
+/// Lengths of spans in seconds, each a multiple of the one before. The first is an hour, which
+/// users need most often; the others are for longer periods.
 pub const UNITS: [i64; 10] =
     [HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR, DAY, 7 * DAY, 28 * DAY, 84 * DAY, 336 * DAY, 3360 * DAY];
 
@@ -57,11 +57,12 @@ impl Timeline {
         self.spans.iter().filter_map(|(start, count)| span(*start, *count)).collect()
     }
 
-    /// Returns the length in seconds and the list of all spans from the first to the last, including empty
-    /// ones. Uses the shortest length that needs at most `most` spans. If `most` is 1 and the events are on
-    /// both sides of 1970, returns two.
+    /// Returns the length in seconds and the list of all spans from the first to the last,
+    /// including empty ones. Uses the shortest length that needs at most `most` spans. If `most` is
+    /// 1 and the events are on both sides of 1970, returns two.
     pub fn at_most(&self, most: usize) -> (i64, Vec<Span>) {
-        let (Some((first, _)), Some((last, _))) = (self.spans.first_key_value(), self.spans.last_key_value())
+        let (Some((first, _)), Some((last, _))) =
+            (self.spans.first_key_value(), self.spans.last_key_value())
         else {
             return (self.seconds(), Vec::new());
         };
@@ -84,7 +85,8 @@ impl Timeline {
 
 /// Returns the name of a span's length, such as `hour`, `3 hours`, `day` or `7 days`.
 pub(crate) fn span_name(seconds: i64) -> String {
-    let (length, name) = if seconds % DAY == 0 { (seconds / DAY, "day") } else { (seconds / HOUR, "hour") };
+    let (length, name) =
+        if seconds % DAY == 0 { (seconds / DAY, "day") } else { (seconds / HOUR, "hour") };
     if length == 1 { name.to_owned() } else { format!("{length} {name}s") }
 }
 
@@ -94,7 +96,8 @@ fn units() -> impl Iterator<Item = i64> {
     UNITS.into_iter().chain(longer.skip(1).take_while(|unit| *unit <= LONGEST_SPAN_SECONDS))
 }
 
-/// Returns how many spans of `unit` seconds are needed from the second `first` to the second `last`.
+/// Returns how many spans of `unit` seconds are needed from the second `first` to the second
+/// `last`.
 fn count_spans(first: i64, last: i64, unit: i64) -> Option<usize> {
     usize::try_from((span_start(last, unit) - span_start(first, unit)) / unit + 1).ok()
 }
@@ -138,10 +141,12 @@ mod tests {
 
     #[test]
     fn at_most_includes_empty_spans() {
-        let timeline =
-            timeline(["2026-11-29T16:59:59Z", "2026-11-29T16:00:00Z", "2026-11-29T18:00:00Z"].map(timestamp));
-        let hours = [("2026-11-29T16:00:00Z", 2), ("2026-11-29T17:00:00Z", 0), ("2026-11-29T18:00:00Z", 1)]
-            .map(|(start, count)| (start.to_owned(), count));
+        let timeline = timeline(
+            ["2026-11-29T16:59:59Z", "2026-11-29T16:00:00Z", "2026-11-29T18:00:00Z"].map(timestamp),
+        );
+        let hours =
+            [("2026-11-29T16:00:00Z", 2), ("2026-11-29T17:00:00Z", 0), ("2026-11-29T18:00:00Z", 1)]
+                .map(|(start, count)| (start.to_owned(), count));
         let (seconds, spans) = timeline.at_most(3);
         assert_eq!(seconds, 3600);
         assert_eq!(shown(&spans), hours);

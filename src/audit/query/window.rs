@@ -6,14 +6,16 @@ use jiff::Timestamp;
 
 use super::item::Recorded;
 
-/// Default size: enough for the logs of several containers, one after the other, at the kubelet's size of 10 MiB each.
+/// Default size: enough for the logs of several containers, one after the other, at the kubelet's
+/// size of 10 MiB each.
 const DEFAULT_BYTES: usize = 32 * 1024 * 1024;
 
 /// Memory that a record takes in addition to its line.
 const RECORD_BYTES: usize = 1024;
 
-/// Keeps records until they exceed the window's size, and then returns the oldest first. A late record is sorted in if
-/// the window still reaches back far enough; otherwise the record is only counted as late.
+/// Keeps records until they exceed the window's size, and then returns the oldest first. A late
+/// record is sorted in if the window still reaches back far enough; otherwise the record is only
+/// counted as late.
 #[derive(Debug)]
 pub struct Window {
     bytes_max: usize,
@@ -35,7 +37,14 @@ impl Default for Window {
 impl Window {
     /// Creates a window of `bytes_max` bytes.
     pub fn new(bytes_max: usize) -> Self {
-        Self { bytes_max, bytes: 0, held: BTreeMap::new(), added: 0, newest_returned: None, late: 0 }
+        Self {
+            bytes_max,
+            bytes: 0,
+            held: BTreeMap::new(),
+            added: 0,
+            newest_returned: None,
+            late: 0,
+        }
     }
 
     /// Adds a record.
@@ -78,8 +87,8 @@ mod tests {
     use super::*;
     use crate::audit::query::item::tests::recorded;
 
-    /// Sends records of these minutes through a window for `room` records. Returns them in the order in which they
-    /// leave it, and how many were late.
+    /// Sends records of these minutes through a window for `room` records. Returns them in the
+    /// order in which they leave it, and how many were late.
     fn pass_through_window(minutes: &[u32], room: usize) -> (Vec<String>, u64) {
         let record_at = |minute: u32, uid: usize| {
             recorded(|record| {
@@ -90,8 +99,9 @@ mod tests {
 
         let mut window = Window::new(room * size(&record_at(0, 0)));
         let mut added = Vec::new();
-        let label =
-            |recorded: Recorded| format!("{}/{}", &recorded.entry.time.text[14..16], recorded.entry.uid);
+        let label = |recorded: Recorded| {
+            format!("{}/{}", &recorded.entry.time.text[14..16], recorded.entry.uid)
+        };
 
         for (uid, minute) in minutes.iter().enumerate() {
             window.add(record_at(*minute, uid));

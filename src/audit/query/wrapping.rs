@@ -8,7 +8,8 @@ use serde_json::{Map, Value};
 
 /// The keys under which collectors keep the text of a line.
 const TEXT_KEYS: [&str; 6] = ["log", "line", "message", "@message", "textPayload", "stringValue"];
-/// The keys under which collectors keep the time of a line. Some collectors move the record's own time there.
+/// The keys under which collectors keep the time of a line. Some collectors move the record's own
+/// time there.
 const TIME_KEYS: [&str; 8] =
     ["time", "timestamp", "@timestamp", "date", "ts", "_time", "timeUnixNano", "TimeGenerated"];
 
@@ -38,7 +39,8 @@ impl Wrapping {
         }
     }
 
-    /// Returns the wrapping of an array's item. Loki exports a line as an array that begins with the time.
+    /// Returns the wrapping of an array's item. Loki exports a line as an array that begins with
+    /// the time.
     pub(super) fn of_item(self, items: &[Value], index: usize) -> Self {
         match items.first().and_then(parse_time) {
             Some(time) => Self { time: Some(time), is_line: index == 1, ..self },
@@ -46,7 +48,8 @@ impl Wrapping {
         }
     }
 
-    /// Parses a line of a container log in the CRI format: the time, the stream, `P` or `F`, and the text.
+    /// Parses a line of a container log in the CRI format: the time, the stream, `P` or `F`, and
+    /// the text.
     pub(super) fn strip_cri(self, line: &[u8]) -> Option<(&[u8], Self)> {
         let mut fields = line.splitn(4, |byte| *byte == b' ');
         fields.next().filter(|time| !time.contains(&b'"'))?;
@@ -59,7 +62,8 @@ impl Wrapping {
 
     /// Returns the wrapping of the JSON in a text, which may begin with a time.
     pub(super) fn behind(self, text: &[u8]) -> Self {
-        let word = text.split(u8::is_ascii_whitespace).next().and_then(|word| str::from_utf8(word).ok());
+        let word =
+            text.split(u8::is_ascii_whitespace).next().and_then(|word| str::from_utf8(word).ok());
         let time = word.and_then(|word| word.parse().ok()).or(self.time);
         Self { time, is_line: false, layers: self.layers + 1, ..self }
     }
@@ -67,8 +71,10 @@ impl Wrapping {
     /// Returns the line of a record that a collector has parsed.
     pub(super) fn restore(self, record: &Map<String, Value>) -> String {
         let mut record = record.clone();
-        let has_time =
-            record.get("time").and_then(Value::as_str).is_some_and(|time| time.parse::<Timestamp>().is_ok());
+        let has_time = record
+            .get("time")
+            .and_then(Value::as_str)
+            .is_some_and(|time| time.parse::<Timestamp>().is_ok());
         if let Some(time) = self.time
             && !has_time
         {
@@ -102,7 +108,9 @@ pub(super) fn resembles_record(text: &[u8]) -> bool {
 /// Whether a key may name a record's field with a user's text, which could pose as another record.
 pub(super) fn has_users_text(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
-    ["manifest", "before", "violations", "warnings", "annotations"].iter().any(|field| key.contains(field))
+    ["manifest", "before", "violations", "warnings", "annotations"]
+        .iter()
+        .any(|field| key.contains(field))
 }
 
 /// Decodes a JSON object that is in Base64, or in a field of CSV.
@@ -129,7 +137,8 @@ fn parse_time(value: &Value) -> Option<Timestamp> {
 
     // From 2001 to 2286, the seconds have ten digits.
     let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
-    if !matches!(whole.len(), 10 | 13 | 16 | 19) || !whole.bytes().all(|byte| byte.is_ascii_digit()) {
+    if !matches!(whole.len(), 10 | 13 | 16 | 19) || !whole.bytes().all(|byte| byte.is_ascii_digit())
+    {
         return text.parse().ok();
     }
 
@@ -137,11 +146,14 @@ fn parse_time(value: &Value) -> Option<Timestamp> {
     Timestamp::from_nanosecond(nanoseconds.parse().ok()?).ok()
 }
 
-/// Turns `422.0` into `422`. Collectors that keep objects as Protocol Buffers have only floating-point numbers.
+/// Turns `422.0` into `422`. Collectors that keep objects as Protocol Buffers have only
+/// floating-point numbers.
 fn restore_integers(value: &mut Value) {
     match value {
         Value::Number(number) if number.is_f64() => {
-            if let Some(whole) = number.to_string().strip_suffix(".0").and_then(|text| text.parse().ok()) {
+            if let Some(whole) =
+                number.to_string().strip_suffix(".0").and_then(|text| text.parse().ok())
+            {
                 *number = whole;
             }
         }

@@ -7,13 +7,15 @@ use super::html::Html;
 /// Maximum number of columns, so that each is wide enough to point at.
 const COLUMNS_MAX: usize = 72;
 
-/// Maximum number of labels on the time axis; each takes a sixth of the width. A phone shows every second one.
+/// Maximum number of labels on the time axis; each takes a sixth of the width. A phone shows every
+/// second one.
 const TIME_LABELS_MAX: usize = 6;
 
 /// Length of a day in seconds.
 const DAY_SECONDS: i64 = 24 * 3600;
 
-/// Heights in pixels. Horizontal positions are percentages, so that the chart fits any page and its text keeps its size.
+/// Heights in pixels. Horizontal positions are percentages, so that the chart fits any page and its
+/// text keeps its size.
 const TOP_MARGIN: f64 = 12.0;
 const PLOT_HEIGHT: f64 = 180.0;
 const BOTTOM_MARGIN: f64 = 44.0;
@@ -30,7 +32,9 @@ pub(super) fn write_chart(html: &mut Html, times: &Timeline) {
 
     let top = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
     html.markup("<figure><svg height=\"").number(TOP_MARGIN + PLOT_HEIGHT + BOTTOM_MARGIN);
-    html.markup("\" role=\"img\" aria-labelledby=\"chart-title\"><title id=\"chart-title\">Records in each ");
+    html.markup(
+        "\" role=\"img\" aria-labelledby=\"chart-title\"><title id=\"chart-title\">Records in each ",
+    );
     html.text(&span_name(seconds)).markup("</title>");
     write_scale(html, top);
 
@@ -49,7 +53,10 @@ fn write_scale(html: &mut Html, top: u64) {
     let halves: &[u64] = if top == 1 { &[0, 2] } else { &[0, 1, 2] };
     for half in halves {
         let y = TOP_MARGIN + PLOT_HEIGHT - PLOT_HEIGHT * as_float(*half) / 2.0;
-        html.markup("<line class=\"line\" x2=\"100%\" y1=\"").number(y).markup("\" y2=\"").number(y);
+        html.markup("<line class=\"line\" x2=\"100%\" y1=\"")
+            .number(y)
+            .markup("\" y2=\"")
+            .number(y);
         html.markup("\"/><text class=\"amount\" x=\"-8\" y=\"").number(y + 4.0);
         html.markup("\">").count(top * half / 2).markup("</text>");
     }
@@ -61,9 +68,13 @@ fn write_column(html: &mut Html, spans: &[Span], index: usize, span: Span, top: 
 
     // Keep a single record among thousands visible.
     let height = if span.count > 0 { height.max(1.5) } else { 0.0 };
-    html.markup("<rect class=\"column\" x=\"").number(hundredths(column_middle(spans, index) - width / 2.0));
+    html.markup("<rect class=\"column\" x=\"")
+        .number(hundredths(column_middle(spans, index) - width / 2.0));
     html.markup("%\" y=\"").number(hundredths(TOP_MARGIN + PLOT_HEIGHT - height));
-    html.markup("\" width=\"").number(hundredths(width)).markup("%\" height=\"").number(hundredths(height));
+    html.markup("\" width=\"")
+        .number(hundredths(width))
+        .markup("%\" height=\"")
+        .number(hundredths(height));
     html.markup("\"><title>").text(&span.start.to_string());
     html.markup(": ").count(span.count).markup("</title></rect>");
 }
@@ -72,7 +83,8 @@ fn write_time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
     let mut labels: Vec<(usize, String)> =
         spans.iter().enumerate().map(|(index, span)| (index, span.start.to_string())).collect();
     let is_midnight = |(_, time): &(usize, String)| time.ends_with("T00:00:00Z");
-    let are_days = seconds >= DAY_SECONDS || labels.iter().filter(|label| is_midnight(label)).count() > 1;
+    let are_days =
+        seconds >= DAY_SECONDS || labels.iter().filter(|label| is_midnight(label)).count() > 1;
     if are_days && seconds < DAY_SECONDS {
         labels.retain(is_midnight);
     }
@@ -83,7 +95,11 @@ fn write_time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
     {
         let x = hundredths(column_middle(spans, *index));
         let (day, time) = text.split_once('T').unwrap_or((text, ""));
-        html.markup(if number % 2 == 0 { "<g class=\"time\">" } else { "<g class=\"time minor\">" });
+        html.markup(if number % 2 == 0 {
+            "<g class=\"time\">"
+        } else {
+            "<g class=\"time minor\">"
+        });
         html.markup("<rect class=\"tick\" width=\"1\" height=\"5\" x=\"").number(x);
         html.markup("%\" y=\"").number(TOP_MARGIN + PLOT_HEIGHT).markup("\"/>");
         write_label(html, x, TOP_MARGIN + PLOT_HEIGHT + 20.0, day);
@@ -147,7 +163,8 @@ mod tests {
 
     #[test]
     fn chart_has_a_column_with_title_per_span() {
-        let chart = chart_of(&["2026-11-29T16:10:00Z", "2026-11-29T16:20:00Z", "2026-11-29T18:00:00Z"]);
+        let chart =
+            chart_of(&["2026-11-29T16:10:00Z", "2026-11-29T16:20:00Z", "2026-11-29T18:00:00Z"]);
         assert_eq!(chart.matches("class=\"column\"").count(), 3);
         assert!(chart.contains("<title>2026-11-29T16:00:00Z: 2</title>"), "{chart}");
         assert!(chart.contains("height=\"180\""), "{chart}");

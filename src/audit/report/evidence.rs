@@ -1,4 +1,5 @@
-//! Writes what a record's request contained: the manifest, and the stored values that the request would have replaced.
+//! Writes what a record's request contained: the manifest, and the stored values that the request
+//! would have replaced.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,10 +13,12 @@ use crate::text::shortened;
 
 use super::html::Html;
 
-/// Maximum length of a manifest when shown, in bytes. A page with a thousand manifests still opens at once.
+/// Maximum length of a manifest when shown, in bytes. A page with a thousand manifests still opens
+/// at once.
 pub(super) const MANIFEST_MAX: usize = 16 * 1024;
 
-/// Maximum length of the YAML in which wrong lines are marked, in bytes. Indentation can make YAML a hundred times as long as the JSON.
+/// Maximum length of the YAML in which wrong lines are marked, in bytes. Indentation can make YAML
+/// a hundred times as long as the JSON.
 const YAML_MAX: usize = 1024 * 1024;
 
 /// Number of violations whose lines are marked: as many as the server records.
@@ -34,9 +37,10 @@ pub(super) fn write_before(html: &mut Html, before: &[Before]) {
     html.list("before", before, |html, Before { path, value }| {
         html.markup("<code class=\"field\">").short_text(path.as_str()).markup("</code> ");
         match value {
-            Some(value) => {
-                html.markup("<code>").text(&shortened(&value.to_string(), BEFORE_MAX)).markup("</code>")
-            }
+            Some(value) => html
+                .markup("<code>")
+                .text(&shortened(&value.to_string(), BEFORE_MAX))
+                .markup("</code>"),
             None => html.markup("nothing"),
         };
     });
@@ -46,7 +50,8 @@ pub(super) fn write_before(html: &mut Html, before: &[Before]) {
 pub(super) fn write_manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
     let Yaml { text, bytes } = Yaml::from_manifest(manifest);
     let shown = beginning(&text, MANIFEST_MAX);
-    let wrong = if text.len() == bytes { wrong_lines(&text, shown, entry) } else { BTreeSet::new() };
+    let wrong =
+        if text.len() == bytes { wrong_lines(&text, shown, entry) } else { BTreeSet::new() };
     html.markup("<h3>Manifest</h3><pre>");
 
     for (number, line) in shown.lines().enumerate() {
@@ -63,7 +68,9 @@ pub(super) fn write_manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
     let more = bytes - shown.len();
     if more > 0 {
         html.markup("<p class=\"note\">").counted(more as u64, " byte", " bytes");
-        html.markup(" more: <code>etcd-warden audit show ").short_text(&entry.uid).markup("</code></p>");
+        html.markup(" more: <code>etcd-warden audit show ")
+            .short_text(&entry.uid)
+            .markup("</code></p>");
     }
 }
 
@@ -73,7 +80,8 @@ fn wrong_lines(yaml: &str, shown: &str, entry: &Entry) -> BTreeSet<usize> {
     let Some(root) = file.documents.first().map(|document| document.root(yaml)) else {
         return BTreeSet::new();
     };
-    let starts = entry.violations.iter().take(MARKS_MAX).map(|found| root.at_field(&found.field).span.start);
+    let starts =
+        entry.violations.iter().take(MARKS_MAX).map(|found| root.at_field(&found.field).span.start);
     starts.filter_map(|start| Some(shown.get(..start)?.matches('\n').count())).collect()
 }
 
@@ -108,7 +116,8 @@ impl fmt::Write for Yaml {
     }
 }
 
-/// Returns the first whole lines of a text, at most `most` bytes. If the first line is longer, returns the beginning of that line.
+/// Returns the first whole lines of a text, at most `most` bytes. If the first line is longer,
+/// returns the beginning of that line.
 pub(super) fn beginning(text: &str, most: usize) -> &str {
     if text.len() <= most {
         return text;

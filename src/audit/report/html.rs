@@ -8,7 +8,8 @@ const TEXT_MAX: usize = 1024;
 /// Length of a list's HTML after which further items are only counted, in bytes.
 const LIST_MAX: usize = 32 * 1024;
 
-/// HTML that is being written. Markup is fixed text of this program. Text from a log goes through [`Html::text`], which escapes the text; no other method accepts such text.
+/// HTML that is being written. Markup is fixed text of this program. Text from a log goes through
+/// [`Html::text`], which escapes the text; no other method accepts such text.
 #[derive(Debug, Default)]
 pub(super) struct Html(String);
 
@@ -32,7 +33,12 @@ impl Html {
     }
 
     /// Appends a count, followed by `one` if the count is 1, and otherwise by `several`.
-    pub(super) fn counted(&mut self, count: u64, one: &'static str, several: &'static str) -> &mut Self {
+    pub(super) fn counted(
+        &mut self,
+        count: u64,
+        one: &'static str,
+        several: &'static str,
+    ) -> &mut Self {
         self.count(count).markup(if count == 1 { one } else { several })
     }
 
@@ -126,7 +132,9 @@ mod tests {
 
     #[test]
     fn thousands_are_separated() {
-        for (number, expected) in [(0, "0"), (999, "999"), (1000, "1,000"), (1_234_567, "1,234,567")] {
+        for (number, expected) in
+            [(0, "0"), (999, "999"), (1000, "1,000"), (1_234_567, "1,234,567")]
+        {
             assert_eq!(thousands(number), expected);
         }
     }

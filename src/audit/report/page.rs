@@ -59,7 +59,9 @@ pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
         write_statistics(&mut html, report);
     }
 
-    html.markup("</main><script type=\"module\">").markup(SCRIPT).markup("</script></body></html>\n");
+    html.markup("</main><script type=\"module\">")
+        .markup(SCRIPT)
+        .markup("</script></body></html>\n");
     out.write_all(html.take().as_bytes())
 }
 
@@ -74,11 +76,15 @@ fn group_repeats(newest: &Newest) -> Groups<&Recorded> {
 fn write_head(html: &mut Html) {
     html.markup("<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\n");
     html.markup(
-        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; base-uri 'none'; ",
+        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; base-uri \
+         'none'; ",
     );
     html.markup("form-action 'none'; style-src 'sha256-").text(&digest(STYLE));
     html.markup("'; script-src 'sha256-").text(&digest(SCRIPT)).markup("'\">\n");
-    html.markup("<meta name=\"viewport\" content=\"width=device-width\"><meta name=\"color-scheme\" content=\"light dark\">\n");
+    html.markup(
+        "<meta name=\"viewport\" content=\"width=device-width\"><meta name=\"color-scheme\" \
+         content=\"light dark\">\n",
+    );
     html.markup("<title>etcd-warden: audit report</title><style>")
         .markup(STYLE)
         .markup("</style></head><body><main>\n");
@@ -88,7 +94,8 @@ fn format_day(time: &Time) -> String {
     time.at.strftime("%-d %B %Y").to_string()
 }
 
-/// Writes which rule was broken most, and what the rule requires, if several requests broke the rule.
+/// Writes which rule was broken most, and what the rule requires, if several requests broke the
+/// rule.
 fn write_insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     let rows = summary.rules.rows();
     let Some(row) = rows.first() else { return };
@@ -100,7 +107,9 @@ fn write_insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_
     html.markup("<p class=\"insight\"><b>").count(row.count).markup(" of ").count(summary.records);
     html.markup(" requests break the same rule:</b> ");
     write_sentence(html, about);
-    html.markup(" <code>etcd-warden explain ").text(&row.name).markup("</code> shows how to fix it.</p>\n");
+    html.markup(" <code>etcd-warden explain ")
+        .text(&row.name)
+        .markup("</code> shows how to fix it.</p>\n");
 }
 
 /// Returns the digest of a text for a content security policy.
@@ -109,7 +118,10 @@ fn digest(text: &str) -> String {
     STANDARD.encode(digest.as_ref())
 }
 
-fn write_header(html: &mut Html, Report { made, version, selection, summary, skipped, .. }: &Report<'_>) {
+fn write_header(
+    html: &mut Html,
+    Report { made, version, selection, summary, skipped, .. }: &Report<'_>,
+) {
     html.markup("<header><h1>etcd-warden: audit report</h1><p>");
     if let (Some(first), Some(last)) = (&summary.first, &summary.last) {
         html.markup("<b>").counted(summary.records, " request", " requests");
@@ -137,7 +149,11 @@ fn write_header(html: &mut Html, Report { made, version, selection, summary, ski
         );
     }
 
-    html.markup("Made ").text(made).markup(" by etcd-warden ").text(version).markup(".</p></header>\n");
+    html.markup("Made ")
+        .text(made)
+        .markup(" by etcd-warden ")
+        .text(version)
+        .markup(".</p></header>\n");
 }
 
 fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
@@ -163,11 +179,18 @@ fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report
     html.markup("</div>\n");
 }
 
-fn write_list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, entries: usize) {
+fn write_list_heading(
+    html: &mut Html,
+    Report { newest, summary, .. }: &Report<'_>,
+    entries: usize,
+) {
     html.markup("<h2 id=\"records\">Records, newest first</h2>\n");
     let shown = summary.records - newest.left_out();
     if newest.left_out() > 0 {
-        html.markup("<p class=\"note\">The newest ").count(shown).markup(" of ").count(summary.records);
+        html.markup("<p class=\"note\">The newest ")
+            .count(shown)
+            .markup(" of ")
+            .count(summary.records);
         html.markup(if shown == 1 { " is" } else { " are" });
         html.markup(" on this page; the rest is counted in the statistics.</p>\n");
     }
@@ -182,7 +205,8 @@ fn write_left_out(html: &mut Html, Report { newest, command, .. }: &Report<'_>) 
         html.markup("<p class=\"note\">");
         html.counted(newest.left_out(), " older record is", " older records are");
         html.markup(" not on this page: ");
-        html.markup("make it with a higher <code>--limit</code>, or list them with <code>").text(command);
+        html.markup("make it with a higher <code>--limit</code>, or list them with <code>")
+            .text(command);
         html.markup("</code></p>\n");
     }
 }
@@ -284,15 +308,19 @@ mod tests {
             assert!(!page.contains(forbidden), "{forbidden} is in the page");
         }
 
-        let inline =
-            [" style=", " onclick", " onload"].iter().filter(|markup| page.contains(**markup)).count();
+        let inline = [" style=", " onclick", " onload"]
+            .iter()
+            .filter(|markup| page.contains(**markup))
+            .count();
         assert_eq!(inline, 0);
     }
 
     #[test]
     fn policy_allows_only_own_script_and_style() {
         let page = page_of(0, 0);
-        for (element, attributes, text) in [("style", "", STYLE), ("script", " type=\"module\"", SCRIPT)] {
+        for (element, attributes, text) in
+            [("style", "", STYLE), ("script", " type=\"module\"", SCRIPT)]
+        {
             assert!(page.contains(&format!("{element}-src 'sha256-{}'", digest(text))));
             assert!(page.contains(&format!("<{element}{attributes}>{text}</{element}>")));
             assert!(!text.contains("</"), "{element}");

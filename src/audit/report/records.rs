@@ -1,4 +1,5 @@
-//! Writes one entry of the list of records, for the report and for the live page. The reader can expand the entry.
+//! Writes one entry of the list of records, for the report and for the live page. The reader can
+//! expand the entry.
 
 use crate::audit::Decision;
 use crate::audit::format::UNKNOWN_USER;
@@ -16,8 +17,8 @@ pub(crate) struct Options<'o> {
     pub(crate) is_found_rejected: bool,
 }
 
-/// A record as HTML, before and after the place for the number of repeats. The length is bounded, whatever the
-/// record contains.
+/// A record as HTML, before and after the place for the number of repeats. The length is bounded,
+/// whatever the record contains.
 #[derive(Debug)]
 pub(crate) struct Rendered {
     head: String,
@@ -32,7 +33,8 @@ impl Rendered {
         let evidence = recorded.evidence();
 
         let mut html = Html::default();
-        html.markup("<details class=\"record\" data-namespace=\"").short_text(&entry.object.namespace);
+        html.markup("<details class=\"record\" data-namespace=\"")
+            .short_text(&entry.object.namespace);
         html.markup("\" data-rules=\"").text(&rule_ids(entry).join(" ")).markup("\"><summary>");
         html.markup("<b>").short_text(&entry.object()).markup("</b> ");
 
@@ -70,8 +72,8 @@ impl Rendered {
 
 /// Writes when and by whom the request was made, and what was decided.
 fn write_request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
-    let is_by_crd =
-        entry.is_crd_rejection() || (entry.decision == Decision::Found && options.is_found_rejected);
+    let is_by_crd = entry.is_crd_rejection()
+        || (entry.decision == Decision::Found && options.is_found_rejected);
     let time = entry.time.to_the_second();
     html.markup("<time datetime=\"").text(&time).markup("\">");
     html.text(&time.trim_end_matches('Z').replace('T', " ")).markup("</time> <span>");
@@ -162,9 +164,11 @@ mod tests {
             record.warnings = vec![HOSTILE.into()];
 
             let text = || HOSTILE.to_owned();
-            record.violations = vec![Finding { rule: "<i>\"", field: text(), cause: "<i>", message: text() }];
-            record.manifest =
-                Manifest::from_serializable(&json!({HOSTILE: HOSTILE, "long": "<b>".repeat(MANIFEST_MAX)}));
+            record.violations =
+                vec![Finding { rule: "<i>\"", field: text(), cause: "<i>", message: text() }];
+            record.manifest = Manifest::from_serializable(
+                &json!({HOSTILE: HOSTILE, "long": "<b>".repeat(MANIFEST_MAX)}),
+            );
             let path = jsonptr::PointerBuf::from_tokens([HOSTILE]);
             record.before = Some(vec![Before { path, value: Some(json!(HOSTILE)) }]);
         });
@@ -199,9 +203,14 @@ mod tests {
             ];
         });
 
-        let (closed, open) = html.split_once("<summary>").unwrap().1.split_once("</summary>").unwrap();
+        let (closed, open) =
+            html.split_once("<summary>").unwrap().1.split_once("</summary>").unwrap();
         for part in [closed, open] {
-            assert_eq!((part.matches("ports").count(), part.matches("labels").count()), (1, 1), "{part}");
+            assert_eq!(
+                (part.matches("ports").count(), part.matches("labels").count()),
+                (1, 1),
+                "{part}"
+            );
             assert!(part.contains("<b>Fix:</b> write 1<"), "{part}");
         }
 
@@ -261,8 +270,9 @@ mod tests {
                 cause: "FieldValueInvalid",
                 message: "no".into(),
             }];
-            record.manifest =
-                Manifest::from_serializable(&json!({"kind": "Etcd", "spec": {"replicas": -1, "z": "<"}}));
+            record.manifest = Manifest::from_serializable(
+                &json!({"kind": "Etcd", "spec": {"replicas": -1, "z": "<"}}),
+            );
         });
         let expected = "<pre>kind: Etcd\nspec:\n  <mark>replicas: -1</mark>\n  z: &lt;\n</pre>";
         assert!(html.contains(expected), "{html}");
@@ -270,13 +280,19 @@ mod tests {
 
     #[test]
     fn long_manifest_is_cut_after_a_line() {
-        let short = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": 1})));
+        let short =
+            written(|record| record.manifest = Manifest::from_serializable(&json!({"a": 1})));
         assert!(short.contains("<pre>a: 1\n</pre>"), "{short}");
         assert!(!short.contains("bytes more"), "{short}");
 
         let lines: Vec<u32> = (0..10_000).collect();
-        let long = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": lines})));
-        assert!(long.contains(" bytes more: <code>etcd-warden audit show 705ab4f5"), "{}", long.len());
+        let long =
+            written(|record| record.manifest = Manifest::from_serializable(&json!({"a": lines})));
+        assert!(
+            long.contains(" bytes more: <code>etcd-warden audit show 705ab4f5"),
+            "{}",
+            long.len()
+        );
         assert!(long.len() < 2 * MANIFEST_MAX);
         assert_eq!(
             (beginning("ab\ncd\nef", 6), beginning("ööö", 3), beginning("ab", 2)),

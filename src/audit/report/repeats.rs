@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use crate::audit::query::Recorded;
 
-/// The fields of `metadata` that the API server fills in, which differ between two attempts with one manifest.
+/// The fields of `metadata` that the API server fills in, which differ between two attempts with
+/// one manifest.
 const SERVER_SET_FIELDS: [&str; 4] = ["uid", "creationTimestamp", "resourceVersion", "generation"];
 
 /// The time of a record and its number, which orders records with the same time.
@@ -41,7 +42,13 @@ pub(crate) struct Groups<T> {
 impl<T> Groups<T> {
     /// Creates a collection of at most `most` groups.
     pub(crate) fn new(most: usize) -> Self {
-        Self { most, hasher: RandomState::new(), by_rank: BTreeMap::new(), ranks: HashMap::new(), added: 0 }
+        Self {
+            most,
+            hasher: RandomState::new(),
+            by_rank: BTreeMap::new(),
+            ranks: HashMap::new(),
+            added: 0,
+        }
     }
 
     /// Counts a record, and keeps `kept` if the record is the newest of its group.
@@ -81,14 +88,22 @@ impl<T> Groups<T> {
         self.added
     }
 
-    /// Returns a hash that is equal if the same user has sent the same manifest, and got the same answer.
+    /// Returns a hash that is equal if the same user has sent the same manifest, and got the same
+    /// answer.
     fn hash_request(&self, recorded: &Recorded) -> u64 {
         let entry = &recorded.entry;
         let manifest = manifest_as_sent(recorded);
-        let what = (&entry.object.namespace, &entry.object.name, manifest.as_ref().ok_or(&entry.object.hash));
+        let what = (
+            &entry.object.namespace,
+            &entry.object.name,
+            manifest.as_ref().ok_or(&entry.object.hash),
+        );
         let how = (&entry.operation, &entry.subresource, entry.dry_run, &entry.user.name);
-        let violations: Vec<_> =
-            entry.violations.iter().map(|found| (&found.rule, &found.field, &found.message)).collect();
+        let violations: Vec<_> = entry
+            .violations
+            .iter()
+            .map(|found| (&found.rule, &found.field, &found.message))
+            .collect();
         self.hasher.hash_one((what, how, entry.decision, &entry.message, violations))
     }
 }
@@ -115,7 +130,8 @@ mod tests {
     use crate::audit::query::item::tests::recorded;
     use serde_json::json;
 
-    /// Adds records, given by their minute and replicas. Returns the newest minute and the size of each group.
+    /// Adds records, given by their minute and replicas. Returns the newest minute and the size of
+    /// each group.
     fn groups_of(most: usize, records: &[(u8, u8)]) -> Vec<(u8, u64)> {
         let mut groups = Groups::new(most);
         for (minute, replicas) in records {
@@ -123,7 +139,11 @@ mod tests {
                 record.time = format!("2026-11-29T16:{minute:02}:00.000Z");
                 record.object.hash = record.time.clone();
                 record.manifest = Manifest::from_serializable(&json!({
-                    "metadata": {"uid": minute, "creationTimestamp": record.time, "resourceVersion": minute},
+                    "metadata": {
+                        "uid": minute,
+                        "creationTimestamp": record.time,
+                        "resourceVersion": minute
+                    },
                     "spec": {"replicas": replicas},
                     "status": {"observedGeneration": minute},
                 }));

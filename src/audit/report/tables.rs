@@ -26,7 +26,8 @@ pub(super) fn write_table(html: &mut Html, Table { title, tally, filters, about 
     html.markup("<section class=\"table\"><h3>").markup(title).markup("</h3><table><tbody>\n");
 
     // A single further name takes no more space than the row for the others.
-    let shown = if tally.folded() == 0 && rows.len() == ROWS_MAX + 1 { ROWS_MAX + 1 } else { ROWS_MAX };
+    let shown =
+        if tally.folded() == 0 && rows.len() == ROWS_MAX + 1 { ROWS_MAX + 1 } else { ROWS_MAX };
     for row in rows.iter().take(shown) {
         html.markup("<tr><th scope=\"row\">");
         write_name(html, row, *filters);
@@ -68,7 +69,11 @@ fn write_name(html: &mut Html, row: &Row, filters: Option<&'static str>) {
     let shown = if row.name.is_empty() { "(none)" } else { &row.name };
     html.markup("<span");
     if let Some(filter) = filters {
-        html.markup(" data-filter=\"").markup(filter).markup("\" data-value=\"").text(&row.name).markup("\"");
+        html.markup(" data-filter=\"")
+            .markup(filter)
+            .markup("\" data-value=\"")
+            .text(&row.name)
+            .markup("\"");
     }
     html.markup(">").text(shown).markup("</span>");
 }
@@ -79,7 +84,8 @@ fn write_amount(html: &mut Html, count: u64, most: u64) {
     html.markup("<td class=\"count\">")
         .count(count)
         .markup("</td><td class=\"bar\"><svg viewBox=\"0 0 100 10\" ");
-    html.markup("preserveAspectRatio=\"none\" aria-hidden=\"true\"><rect width=\"").number(width.max(0.5));
+    html.markup("preserveAspectRatio=\"none\" aria-hidden=\"true\"><rect width=\"")
+        .number(width.max(0.5));
     html.markup("\" height=\"10\"/></svg></td></tr>\n");
 }
 
@@ -90,7 +96,10 @@ mod tests {
     fn table_of(tally: &Tally) -> String {
         let about = |name: &str| (name == "ports").then_some("`ports` differ.");
         let mut html = Html::default();
-        write_table(&mut html, &Table { title: "By rule", tally, filters: Some("rule"), about: &about });
+        write_table(
+            &mut html,
+            &Table { title: "By rule", tally, filters: Some("rule"), about: &about },
+        );
         html.take()
     }
 
@@ -103,7 +112,9 @@ mod tests {
 
         let table = table_of(&tally);
         assert!(
-            table.contains("data-value=\"ports\">ports</span><small><code>ports</code> differ.</small>"),
+            table.contains(
+                "data-value=\"ports\">ports</span><small><code>ports</code> differ.</small>"
+            ),
             "{table}"
         );
         assert!(table.contains("width=\"100\""), "{table}");

@@ -1,4 +1,5 @@
-//! Writes a record's violations and warnings. Each rule is named once, and each fix has its own line.
+//! Writes a record's violations and warnings. Each rule is named once, and each fix has its own
+//! line.
 
 use crate::audit::compat;
 use crate::audit::query::{Entry, Explained};
@@ -38,14 +39,21 @@ pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[Explained
 
     html.markup("</span><span class=\"brief\">");
     if let Some(first) = explained.first() {
-        let what = shortened(&compat::shorten_quoted_value(&first.sentence.what, VALUE_MAX), PROBLEM_MAX);
-        write_violation(html, &first.found.field, &Sentence { what, help: first.sentence.help.clone() });
+        let what =
+            shortened(&compat::shorten_quoted_value(&first.sentence.what, VALUE_MAX), PROBLEM_MAX);
+        write_violation(
+            html,
+            &first.found.field,
+            &Sentence { what, help: first.sentence.help.clone() },
+        );
         let more = (entry.violations.len() - 1).saturating_add(entry.violations_left_out);
         if more > 0 {
             html.markup("<span class=\"note\">and ").count(more as u64).markup(" more</span>");
         }
     } else if let Some(message) = &entry.message {
-        html.markup("<span class=\"problem\">").text(&shortened(message, PROBLEM_MAX)).markup("</span>");
+        html.markup("<span class=\"problem\">")
+            .text(&shortened(message, PROBLEM_MAX))
+            .markup("</span>");
     }
 
     html.markup("</span> ");
@@ -62,7 +70,8 @@ pub(super) fn write_violations(
     let mut rule = None;
     html.list("violations", &explained, |html, Explained { found, sentence: parts, .. }| {
         if rule.replace(found.rule.as_str()) != Some(found.rule.as_str()) {
-            html.markup("<p class=\"about\"><code class=\"rule\">").text(&shortened(&found.rule, ID_MAX));
+            html.markup("<p class=\"about\"><code class=\"rule\">")
+                .text(&shortened(&found.rule, ID_MAX));
             html.markup("</code> <span>");
             write_sentence(html, about_rule(&found.rule).unwrap_or_default());
             html.markup("</span></p>");

@@ -4,7 +4,8 @@ use super::names::{
     ADDRESSES, API_SERVICES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, NODES, SERVICES, VOLUMES,
 };
 
-/// A resource of kube-apiserver. A resource needs no row if no rule names the resource and its keys have the plural of its kind.
+/// A resource of kube-apiserver. A resource needs no row if no rule names the resource and its keys
+/// have the plural of its kind.
 #[derive(Debug)]
 pub(super) struct BuiltIn {
     /// The part of a key that follows the prefix.
@@ -33,13 +34,23 @@ const STORAGE: &str = "storage.k8s.io";
 pub(super) const BUILT_IN: &[BuiltIn] = &[
     namespaced("configmaps", "", "ConfigMap", &["cm"]),
     namespaced("controllerrevisions", "apps", "ControllerRevision", &[]),
-    namespaced("controllers", "", "ReplicationController", &["replicationcontrollers", "rc", "all"]),
+    namespaced(
+        "controllers",
+        "",
+        "ReplicationController",
+        &["replicationcontrollers", "rc", "all"],
+    ),
     namespaced("cronjobs", "batch", "CronJob", &["cj", "all"]),
     namespaced("daemonsets", "apps", "DaemonSet", &["ds", "all"]),
     namespaced("deployments", "apps", "Deployment", &["deploy", "all"]),
     namespaced("endpointslices", "discovery.k8s.io", "EndpointSlice", &[]),
     namespaced("events", "", "Event", &["ev"]),
-    namespaced("horizontalpodautoscalers", "autoscaling", "HorizontalPodAutoscaler", &["hpa", "all"]),
+    namespaced(
+        "horizontalpodautoscalers",
+        "autoscaling",
+        "HorizontalPodAutoscaler",
+        &["hpa", "all"],
+    ),
     namespaced("ingress", NETWORKING, "Ingress", &["ingresses", "ing"]),
     namespaced("jobs", "batch", "Job", &["all"]),
     namespaced("leases", "coordination.k8s.io", "Lease", &[]),
@@ -57,7 +68,12 @@ pub(super) const BUILT_IN: &[BuiltIn] = &[
     namespaced(CLAIMS, "", "PersistentVolumeClaim", &["pvc"]),
     namespaced(ENDPOINTS, "", "Endpoints", &["ep"]),
     namespaced(SERVICES, "", "Service", &["services", "svc", "all"]),
-    global("certificatesigningrequests", "certificates.k8s.io", "CertificateSigningRequest", &["csr"]),
+    global(
+        "certificatesigningrequests",
+        "certificates.k8s.io",
+        "CertificateSigningRequest",
+        &["csr"],
+    ),
     global("clusterrolebindings", RBAC, "ClusterRoleBinding", &[]),
     global("clusterroles", RBAC, "ClusterRole", &[]),
     global("csinodes", STORAGE, "CSINode", &[]),
@@ -78,7 +94,8 @@ impl BuiltIn {
         BUILT_IN.iter().find(|row| row.resource == resource)
     }
 
-    /// Finds a resource by its kind. Any group without a dot matches, since some kinds have moved from the group `extensions`, and a CRD's group always has a dot.
+    /// Finds a resource by its kind. Any group without a dot matches, since some kinds have moved
+    /// from the group `extensions`, and a CRD's group always has a dot.
     pub(super) fn of_kind(group: &str, kind: &str) -> Option<&'static Self> {
         BUILT_IN.iter().find(|row| row.kind == kind && (row.group == group || !group.contains('.')))
     }

@@ -1,4 +1,5 @@
-//! Checks that a cluster continues the history of a backup. The cluster id doesn't show this, because etcd derives the id from peer URLs and token.
+//! Checks that a cluster continues the history of a backup. The cluster id doesn't show this,
+//! because etcd derives the id from peer URLs and token.
 
 use super::live::Running;
 use super::state::{Keys, State, Version};
@@ -15,22 +16,27 @@ const SAMPLED_KEYS: usize = 32;
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Discontinuity {
     #[error(
-        "{0}: undo writes only to the cluster that was backed up. Check --endpoints; backup get --values reads any backup"
+        "{0}: undo writes only to the cluster that was backed up. Check --endpoints; backup get \
+         --values reads any backup"
     )]
     Other(String),
     #[error(
-        "nothing shows that this is the cluster that was backed up: no key of the backup was found in it or in its history. \
-         Check --endpoints and --from, and then add --unchecked"
+        "nothing shows that this is the cluster that was backed up: no key of the backup was found \
+         in it or in its history. Check --endpoints and --from, and then add --unchecked"
     )]
     Unproven,
     #[error("{}", .0.to_person())]
     Etcd(#[from] Fault),
 }
 
-/// Compares a moment with some or all keys of a later moment. Returns whether a key proves that both moments have one history.
+/// Compares a moment with some or all keys of a later moment. Returns whether a key proves that
+/// both moments have one history.
 pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bool, String> {
     if revision < earlier.revision {
-        return Err(format!("the backup has revision {}, and the cluster only {revision}", earlier.revision));
+        return Err(format!(
+            "the backup has revision {}, and the cluster only {revision}",
+            earlier.revision
+        ));
     }
 
     let mut proofs = 0;
@@ -59,7 +65,8 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
     }
 }
 
-/// Whether a moment's version of a key fits the key's present version. The key must have existed at the moment.
+/// Whether a moment's version of a key fits the key's present version. The key must have existed at
+/// the moment.
 fn agrees(earlier: &State, key: &[u8], now: &Version) -> bool {
     earlier.keys.get(key).is_some_and(|then| {
         then.create_revision == now.create_revision
@@ -68,11 +75,16 @@ fn agrees(earlier: &State, key: &[u8], now: &Version) -> bool {
     })
 }
 
-/// Fills each key that a damaged file has lost with the key's present version. The key then counts as neither deleted nor created, and an undo leaves the key unchanged. Returns the filled keys that have been written since the moment.
+/// Fills each key that a damaged file has lost with the key's present version. The key then counts
+/// as neither deleted nor created, and an undo leaves the key unchanged. Returns the filled keys
+/// that have been written since the moment.
 pub(crate) fn complete(moment: &mut State, live: &Keys) -> Vec<Vec<u8>> {
     let mut changed = Vec::new();
     for (key, now) in live {
-        if !moment.loss.is_empty() && now.create_revision <= moment.revision && !agrees(moment, key, now) {
+        if !moment.loss.is_empty()
+            && now.create_revision <= moment.revision
+            && !agrees(moment, key, now)
+        {
             if now.mod_revision > moment.revision {
                 changed.push(key.clone());
             }
@@ -100,9 +112,11 @@ impl Running {
         )))
     }
 
-    /// Checks that the cluster once had the keys of `from` and `to`. `live` has the cluster's present keys with a prefix.
+    /// Checks that the cluster once had the keys of `from` and `to`. `live` has the cluster's
+    /// present keys with a prefix.
     ///
-    /// If the cluster was rewound to a later moment, the backup's further writes aren't the cluster's, and the trail begins again.
+    /// If the cluster was rewound to a later moment, the backup's further writes aren't the
+    /// cluster's, and the trail begins again.
     pub(crate) async fn check_history(
         &self,
         (from, to): (&State, Option<&State>),
@@ -124,10 +138,17 @@ impl Running {
         }
 
         let at_moment = from.keys.iter().map(|(key, version)| {
-            (key, version, if from.may_be_outdated(version) { version.mod_revision } else { from.revision })
+            (
+                key,
+                version,
+                if from.may_be_outdated(version) { version.mod_revision } else { from.revision },
+            )
         });
-        let deleted = trail.deleted.iter().map(|(key, version)| (key, version, version.mod_revision));
-        for (key, version, revision) in at_moment.take(SAMPLED_KEYS).chain(deleted.take(SAMPLED_KEYS)) {
+        let deleted =
+            trail.deleted.iter().map(|(key, version)| (key, version, version.mod_revision));
+        for (key, version, revision) in
+            at_moment.take(SAMPLED_KEYS).chain(deleted.take(SAMPLED_KEYS))
+        {
             match self.remembers(key, version, revision).await {
                 Ok(true) => return Ok(()),
                 Err(Discontinuity::Other(_)) if from.loss.affects_any_value() => {}
@@ -139,20 +160,34 @@ impl Running {
     }
 
     /// Checks a key at an earlier revision. Returns `false` if that revision can't be read.
-    async fn remembers(&self, key: &[u8], version: &Version, revision: i64) -> Result<bool, Discontinuity> {
+    async fn remembers(
+        &self,
+        key: &[u8],
+        version: &Version,
+        revision: i64,
+    ) -> Result<bool, Discontinuity> {
         let found = match self.endpoint.get_at(key, revision).await {
             Err(fault) if fault.kind == Kind::Authentication || fault.says(Cause::Compacted) => {
                 return Ok(false);
             }
             found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),
         };
-        let is_same = found
-            .is_some_and(|found| found.mod_revision == version.mod_revision && found.has_value_of(version));
-        is_same.then_some(true).ok_or_else(|| Discontinuity::Other(describe_difference(key, revision)))
+        let is_same = found.is_some_and(|found| {
+            found.mod_revision == version.mod_revision && found.has_value_of(version)
+        });
+        is_same
+            .then_some(true)
+            .ok_or_else(|| Discontinuity::Other(describe_difference(key, revision)))
     }
 
-    async fn once_had(&self, moment: &State, live: &State, prefix: &[u8]) -> Result<bool, Discontinuity> {
-        let check = |keys: &Keys| compare(moment, keys, live.revision).map_err(Discontinuity::Other);
+    async fn once_had(
+        &self,
+        moment: &State,
+        live: &State,
+        prefix: &[u8],
+    ) -> Result<bool, Discontinuity> {
+        let check =
+            |keys: &Keys| compare(moment, keys, live.revision).map_err(Discontinuity::Other);
         let mut is_proven = check(&live.keys)?;
         if let Some(page) = self.endpoint.page_at(prefix, moment.revision).await? {
             let count = moment.keys.keys().filter(|key| key.starts_with(prefix)).count();

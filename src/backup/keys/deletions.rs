@@ -1,4 +1,5 @@
-//! Finds the deletions that a database still has in its history, for a person whose snapshot is from after the mistake.
+//! Finds the deletions that a database still has in its history, for a person whose snapshot is
+//! from after the mistake.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,24 +16,27 @@ pub(crate) struct Deletions {
     pub(crate) last: i64,
 }
 
-/// For each key: the revision of the deletion, if the last change is a deletion, and the last version.
+/// For each key: the revision of the deletion, if the last change is a deletion, and the last
+/// version.
 type LastChanges = HashMap<Vec<u8>, (Option<i64>, Option<Version>)>;
 
 impl Deletions {
-    /// Finds the deletions of selected keys. If one revision has deleted most of the keys, returns only that revision.
+    /// Finds the deletions of selected keys. If one revision has deleted most of the keys, returns
+    /// only that revision.
     pub(crate) fn find(
         reader: Reader<'_>,
         database: &impl Changes,
         filter: &Filter,
     ) -> Result<Option<Self>, KeysError> {
-        let (found, has) = reader.collect(database, 0, |found: &mut LastChanges, change, pair| {
-            let deletion = change.is_deletion.then_some(change.revision);
-            let (_, last) = found.entry(pair.key.to_vec()).or_insert((deletion, None));
-            if last.is_none() && !change.is_deletion {
-                *last = Some(Version::from_pair(pair));
-            }
-            Ok(())
-        })?;
+        let (found, has) =
+            reader.collect(database, 0, |found: &mut LastChanges, change, pair| {
+                let deletion = change.is_deletion.then_some(change.revision);
+                let (_, last) = found.entry(pair.key.to_vec()).or_insert((deletion, None));
+                if last.is_none() && !change.is_deletion {
+                    *last = Some(Version::from_pair(pair));
+                }
+                Ok(())
+            })?;
 
         let mut keys = Keys::new();
         let mut deleted = Vec::new();
@@ -61,9 +65,11 @@ impl Deletions {
         let all: usize = counts.values().sum();
         match counts.iter().find(|(_, keys)| **keys * 2 > all) {
             Some((&revision, &keys)) => Some(Self { keys, first: revision, last: revision }),
-            None => {
-                Some(Self { keys: all, first: *counts.keys().next()?, last: *counts.keys().next_back()? })
-            }
+            None => Some(Self {
+                keys: all,
+                first: *counts.keys().next()?,
+                last: *counts.keys().next_back()?,
+            }),
         }
     }
 }

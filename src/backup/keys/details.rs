@@ -1,4 +1,5 @@
-//! The fields of single kinds that decide whether an object can safely be restored. The field numbers are from Kubernetes' `generated.proto`.
+//! The fields of single kinds that decide whether an object can safely be restored. The field
+//! numbers are from Kubernetes' `generated.proto`.
 
 use super::encoding::Node;
 use super::names::{
@@ -35,7 +36,8 @@ pub(super) enum Details {
         runs_once: bool,
         is_finished: bool,
     },
-    /// A StatefulSet, with the names of its PVC templates. With `prunes`, Kubernetes deletes the PVCs of pods with other ordinals.
+    /// A StatefulSet, with the names of its PVC templates. With `prunes`, Kubernetes deletes the
+    /// PVCs of pods with other ordinals.
     Set {
         templates: Vec<String>,
         prunes: bool,
@@ -46,7 +48,8 @@ pub(super) enum Details {
         names: Vec<String>,
         versions: Vec<String>,
     },
-    /// An `APIBinding` of kcp, with each `GROUP/RESOURCE` that the binding brings into its workspace.
+    /// An `APIBinding` of kcp, with each `GROUP/RESOURCE` that the binding brings into its
+    /// workspace.
     Binding {
         resources: Vec<String>,
     },
@@ -55,7 +58,8 @@ pub(super) enum Details {
 impl Details {
     pub(super) fn read(resource: &str, whole: Node<'_>) -> Self {
         let spec = || whole.get((2, "spec"));
-        let is_in = |phases: [&str; 2]| phases.contains(&whole.get(STATUS).text((1, "phase")).as_str());
+        let is_in =
+            |phases: [&str; 2]| phases.contains(&whole.get(STATUS).text((1, "phase")).as_str());
         match resource {
             SERVICES => read_service(spec()),
             ENDPOINTS | "endpointslices" if is_of_controller(whole.get(METADATA)) => Self::Derived,
@@ -80,7 +84,8 @@ impl Details {
             },
             "pods" => Self::Pod {
                 node: spec().text((10, "nodeName")),
-                runs_once: ["Never", "OnFailure"].contains(&spec().text((3, "restartPolicy")).as_str()),
+                runs_once: ["Never", "OnFailure"]
+                    .contains(&spec().text((3, "restartPolicy")).as_str()),
                 is_finished: is_in(["Succeeded", "Failed"]),
             },
             "statefulsets" => {
@@ -91,7 +96,9 @@ impl Details {
                         .iter()
                         .map(|template| template.get(METADATA).text((1, "name")))
                         .collect(),
-                    prunes: spec().get((10, "persistentVolumeClaimRetentionPolicy")).text((2, "whenScaled"))
+                    prunes: spec()
+                        .get((10, "persistentVolumeClaimRetentionPolicy"))
+                        .text((2, "whenScaled"))
                         == "Delete",
                     ordinals: start..start.saturating_add(spec().number((1, "replicas"))),
                 }
@@ -114,8 +121,9 @@ impl Details {
             }
             API_BINDINGS => {
                 let bound = whole.get(STATUS).items((0, "boundResources")).into_iter();
-                let name =
-                    |bound: Node<'_>| format!("{}/{}", bound.text((0, "group")), bound.text((0, "resource")));
+                let name = |bound: Node<'_>| {
+                    format!("{}/{}", bound.text((0, "group")), bound.text((0, "resource")))
+                };
                 Self::Binding { resources: bound.map(name).collect() }
             }
             _ => Self::None,
@@ -126,13 +134,15 @@ impl Details {
     pub(super) const fn is_unfinished(&self) -> bool {
         matches!(
             self,
-            Self::Job { is_finished: false, .. } | Self::Pod { runs_once: true, is_finished: false, .. }
+            Self::Job { is_finished: false, .. }
+                | Self::Pod { runs_once: true, is_finished: false, .. }
         )
     }
 }
 
 fn read_service(spec: Node<'_>) -> Details {
-    let mut addresses = [vec![spec.text((3, "clusterIP"))], spec.texts((18, "clusterIPs"))].concat();
+    let mut addresses =
+        [vec![spec.text((3, "clusterIP"))], spec.texts((18, "clusterIPs"))].concat();
     addresses.dedup();
     addresses.retain(|address| !["", "None"].contains(&address.as_str()));
     let ports = spec.items((1, "ports")).into_iter().map(|port| port.number((5, "nodePort")));
@@ -142,7 +152,9 @@ fn read_service(spec: Node<'_>) -> Details {
 }
 
 fn is_of_controller(metadata: Node<'_>) -> bool {
-    metadata.entry((11, "labels"), "endpointslice.kubernetes.io/managed-by").ends_with("-controller.k8s.io")
+    metadata
+        .entry((11, "labels"), "endpointslice.kubernetes.io/managed-by")
+        .ends_with("-controller.k8s.io")
         || metadata
             .items((17, "managedFields"))
             .iter()

@@ -1,4 +1,5 @@
-//! The changes that an undo makes to a stored object. The object's controller must never see a status or a generation go back.
+//! The changes that an undo makes to a stored object. The object's controller must never see a
+//! status or a generation go back.
 
 use jiff::Timestamp;
 
@@ -10,7 +11,8 @@ use super::object::{Object, PROTOBUF, RAW, unwrap};
 const GENERATION: Field = (7, "generation");
 const MANAGED_FIELDS: Field = (17, "managedFields");
 
-/// The resources whose field 3 in protobuf is a status. In other resources, field 3 is content, such as a Secret's type.
+/// The resources whose field 3 in protobuf is a status. In other resources, field 3 is content,
+/// such as a Secret's type.
 const WITH_STATUS: &[&str] = &[
     "certificatesigningrequests",
     "controllers",
@@ -43,12 +45,16 @@ pub(super) fn intent(object: &Object, value: &[u8]) -> Vec<u8> {
     replace(object, value, &[(GENERATION, Nothing), (MANAGED_FIELDS, Nothing)], Nothing)
 }
 
-/// Returns an earlier value as an update of the present value: with the present status, and the next generation.
+/// Returns an earlier value as an update of the present value: with the present status, and the
+/// next generation.
 pub(super) fn as_update(object: &Object, earlier: &[u8], present: &[u8]) -> Vec<u8> {
     let present = unwrap(present);
     let generation = present.get(METADATA).number(GENERATION);
     let next = if generation == 0 { Nothing } else { Number(generation.saturating_add(1)) };
-    wrap(earlier, replace(object, earlier, &[(GENERATION, next)], Encoded(present.get(STATUS).bytes)))
+    wrap(
+        earlier,
+        replace(object, earlier, &[(GENERATION, next)], Encoded(present.get(STATUS).bytes)),
+    )
 }
 
 pub(super) fn without_owners(value: &[u8]) -> Vec<u8> {
@@ -86,7 +92,9 @@ fn replace(
 /// Returns a stored value whose object is replaced. Keeps the protobuf envelope.
 fn wrap(value: &[u8], object: Vec<u8>) -> Vec<u8> {
     match value.strip_prefix(PROTOBUF) {
-        Some(envelope) => [PROTOBUF, &Node::protobuf(envelope).with(&[(RAW, Encoded(&object))])].concat(),
+        Some(envelope) => {
+            [PROTOBUF, &Node::protobuf(envelope).with(&[(RAW, Encoded(&object))])].concat()
+        }
         None => object,
     }
 }

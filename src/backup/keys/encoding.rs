@@ -1,4 +1,5 @@
-//! Reads and replaces fields in protobuf and in JSON, without a schema. All other fields keep their bytes.
+//! Reads and replaces fields in protobuf and in JSON, without a schema. All other fields keep their
+//! bytes.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +62,11 @@ impl<'a> Node<'a> {
 
     pub(super) fn get(self, (number, name): Field) -> Self {
         let found = if self.is_json {
-            self.members().remove(name).map(RawValue::get).filter(|text| *text != "null").map(str::as_bytes)
+            self.members()
+                .remove(name)
+                .map(RawValue::get)
+                .filter(|text| *text != "null")
+                .map(str::as_bytes)
         } else {
             self.numbered(number).last().map(|node| node.bytes)
         };
@@ -73,7 +78,8 @@ impl<'a> Node<'a> {
         if !self.is_json {
             return self.numbered(field.0).collect();
         }
-        let items: Vec<&RawValue> = serde_json::from_slice(self.get(field).bytes).unwrap_or_default();
+        let items: Vec<&RawValue> =
+            serde_json::from_slice(self.get(field).bytes).unwrap_or_default();
         items.into_iter().map(|item| Self::json(item.get().as_bytes())).collect()
     }
 
@@ -82,7 +88,8 @@ impl<'a> Node<'a> {
         if self.is_json {
             return self.get(field).text((0, key));
         }
-        let entry = self.numbered(field.0).find(|entry| entry.get((1, "key")).bytes == key.as_bytes());
+        let entry =
+            self.numbered(field.0).find(|entry| entry.get((1, "key")).bytes == key.as_bytes());
         entry.map(|entry| entry.text((2, "value"))).unwrap_or_default()
     }
 
@@ -127,14 +134,18 @@ impl<'a> Node<'a> {
         for ((_, name), replacement) in replacements {
             match replacement {
                 Replacement::Nothing | Replacement::Encoded([]) => members.remove(*name),
-                Replacement::Number(number) => members.insert((*name).to_owned(), number.to_string().into()),
+                Replacement::Number(number) => {
+                    members.insert((*name).to_owned(), number.to_string().into())
+                }
                 Replacement::Encoded(bytes) => members.insert((*name).to_owned(), bytes.to_vec()),
             };
         }
 
         let members: Vec<Vec<u8>> = members
             .into_iter()
-            .map(|(name, value)| [serde_json::Value::from(name).to_string().into(), value].join(&b':'))
+            .map(|(name, value)| {
+                [serde_json::Value::from(name).to_string().into(), value].join(&b':')
+            })
             .collect();
         [b"{", &members.join(&b',')[..], b"}"].concat()
     }
@@ -146,7 +157,8 @@ impl<'a> Node<'a> {
             && let Some((number, _)) = take_field(&mut rest)
         {
             if replacements.iter().all(|((replaced, _), _)| *replaced != number) {
-                message.extend_from_slice(before.get(..before.len() - rest.len()).unwrap_or_default());
+                message
+                    .extend_from_slice(before.get(..before.len() - rest.len()).unwrap_or_default());
             }
         }
 
@@ -154,7 +166,9 @@ impl<'a> Node<'a> {
             let (kind, varint, bytes) = match *replacement {
                 Replacement::Nothing => continue,
                 Replacement::Number(value) => (WireType::Varint, value, &[][..]),
-                Replacement::Encoded(bytes) => (WireType::LengthDelimited, bytes.len() as u64, bytes),
+                Replacement::Encoded(bytes) => {
+                    (WireType::LengthDelimited, bytes.len() as u64, bytes)
+                }
             };
             encode_key(*number, kind, &mut message);
             encode_varint(varint, &mut message);

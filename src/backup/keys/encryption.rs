@@ -7,7 +7,8 @@ use jiff::Timestamp;
 pub(crate) struct Encryption {
     /// Provider, version and name: `aesgcm:v1:key1`.
     pub(crate) key: String,
-    /// The text after `key`, up to the last colon. A name can have colons, so this text is either the rest of the name or ciphertext.
+    /// The text after `key`, up to the last colon. A name can have colons, so this text is either
+    /// the rest of the name or ciphertext.
     rest: String,
 }
 
@@ -30,9 +31,11 @@ impl Encryption {
 
         // k3s ends a name with an RFC 3339 time, which has two colons, or three with an offset.
         let start = first.saturating_sub("2026-03-01T10".len());
-        let is_time =
-            |end: &usize| header.get(start..*end).is_some_and(|time| time.parse::<Timestamp>().is_ok());
-        let (key, rest) = header.split_at_checked(ends.take(3).filter(is_time).last().unwrap_or(first))?;
+        let is_time = |end: &usize| {
+            header.get(start..*end).is_some_and(|time| time.parse::<Timestamp>().is_ok())
+        };
+        let (key, rest) =
+            header.split_at_checked(ends.take(3).filter(is_time).last().unwrap_or(first))?;
         Some(Self { key: key.to_owned(), rest: rest.to_owned() })
     }
 

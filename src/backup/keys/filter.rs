@@ -18,7 +18,8 @@ pub(crate) struct Filter {
     pub(crate) kinds: Vec<String>,
     /// Each name also selects the Namespace object.
     pub(crate) namespaces: Vec<String>,
-    /// Each name also selects the objects whose control plane is unknown, since these may belong to the named control plane.
+    /// Each name also selects the objects whose control plane is unknown, since these may belong to
+    /// the named control plane.
     pub(crate) planes: Vec<String>,
 }
 
@@ -33,7 +34,8 @@ impl Filter {
 
     pub(super) fn takes_plane_of(&self, object: Option<&Object>) -> bool {
         let is_named = |plane: &ControlPlane| self.planes.iter().any(|word| plane.is_called(word));
-        self.planes.is_empty() || object.is_some_and(|object| object.plane.as_ref().is_none_or(is_named))
+        self.planes.is_empty()
+            || object.is_some_and(|object| object.plane.as_ref().is_none_or(is_named))
     }
 
     /// Whether the filter has a condition that only Kubernetes objects meet.
@@ -50,7 +52,8 @@ impl Filter {
 
         object.plane.is_none()
             || (is_any(key, Some(object), &self.namespaces, is_in)
-                && (object.custom().is_some() || is_any(key, Some(object), &self.kinds, Object::is_called)))
+                && (object.custom().is_some()
+                    || is_any(key, Some(object), &self.kinds, Object::is_called)))
     }
 
     /// Whether a key must be read to list the selected keys. Selecting by kind needs the CRDs.
@@ -58,9 +61,14 @@ impl Filter {
         self.is_about_objects() || self.takes_key(key) || shows_prefix(key)
     }
 
-    /// Returns the prefix of the keys that an undo must know. An object can depend on any other object of its API server.
+    /// Returns the prefix of the keys that an undo must know. An object can depend on any other
+    /// object of its API server.
     pub(crate) fn scope(&self, keys: &Keys) -> &[u8] {
-        if keys.iter().any(|(key, version)| self.is_near_prefix(key, version)) { &[] } else { &self.prefix }
+        if keys.iter().any(|(key, version)| self.is_near_prefix(key, version)) {
+            &[]
+        } else {
+            &self.prefix
+        }
     }
 
     /// Whether a key has an object that may share an API server with the keys below the prefix.
@@ -70,15 +78,20 @@ impl Filter {
             return false;
         }
 
-        // Objects aren't placed yet, so an opaque object shows only the first segment of its prefix.
+        // Objects aren't placed yet, so an opaque object shows only the first segment of its
+        // prefix.
         key.starts_with(&self.prefix)
             || first_segment(key) == first_segment(&self.prefix)
-            || object.plane.as_ref().is_some_and(|plane| self.prefix.starts_with(plane.prefix.as_bytes()))
+            || object
+                .plane
+                .as_ref()
+                .is_some_and(|plane| self.prefix.starts_with(plane.prefix.as_bytes()))
     }
 
     /// Returns the control planes in which the filter selects an object.
     pub(crate) fn find_planes<'k>(&self, states: &[&'k Keys]) -> BTreeSet<&'k ControlPlane> {
-        let selected = states.iter().copied().flatten().filter(|(key, version)| self.takes(key, version));
+        let selected =
+            states.iter().copied().flatten().filter(|(key, version)| self.takes(key, version));
         selected.filter_map(|(_, version)| version.object.as_ref()?.plane.as_ref()).collect()
     }
 
@@ -99,14 +112,18 @@ impl Filter {
             return self;
         }
 
-        for object in
-            states.iter().flat_map(|keys| keys.values()).filter_map(|version| version.object.as_deref())
+        for object in states
+            .iter()
+            .flat_map(|keys| keys.values())
+            .filter_map(|version| version.object.as_deref())
         {
             let Details::Definition { names, .. } = &object.details else { continue };
             let is_meant = |(name, group)| {
                 names.iter().any(|known| known == name) && split(&object.name).1.starts_with(group)
             };
-            if words.iter().map(|word| split(word)).any(is_meant) && self.takes_plane_of(Some(object)) {
+            if words.iter().map(|word| split(word)).any(is_meant)
+                && self.takes_plane_of(Some(object))
+            {
                 self.kinds.push(object.name.clone());
             }
         }
@@ -114,10 +131,14 @@ impl Filter {
         self
     }
 
-    /// Returns the selected keys that differ, sorted by key. A key that was written again with its old value doesn't differ.
+    /// Returns the selected keys that differ, sorted by key. A key that was written again with its
+    /// old value doesn't differ.
     pub(crate) fn compare<'k>(&self, from: &'k Keys, to: &'k Keys) -> Vec<Change<'k>> {
-        let earlier =
-            from.iter().map(|(key, before)| Change { key, before: Some(before), after: to.get(key) });
+        let earlier = from.iter().map(|(key, before)| Change {
+            key,
+            before: Some(before),
+            after: to.get(key),
+        });
         let created = to.iter().filter(|(key, _)| !from.contains_key(*key));
 
         let mut changes: Vec<Change<'_>> = earlier
@@ -127,7 +148,11 @@ impl Filter {
                 _ => true,
             })
             .filter(|change| {
-                change.before.into_iter().chain(change.after).any(|version| self.takes(change.key, version))
+                change
+                    .before
+                    .into_iter()
+                    .chain(change.after)
+                    .any(|version| self.takes(change.key, version))
             })
             .collect();
 
@@ -145,14 +170,26 @@ fn is_in(object: &Object, namespace: &str) -> bool {
 }
 
 /// Whether one of the words fits the object of a key, or there are no words.
-fn is_any(key: &[u8], object: Option<&Object>, words: &[String], fits: fn(&Object, &str) -> bool) -> bool {
+fn is_any(
+    key: &[u8],
+    object: Option<&Object>,
+    words: &[String],
+    fits: fn(&Object, &str) -> bool,
+) -> bool {
     let fits = |object: &Object| words.iter().any(|word| fits(object, word));
     match object {
         _ if words.is_empty() => true,
-        // Of an opaque value in an unknown place, each segment may be the resource or the namespace.
-        Some(object) if object.kind.is_empty() => String::from_utf8_lossy(key).split('/').any(|segment| {
-            fits(&Object { resource: segment.to_owned(), namespace: segment.to_owned(), ..Object::default() })
-        }),
+        // Of an opaque value in an unknown place, each segment may be the resource or the
+        // namespace.
+        Some(object) if object.kind.is_empty() => {
+            String::from_utf8_lossy(key).split('/').any(|segment| {
+                fits(&Object {
+                    resource: segment.to_owned(),
+                    namespace: segment.to_owned(),
+                    ..Object::default()
+                })
+            })
+        }
         object => object.is_some_and(fits),
     }
 }
@@ -185,6 +222,8 @@ impl<'k> Change<'k> {
 
     /// Whether the key was deleted, even if the key was created again.
     pub(super) fn was_deleted(&self) -> bool {
-        self.before.is_some_and(|old| self.after.is_none_or(|new| new.create_revision != old.create_revision))
+        self.before.is_some_and(|old| {
+            self.after.is_none_or(|new| new.create_revision != old.create_revision)
+        })
     }
 }

@@ -1,4 +1,5 @@
-//! Damages a real snapshot at random. Reading it must end without a panic, and with the checksum never gives other keys.
+//! Damages a real snapshot at random. Reading it must end without a panic, and with the checksum
+//! never gives other keys.
 
 use std::fs;
 use std::io::Read as _;
@@ -14,7 +15,8 @@ use super::usage::{Grouping, Tally};
 use crate::data_dir::salvage::Suspects;
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 
-/// `etcdctl snapshot save` of eleven objects that kube-apiserver has encoded. One is written twice, and one is deleted.
+/// `etcdctl snapshot save` of eleven objects that kube-apiserver has encoded. One is written twice,
+/// and one is deleted.
 const SNAPSHOT: &[u8] = include_bytes!("../../../tests/backup/kubernetes.db.gz");
 const PAGE: usize = 4096;
 
@@ -78,7 +80,9 @@ fn damage(content: &mut Vec<u8>, random: &mut Rng) {
             let [from, to] = [(); 2].map(|()| random.usize(..pages) * PAGE);
             content.copy_within(from + 8..from + PAGE, to + 8);
         }
-        3..10 => content[in_table] = [0, 1, 0xff, random.u8(..16), random.u8(..)][random.usize(..5)],
+        3..10 => {
+            content[in_table] = [0, 1, 0xff, random.u8(..16), random.u8(..)][random.usize(..5)]
+        }
         _ => content[anywhere] = random.u8(..),
     }
 }
@@ -104,7 +108,10 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
         (0..random.u8(1..6)).for_each(|_| damage(&mut content, &mut random));
         match read(&content) {
             Ok((keys, is_verified)) => {
-                assert!(!is_verified || keys == expected || content.len() % PAGE == 0, "seed {seed}");
+                assert!(
+                    !is_verified || keys == expected || content.len() % PAGE == 0,
+                    "seed {seed}"
+                );
             }
             Err(_) => rejected += 1,
         }

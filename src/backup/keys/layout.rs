@@ -1,6 +1,8 @@
-//! Learns from the objects in an etcd which API servers use that etcd, and assigns each object to its control plane.
+//! Learns from the objects in an etcd which API servers use that etcd, and assigns each object to
+//! its control plane.
 //!
-//! A readable value shows where its prefix ends. The prefixes then show how to read the keys of opaque values.
+//! A readable value shows where its prefix ends. The prefixes then show how to read the keys of
+//! opaque values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,23 +18,28 @@ use super::state::{Keys, Version};
 pub(crate) struct Layout {
     kubernetes: BTreeSet<String>,
     kcp: BTreeSet<String>,
-    /// The prefixes of aggregated API servers, which have no built-in objects. Each maps to the prefix of its cluster, if the cluster is certain.
+    /// The prefixes of aggregated API servers, which have no built-in objects. Each maps to the
+    /// prefix of its cluster, if the cluster is certain.
     aggregated: BTreeMap<String, Option<String>>,
 }
 
-/// Whether a key is worth reading only to learn the layout. Every control plane has a Namespace, and an `APIService` for each aggregated API server.
+/// Whether a key is worth reading only to learn the layout. Every control plane has a Namespace,
+/// and an `APIService` for each aggregated API server.
 pub(super) fn shows_prefix(key: &[u8]) -> bool {
-    key.split(|byte| *byte == b'/').any(|segment| segment == b"namespaces" || segment == b"apiservices")
+    key.split(|byte| *byte == b'/')
+        .any(|segment| segment == b"namespaces" || segment == b"apiservices")
 }
 
 impl Layout {
     /// Places the objects of all states by one layout.
     ///
-    /// Applications keep copies of objects in JSON, under keys that no API server would choose. Such copies count as objects only with `with_copies`.
+    /// Applications keep copies of objects in JSON, under keys that no API server would choose.
+    /// Such copies count as objects only with `with_copies`.
     pub(crate) fn apply(states: &mut [&mut Keys], with_copies: bool) {
         let versions = states.iter().flat_map(|keys| keys.iter());
         let layout = Self::learn(
-            versions.filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?))),
+            versions
+                .filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?))),
         );
         for (key, version) in states.iter_mut().flat_map(|keys| keys.iter_mut()) {
             layout.place_version(key, version, with_copies);
@@ -50,14 +57,17 @@ impl Layout {
             match &object.plane {
                 None if object.uid.is_none() => {
                     opaque.extend(
-                        str::from_utf8(key).ok().and_then(|key| Some((key.rsplit_once('/')?.0, key))),
+                        str::from_utf8(key)
+                            .ok()
+                            .and_then(|key| Some((key.rsplit_once('/')?.0, key))),
                     );
                 }
                 Some(plane) if BuiltIn::of_resource(&object.resource).is_some() => {
                     layout.add(&plane.prefix, plane.workspace.is_some());
                     if object.resource == API_SERVICES && object.details != Details::Derived {
-                        delegated
-                            .extend(object.name.split_once('.').map(|(_, group)| (&*plane.prefix, group)));
+                        delegated.extend(
+                            object.name.split_once('.').map(|(_, group)| (&*plane.prefix, group)),
+                        );
                     }
                 }
                 Some(ControlPlane { prefix, workspace: None }) => {
@@ -80,10 +90,12 @@ impl Layout {
         }
     }
 
-    /// Adds the prefixes that only opaque values have. The shortest come first: `PREFIX/example.com/jobs/` has custom resources, and no Jobs.
+    /// Adds the prefixes that only opaque values have. The shortest come first:
+    /// `PREFIX/example.com/jobs/` has custom resources, and no Jobs.
     fn learn_from_keys<'k>(&mut self, keys: impl Iterator<Item = &'k str>) {
-        let guess =
-            |key| Some((key, Reading::all(key, |_, _| true).find(|reading| reading.built_in.is_some())?));
+        let guess = |key| {
+            Some((key, Reading::all(key, |_, _| true).find(|reading| reading.built_in.is_some())?))
+        };
         let mut guesses: Vec<_> = keys.filter_map(guess).collect();
         guesses.sort_by_key(|(_, guess)| guess.prefix.len());
         for (key, guess) in guesses {
@@ -93,12 +105,20 @@ impl Layout {
         }
     }
 
-    /// Finds the cluster of each aggregated API server: the only cluster, or the only cluster with an `APIService` for the server's groups.
-    fn find_clusters(&mut self, groups: &BTreeMap<&str, BTreeSet<&str>>, delegated: &BTreeSet<(&str, &str)>) {
+    /// Finds the cluster of each aggregated API server: the only cluster, or the only cluster with
+    /// an `APIService` for the server's groups.
+    fn find_clusters(
+        &mut self,
+        groups: &BTreeMap<&str, BTreeSet<&str>>,
+        delegated: &BTreeSet<(&str, &str)>,
+    ) {
         self.aggregated.clear();
-        for (prefix, groups) in groups.iter().filter(|(prefix, _)| !self.kubernetes.contains(**prefix)) {
+        for (prefix, groups) in
+            groups.iter().filter(|(prefix, _)| !self.kubernetes.contains(**prefix))
+        {
             let clusters = self.kubernetes.iter().map(String::as_str).filter(|cluster| {
-                self.kubernetes.len() == 1 || groups.iter().any(|group| delegated.contains(&(cluster, group)))
+                self.kubernetes.len() == 1
+                    || groups.iter().any(|group| delegated.contains(&(cluster, group)))
             });
             let cluster = match clusters.collect::<Vec<_>>().as_slice() {
                 [only] => Some(*only),
@@ -109,16 +129,19 @@ impl Layout {
             self.aggregated.insert((*prefix).to_owned(), cluster.map(str::to_owned));
         }
 
-        // OpenShift's prefixes are fixed, and OpenShift can encrypt every object below `openshift.io`.
+        // OpenShift's prefixes are fixed, and OpenShift can encrypt every object below
+        // `openshift.io`.
         for cluster in &self.kubernetes {
-            let second =
-                cluster.strip_suffix("/kubernetes.io").map(|parent| format!("{parent}/openshift.io"));
+            let second = cluster
+                .strip_suffix("/kubernetes.io")
+                .map(|parent| format!("{parent}/openshift.io"));
             let second = second.filter(|prefix| !self.kubernetes.contains(prefix));
             self.aggregated.extend(second.map(|prefix| (prefix, Some(cluster.clone()))));
         }
     }
 
-    /// Reads a key without its value. One prefix can begin with another, so a built-in resource wins, and then the longer prefix.
+    /// Reads a key without its value. One prefix can begin with another, so a built-in resource
+    /// wins, and then the longer prefix.
     fn read<'k>(&self, key: &'k str) -> Option<Reading<'k>> {
         Reading::all(key, |prefix, is_kcp| self.has_prefix(prefix, is_kcp))
             .max_by_key(|reading| (reading.built_in.is_some(), reading.prefix.len()))
@@ -145,8 +168,9 @@ impl Layout {
     }
 
     fn is_copy(&self, key: &[u8], object: &Object) -> bool {
-        let is_below =
-            |prefix: &String| key.strip_prefix(prefix.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"));
+        let is_below = |prefix: &String| {
+            key.strip_prefix(prefix.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"))
+        };
         object.may_be_copy(key)
             && !self.kubernetes.iter().chain(&self.kcp).chain(self.aggregated.keys()).any(is_below)
     }
@@ -160,15 +184,17 @@ impl Layout {
             self.place_irregular(key, object);
         }
 
-        object.plane = object.plane.take().and_then(|plane| match self.aggregated.get(&plane.prefix) {
-            _ if plane.workspace.is_some() => self.kcp.contains(&plane.prefix).then_some(plane),
-            Some(cluster) => Some(ControlPlane::new(cluster.as_ref()?, None)),
-            None => Some(plane),
-        });
+        object.plane =
+            object.plane.take().and_then(|plane| match self.aggregated.get(&plane.prefix) {
+                _ if plane.workspace.is_some() => self.kcp.contains(&plane.prefix).then_some(plane),
+                Some(cluster) => Some(ControlPlane::new(cluster.as_ref()?, None)),
+                None => Some(plane),
+            });
     }
 
     fn place_opaque(&self, key: &str, object: &mut Object) {
-        let Some(Reading { prefix, workspace, resource, built_in, namespace }) = self.read(key) else {
+        let Some(Reading { prefix, workspace, resource, built_in, namespace }) = self.read(key)
+        else {
             return;
         };
 
@@ -180,12 +206,14 @@ impl Layout {
         object.resource = resource;
     }
 
-    /// An aggregated API server names its directories freely, such as `useridentities` for the kind Identity.
+    /// An aggregated API server names its directories freely, such as `useridentities` for the kind
+    /// Identity.
     fn place_irregular(&self, key: &str, object: &mut Object) {
         let is_foreign =
             object.resource.is_empty() && directory(key, &object.namespace, &object.name).is_some();
-        let Some(reading) =
-            self.read(key).filter(|reading| is_foreign && self.aggregated.contains_key(reading.prefix))
+        let Some(reading) = self
+            .read(key)
+            .filter(|reading| is_foreign && self.aggregated.contains_key(reading.prefix))
         else {
             return;
         };

@@ -7,7 +7,8 @@ use crate::etcd_client::{Endpoint, Fault};
 use crate::member::ClusterId;
 use crate::text::tail;
 
-/// Maximum number of revisions that a watch goes back. etcd reads all these revisions again for each thousand that it sends, and blocks writes meanwhile.
+/// Maximum number of revisions that a watch goes back. etcd reads all these revisions again for
+/// each thousand that it sends, and blocks writes meanwhile.
 const WATCHED_REVISIONS_MAX: i64 = 10_000;
 
 /// A member that has a quorum.
@@ -30,7 +31,8 @@ impl Running {
         Err(faults)
     }
 
-    /// Reads the keys with a prefix, page by page. The pages needn't have one revision, since each write of an undo has its own conditions.
+    /// Reads the keys with a prefix, page by page. The pages needn't have one revision, since each
+    /// write of an undo has its own conditions.
     pub(crate) async fn read(
         &self,
         reader: Reader<'_>,
@@ -62,12 +64,16 @@ impl Running {
     ) -> Result<(), KeysError> {
         trail.skip_to(until - WATCHED_REVISIONS_MAX);
         'watch: while trail.end.revision < until {
-            // Some releases send nothing for a deletion at the compacted revision. A watch from an earlier revision is answered with the compacted revision.
+            // Some releases send nothing for a deletion at the compacted revision. A watch from an
+            // earlier revision is answered with the compacted revision.
             let is_compacted = self.endpoint.is_compacted(trail.end.revision).await;
-            let mut watch =
-                self.endpoint.watch_all(trail.end.revision + i64::from(!is_compacted), trail.has_gap).await?;
+            let mut watch = self
+                .endpoint
+                .watch_all(trail.end.revision + i64::from(!is_compacted), trail.has_gap)
+                .await?;
             while trail.end.revision < until {
-                let Events { changes, canceled, compact_revision, cancel_reason } = watch.next().await?;
+                let Events { changes, canceled, compact_revision, cancel_reason } =
+                    watch.next().await?;
                 if compact_revision > trail.end.revision {
                     trail.skip_to(compact_revision);
                     continue 'watch;

@@ -1,6 +1,8 @@
-//! The keys of an etcd at a moment, the difference between two moments, and the undo of that difference.
+//! The keys of an etcd at a moment, the difference between two moments, and the undo of that
+//! difference.
 //!
-//! Only `continuity`, `live` and `undo` talk to the running cluster. The other modules are pure, or only use files.
+//! Only `continuity`, `live` and `undo` talk to the running cluster. The other modules are pure, or
+//! only use files.
 
 mod built_in;
 pub(crate) mod continuity;

@@ -1,4 +1,5 @@
-//! Reads what the stored value of a Kubernetes object says, without its schema and without decryption.
+//! Reads what the stored value of a Kubernetes object says, without its schema and without
+//! decryption.
 
 use super::built_in::BuiltIn;
 use super::details::Details;
@@ -12,9 +13,11 @@ use super::place::{ControlPlane, directory, locate};
 pub(crate) struct Object {
     /// `None` if the object's key fits no known form.
     pub(crate) plane: Option<ControlPlane>,
-    /// The resource, as kube-apiserver's keys name it: `secrets`, `services/specs` or `example.com/widgets`.
+    /// The resource, as kube-apiserver's keys name it: `secrets`, `services/specs` or
+    /// `example.com/widgets`.
     pub(crate) resource: String,
-    /// The kind. For an opaque value, the kind is derived from the key, and is empty without a control plane.
+    /// The kind. For an opaque value, the kind is derived from the key, and is empty without a
+    /// control plane.
     pub(crate) kind: String,
     /// Empty for a cluster-scoped object.
     pub(crate) namespace: String,
@@ -42,7 +45,8 @@ pub(super) struct Owner {
     pub(super) is_controller: bool,
 }
 
-/// The start of a value in protobuf. A `runtime.Unknown` follows, which has the object in its field `RAW`.
+/// The start of a value in protobuf. A `runtime.Unknown` follows, which has the object in its field
+/// `RAW`.
 pub(super) const PROTOBUF: &[u8] = b"k8s\0";
 pub(super) const RAW: Field = (2, "raw");
 
@@ -54,7 +58,8 @@ pub(super) fn unwrap(value: &[u8]) -> Node<'_> {
 }
 
 impl Object {
-    /// Reads a stored value. Returns `None` if the value is no object. An opaque object has only a name until a `Layout` places the object.
+    /// Reads a stored value. Returns `None` if the value is no object. An opaque object has only a
+    /// name until a `Layout` places the object.
     pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Self> {
         /// The tag with which CBOR describes itself.
         const CBOR: &[u8] = &[0xd9, 0xd9, 0xf7];
@@ -84,9 +89,11 @@ impl Object {
         let api = types.text((1, "apiVersion"));
         let (group, version) = api.split_once('/').unwrap_or(("", &api));
         let namespace = metadata.text((3, "namespace"));
-        let (plane, resource) =
-            directory(key, &namespace, &name).and_then(|directory| locate(directory, group, &kind)).unzip();
-        let resource = resource.or_else(|| Some(BuiltIn::of_kind(group, &kind)?.resource.to_owned()));
+        let (plane, resource) = directory(key, &namespace, &name)
+            .and_then(|directory| locate(directory, group, &kind))
+            .unzip();
+        let resource =
+            resource.or_else(|| Some(BuiltIn::of_kind(group, &kind)?.resource.to_owned()));
         let resource = resource.unwrap_or_default();
 
         Some(Self {
@@ -124,7 +131,8 @@ impl Object {
         }
     }
 
-    /// Returns the key of another object in the same control plane, by `NAME` or `NAMESPACE/NAME`. Without a control plane, returns an empty key, which etcd never has.
+    /// Returns the key of another object in the same control plane, by `NAME` or `NAMESPACE/NAME`.
+    /// Without a control plane, returns an empty key, which etcd never has.
     pub(super) fn key_of(&self, resource: &str, name: &str) -> Vec<u8> {
         self.plane.as_ref().map(|plane| plane.key_of(resource, name)).unwrap_or_default()
     }
@@ -159,10 +167,16 @@ fn read_owners(resource: &str, whole: Node<'_>, metadata: Node<'_>) -> Vec<Owner
 
     let mut owners: Vec<Owner> = references.collect();
     if resource == "secrets" && whole.text((3, "type")) == "kubernetes.io/service-account-token" {
-        let [name, uid] = ["kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"]
-            .map(|key| metadata.entry((12, "annotations"), key));
+        let [name, uid] =
+            ["kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"]
+                .map(|key| metadata.entry((12, "annotations"), key));
         if !uid.is_empty() && owners.iter().all(|owner| owner.uid != uid) {
-            owners.push(Owner { kind: "ServiceAccount".to_owned(), name, uid, is_controller: false });
+            owners.push(Owner {
+                kind: "ServiceAccount".to_owned(),
+                name,
+                uid,
+                is_controller: false,
+            });
         }
     }
 

@@ -5,7 +5,8 @@
 //! | kube-apiserver, and aggregated ones | `PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME` |
 //! | kcp | `PREFIX/GROUP/RESOURCE/[IDENTITY/]WORKSPACE/[NAMESPACE/]NAME` |
 //!
-//! A prefix has any number of segments, and each segment can be any word. So a key is read from the end, with the help of the key's value, or else from a known prefix.
+//! A prefix has any number of segments, and each segment can be any word. So a key is read from the
+//! end, with the help of the key's value, or else from a known prefix.
 
 use std::fmt;
 
@@ -17,7 +18,8 @@ const CORE: &str = "core";
 /// What kcp writes in place of an `APIExport`'s identity, for the objects of a CRD.
 const UNBOUND: &str = "customresources";
 
-/// The objects that can refer to each other: the objects of one Kubernetes cluster, or of one workspace of kcp.
+/// The objects that can refer to each other: the objects of one Kubernetes cluster, or of one
+/// workspace of kcp.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ControlPlane {
     /// The API server's `--etcd-prefix`, without a slash at its end.
@@ -38,10 +40,13 @@ impl ControlPlane {
         Self { prefix: prefix.to_owned(), workspace: workspace.map(str::to_owned) }
     }
 
-    /// Whether a word names this control plane, as `PREFIX` or `PREFIX@WORKSPACE`. As for the API server, the outer slashes are optional.
+    /// Whether a word names this control plane, as `PREFIX` or `PREFIX@WORKSPACE`. As for the API
+    /// server, the outer slashes are optional.
     pub(crate) fn is_called(&self, word: &str) -> bool {
-        let in_workspace =
-            self.workspace.as_ref().and_then(|workspace| word.strip_suffix(workspace)?.strip_suffix('@'));
+        let in_workspace = self
+            .workspace
+            .as_ref()
+            .and_then(|workspace| word.strip_suffix(workspace)?.strip_suffix('@'));
         in_workspace.unwrap_or(word).trim_matches('/') == self.prefix.trim_matches('/')
     }
 
@@ -71,7 +76,8 @@ fn in_kcp(group: &str) -> &str {
 }
 
 fn is_identity(segment: &str) -> bool {
-    segment == UNBOUND || (segment.len() == 64 && segment.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    segment == UNBOUND
+        || (segment.len() == 64 && segment.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 /// Strips trailing segments from a path. Returns `None` if the path has another end.
@@ -102,7 +108,8 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
         }
         (None, Some(prefix)) => Some((prefix, name_resource(group, last, /* is_custom */ true))),
         (None, None) => {
-            is_resource_of(last, kind).then(|| (parent, name_resource(group, last, /* is_custom */ false)))
+            is_resource_of(last, kind)
+                .then(|| (parent, name_resource(group, last, /* is_custom */ false)))
         }
     };
 
@@ -130,9 +137,14 @@ pub(super) struct Reading<'k> {
 }
 
 impl<'k> Reading<'k> {
-    /// Returns each way to read a key, the shortest prefix first. `allows` gets a prefix, and whether the prefix would be kcp's.
-    pub(super) fn all(key: &'k str, allows: impl Fn(&str, bool) -> bool) -> impl Iterator<Item = Self> {
-        let splits = key.match_indices('/').filter_map(|(at, _)| Some((key.get(..at)?, key.get(at + 1..)?)));
+    /// Returns each way to read a key, the shortest prefix first. `allows` gets a prefix, and
+    /// whether the prefix would be kcp's.
+    pub(super) fn all(
+        key: &'k str,
+        allows: impl Fn(&str, bool) -> bool,
+    ) -> impl Iterator<Item = Self> {
+        let splits =
+            key.match_indices('/').filter_map(|(at, _)| Some((key.get(..at)?, key.get(at + 1..)?)));
         splits
             .flat_map(|split| [(split, false), (split, true)])
             .filter(move |((prefix, _), is_kcp)| allows(prefix, *is_kcp))
@@ -169,11 +181,18 @@ impl<'k> Reading<'k> {
         // In kcp, a built-in resource follows its own group.
         let has_its_group =
             !is_kcp || built_in.is_none_or(|row| segments.first() == Some(&in_kcp(row.group)));
-        (has_its_scope && has_its_group).then_some(Self { prefix, workspace, resource, built_in, namespace })
+        (has_its_scope && has_its_group).then_some(Self {
+            prefix,
+            workspace,
+            resource,
+            built_in,
+            namespace,
+        })
     }
 }
 
 fn name_in_kcp(group: &str, plural: &str, is_custom: bool) -> String {
-    let built_in = BUILT_IN.iter().find(|row| in_kcp(row.group) == group && is_resource_of(plural, row.kind));
+    let built_in =
+        BUILT_IN.iter().find(|row| in_kcp(row.group) == group && is_resource_of(plural, row.kind));
     built_in.map_or_else(|| name_resource(group, plural, is_custom), |row| row.resource.to_owned())
 }

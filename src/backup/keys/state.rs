@@ -1,4 +1,5 @@
-//! The keys of one moment. Needed values are kept in a file, so that memory doesn't grow with the size of the values.
+//! The keys of one moment. Needed values are kept in a file, so that memory doesn't grow with the
+//! size of the values.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -54,7 +55,8 @@ pub(crate) struct Version {
     /// The position of the value in [`Values`]. `None` if the value wasn't kept.
     offset: Option<u64>,
     pub(crate) object: Option<Box<Object>>,
-    /// For a version that is part of a deletion: the last version before the deletion began, and the revision at which the deletion began.
+    /// For a version that is part of a deletion: the last version before the deletion began, and
+    /// the revision at which the deletion began.
     pub(crate) intact: Option<Box<(Self, i64)>>,
 }
 
@@ -62,7 +64,8 @@ impl Version {
     pub(super) fn from_pair(pair: Pair<'_>) -> Self {
         let hash = HASHER.hash_one(pair.value);
         let object = Object::read(pair.key, pair.value).map(Box::new);
-        let readable = object.as_deref().filter(|object| object.uid.is_some() && object.plane.is_some());
+        let readable =
+            object.as_deref().filter(|object| object.uid.is_some() && object.plane.is_some());
         Self {
             create_revision: pair.create_revision,
             mod_revision: pair.mod_revision,
@@ -87,7 +90,8 @@ impl Version {
 
     /// Whether the key has had no write since an earlier version, except to an object's status.
     pub(super) fn is_still(&self, earlier: &Self) -> bool {
-        self.has_intent_of(earlier) && (self.mod_revision == earlier.mod_revision || self.uid().is_some())
+        self.has_intent_of(earlier)
+            && (self.mod_revision == earlier.mod_revision || self.uid().is_some())
     }
 
     pub(super) fn details(&self) -> &Details {
@@ -97,7 +101,10 @@ impl Version {
     /// Whether Kubernetes would delete the object, or the object's disk, on seeing this version.
     pub(super) fn is_ending(&self) -> bool {
         self.is_terminating()
-            || matches!(self.details(), Details::Volume { is_released: true, is_retained: false, .. })
+            || matches!(
+                self.details(),
+                Details::Volume { is_released: true, is_retained: false, .. }
+            )
     }
 
     pub(super) fn is_terminating(&self) -> bool {
@@ -152,7 +159,9 @@ pub(crate) enum KeysError {
     Scratch(io::Error),
     #[error("the snapshot doesn't have revision {wanted}: choose one from {} to {}", .has.compacted.max(1), .has.last)]
     Revision { wanted: i64, has: Revisions },
-    #[error("can't watch the cluster's history: {0}. --last-values needs a user who may read all keys")]
+    #[error(
+        "can't watch the cluster's history: {0}. --last-values needs a user who may read all keys"
+    )]
     NoWatch(String),
     #[error("etcd doesn't stop writing to the database")]
     Busy,
@@ -211,27 +220,33 @@ impl Reader<'_> {
         database: &(impl Changes + ?Sized),
         revision: Option<i64>,
     ) -> Result<State, KeysError> {
-        let (found, has) =
-            self.collect(database, 0, |found: &mut BTreeMap<Vec<u8>, Option<Version>>, change, pair| {
+        let (found, has) = self.collect(
+            database,
+            0,
+            |found: &mut BTreeMap<Vec<u8>, Option<Version>>, change, pair| {
                 if revision.is_some_and(|wanted| change.revision > wanted) {
                     return Ok(());
                 }
 
                 match found.get_mut(pair.key) {
                     None => {
-                        let version = (!change.is_deletion).then(|| self.version(pair)).transpose()?;
+                        let version =
+                            (!change.is_deletion).then(|| self.version(pair)).transpose()?;
                         found.insert(pair.key.to_vec(), version);
                     }
                     Some(Some(last))
-                        if last.restorable().is_ending() && last.create_revision == pair.create_revision =>
+                        if last.restorable().is_ending()
+                            && last.create_revision == pair.create_revision =>
                     {
-                        last.intact = Some(Box::new((self.version(pair)?, last.restorable().mod_revision)));
+                        last.intact =
+                            Some(Box::new((self.version(pair)?, last.restorable().mod_revision)));
                     }
                     Some(_) => {}
                 }
 
                 Ok(())
-            })?;
+            },
+        )?;
 
         let wanted = revision.unwrap_or(has.last);
         if !(has.compacted.max(1)..=has.last).contains(&wanted) {
@@ -249,7 +264,8 @@ impl Reader<'_> {
         after: i64,
         add: impl Fn(&mut T, Change<'_>, Pair<'_>) -> Result<(), KeysError>,
     ) -> Result<(T, Revisions), KeysError> {
-        /// How often a read is tried. Only a compaction that is still running writes to the database meanwhile.
+        /// How often a read is tried. Only a compaction that is still running writes to the
+        /// database meanwhile.
         const ATTEMPTS: usize = 100;
 
         let start = self.values.length.load(Relaxed);

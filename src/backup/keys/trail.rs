@@ -14,11 +14,13 @@ use crate::data_dir::snapshot::Changes;
 /// What became of the keys of a moment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Trail {
-    /// The keys at the last followed revision. After a gap, only the keys that were seen since the gap.
+    /// The keys at the last followed revision. After a gap, only the keys that were seen since the
+    /// gap.
     pub(crate) end: State,
     /// The last version of each key whose deletion was seen.
     pub(crate) deleted: Keys,
-    /// The objects whose successor of the same name was deleted, too. A successor is mostly an empty object that a controller has created.
+    /// The objects whose successor of the same name was deleted, too. A successor is mostly an
+    /// empty object that a controller has created.
     pub(super) replaced: HashSet<Vec<u8>>,
     /// The UID and the `create_revision` of each object at the beginning.
     originals: HashMap<Vec<u8>, (Option<String>, i64)>,
@@ -32,17 +34,29 @@ pub(crate) struct Trail {
 
 impl Trail {
     pub(crate) fn begin(from: &State) -> Self {
-        let identity =
-            |version: &Version| Some((version.object.as_ref()?.uid.clone(), version.create_revision));
-        let originals =
-            from.keys.iter().filter_map(|(key, version)| Some((key.clone(), identity(version)?))).collect();
+        let identity = |version: &Version| {
+            Some((version.object.as_ref()?.uid.clone(), version.create_revision))
+        };
+        let originals = from
+            .keys
+            .iter()
+            .filter_map(|(key, version)| Some((key.clone(), identity(version)?)))
+            .collect();
 
         let loss = Arc::clone(&from.loss);
         let has_gap = !loss.gaps.is_empty();
-        Self { end: from.clone(), originals, has_gap, loss, start: from.revision, ..Self::default() }
+        Self {
+            end: from.clone(),
+            originals,
+            has_gap,
+            loss,
+            start: from.revision,
+            ..Self::default()
+        }
     }
 
-    /// Continues with the changes that a later database has, up to a revision or to the database's end.
+    /// Continues with the changes that a later database has, up to a revision or to the database's
+    /// end.
     pub(crate) fn read_on(
         &mut self,
         reader: Reader<'_>,
@@ -50,13 +64,18 @@ impl Trail {
         until: Option<i64>,
     ) -> Result<(), KeysError> {
         let read = |after| {
-            reader.collect(database, after, |changes: &mut Vec<_>, change: database::Change<'_>, pair| {
-                if until.is_none_or(|until| change.revision <= until) {
-                    let version = (!change.is_deletion).then(|| reader.version(pair)).transpose()?;
-                    changes.push((pair.key.to_vec(), change.revision, version));
-                }
-                Ok(())
-            })
+            reader.collect(
+                database,
+                after,
+                |changes: &mut Vec<_>, change: database::Change<'_>, pair| {
+                    if until.is_none_or(|until| change.revision <= until) {
+                        let version =
+                            (!change.is_deletion).then(|| reader.version(pair)).transpose()?;
+                        changes.push((pair.key.to_vec(), change.revision, version));
+                    }
+                    Ok(())
+                },
+            )
         };
 
         let (mut changes, mut has) = read(self.end.revision)?;
@@ -89,7 +108,8 @@ impl Trail {
         }
     }
 
-    /// Forgets the version of a key, if a lost write may have replaced that version before a revision.
+    /// Forgets the version of a key, if a lost write may have replaced that version before a
+    /// revision.
     pub(super) fn forget_if_outdated(&mut self, key: &[u8], revision: i64) {
         if self
             .end
@@ -115,10 +135,11 @@ impl Trail {
         self.end.keys.insert(key, version);
     }
 
-    /// Whether a version may be a Deployment's answer to the deletion of its namespace. Kubernetes deletes the objects one by one, and
-    /// the Deployment scales up the `ReplicaSet` that is left.
+    /// Whether a version may be a Deployment's answer to the deletion of its namespace. Kubernetes
+    /// deletes the objects one by one, and the Deployment scales up the `ReplicaSet` that is left.
     fn is_reaction(&self, version: &Version) -> bool {
-        let replica_set = version.object.as_deref().filter(|object| object.resource == REPLICA_SETS);
+        let replica_set =
+            version.object.as_deref().filter(|object| object.resource == REPLICA_SETS);
         let namespace =
             replica_set.and_then(|set| self.end.keys.get(&set.key_of(NAMESPACES, &set.namespace)));
         namespace.is_some_and(Version::is_terminating)

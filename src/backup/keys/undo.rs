@@ -1,6 +1,7 @@
 //! Writes a plan to the running cluster, and checks that the restored objects stay.
 //!
-//! Each write is a transaction on the revisions that the plan saw: the key's own revision, and the revisions of the key's dependencies.
+//! Each write is a transaction on the revisions that the plan saw: the key's own revision, and the
+//! revisions of the key's dependencies.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -25,8 +26,8 @@ use crate::text::printable;
 const NOTICE_TIME: Duration = Duration::from_secs(2);
 /// How often an object is read again whose controller has just written its status.
 const ATTEMPTS: usize = 5;
-const TOO_LARGE_REASON: &str =
-    "with its conditions, the write exceeds etcd's --max-request-bytes: pipe backup get --raw to etcdctl put";
+const TOO_LARGE_REASON: &str = "with its conditions, the write exceeds etcd's --max-request-bytes: \
+                                pipe backup get --raw to etcdctl put";
 
 /// Writes plans.
 pub(crate) struct Undo<'a> {
@@ -41,12 +42,15 @@ pub(crate) struct Undo<'a> {
 /// A key that this undo has written.
 struct WrittenKey {
     create_revision: i64,
-    /// When the key's dependents may be written. The garbage collector examines an owner that it hasn't seen yet. The collector would delete that owner if the owner's own owner is remembered as deleted, and would take the owner for gone while its CRD isn't served.
+    /// When the key's dependents may be written. The garbage collector examines an owner that it
+    /// hasn't seen yet. The collector would delete that owner if the owner's own owner is
+    /// remembered as deleted, and would take the owner for gone while its CRD isn't served.
     known_at: Option<Instant>,
 }
 
 impl Undo<'_> {
-    /// Writes one key at a time: Kubernetes' watches rely on a revision for each object. Each step gets its final verdict.
+    /// Writes one key at a time: Kubernetes' watches rely on a revision for each object. Each step
+    /// gets its final verdict.
     pub(crate) async fn write(
         &self,
         plan: &mut Plan<'_>,
@@ -64,38 +68,44 @@ impl Undo<'_> {
 
             // Owners may form a cycle. Whatever the order, a PV is never written before its PVC.
             let needs = || {
-                step.needs
-                    .iter()
-                    .filter(|need| matches!(need.role, Role::Claim(_)) || !pending.contains(&*need.key))
+                step.needs.iter().filter(|need| {
+                    matches!(need.role, Role::Claim(_)) || !pending.contains(&*need.key)
+                })
             };
 
             let owners = needs().filter(|need| matches!(need.role, Role::Owner(_)));
-            if let Some(time) =
-                owners.filter_map(|need| written.get(&*need.key)?.known_at).chain(adoptable.remove(key)).max()
+            if let Some(time) = owners
+                .filter_map(|need| written.get(&*need.key)?.known_at)
+                .chain(adoptable.remove(key))
+                .max()
             {
                 sleep_until(time).await;
             }
 
-            let conditions: Option<Vec<_>> = needs().map(|need| self.guard(need, &written)).collect();
+            let conditions: Option<Vec<_>> =
+                needs().map(|need| self.guard(need, &written)).collect();
             let result = match conditions {
                 Some(conditions) => self.write_step(step, &conditions.concat()).await,
                 None => Ok(None),
             };
             pending.remove(key);
-            adoptable.extend(step.adopter().map(|adopter| (adopter.to_vec(), Instant::now() + NOTICE_TIME)));
+            adoptable.extend(
+                step.adopter().map(|adopter| (adopter.to_vec(), Instant::now() + NOTICE_TIME)),
+            );
 
             step.verdict = match result {
                 Ok(Some(revision)) => {
-                    let needs_time = step
-                        .change
-                        .object()
-                        .is_some_and(|object| !object.owners.is_empty() || object.custom().is_some());
-                    let create_revision = self.live.get(key).map_or(revision, |live| live.create_revision);
+                    let needs_time = step.change.object().is_some_and(|object| {
+                        !object.owners.is_empty() || object.custom().is_some()
+                    });
+                    let create_revision =
+                        self.live.get(key).map_or(revision, |live| live.create_revision);
                     let known_at = needs_time.then(|| Instant::now() + NOTICE_TIME);
                     written.insert(key, WrittenKey { create_revision, known_at });
                     Verdict::Done
                 }
-                Ok(None) => step.overtaken("it, or a key that it needs, was written after the plan was made"),
+                Ok(None) => step
+                    .overtaken("it, or a key that it needs, was written after the plan was made"),
                 Err(KeysError::Etcd(fault)) if fault.is_too_large() => {
                     Verdict::Refused(TOO_LARGE_REASON.to_owned())
                 }
@@ -106,7 +116,8 @@ impl Undo<'_> {
         self.check_objects(plan, &written).await
     }
 
-    /// Finds the objects that Kubernetes has deleted again, for a reason that the plan couldn't see.
+    /// Finds the objects that Kubernetes has deleted again, for a reason that the plan couldn't
+    /// see.
     async fn check_objects(
         &self,
         plan: &mut Plan<'_>,
@@ -126,30 +137,39 @@ impl Undo<'_> {
                 .get(step.change.key)
                 .await?
                 .map(|pair| Version::from_pair((&pair).into()));
-            if now.is_none_or(|now| now.create_revision != written.create_revision || now.is_terminating()) {
-                step.verdict =
-                    step.overtaken("was written, and Kubernetes has deleted it again: select its owner or its ServiceAccount too");
+            if now.is_none_or(|now| {
+                now.create_revision != written.create_revision || now.is_terminating()
+            }) {
+                step.verdict = step.overtaken(
+                    "was written, and Kubernetes has deleted it again: select its owner or its \
+                     ServiceAccount too",
+                );
             }
         }
 
         Ok(())
     }
 
-    /// Returns the conditions that a needed key is still the same object. `None` if the write of the needed key has failed.
+    /// Returns the conditions that a needed key is still the same object. `None` if the write of
+    /// the needed key has failed.
     fn guard(
         &self,
         Need { key, role }: &Need,
         written: &HashMap<&[u8], WrittenKey>,
     ) -> Option<Vec<Condition>> {
         match written.get(&**key) {
-            // The API server may delete an `IPAddress` while the Service is missing, and then creates the address again.
+            // The API server may delete an `IPAddress` while the Service is missing, and then
+            // creates the address again.
             Some(_) if *role == Role::Address => return Some(Vec::new()),
-            Some(written) => return Some(vec![Condition::created_at(key, written.create_revision)]),
+            Some(written) => {
+                return Some(vec![Condition::created_at(key, written.create_revision)]);
+            }
             None => {}
         }
 
         let live = self.live.get(key)?;
-        // The deletion of a PVC or a namespace begins with a write. Owners also get many harmless writes, to their status.
+        // The deletion of a PVC or a namespace begins with a write. Owners also get many harmless
+        // writes, to their status.
         let is_quiet = matches!(role, Role::Claim(_))
             || live.object.as_ref().is_some_and(|object| object.resource == NAMESPACES);
 
@@ -168,7 +188,9 @@ impl Undo<'_> {
     ) -> Result<Option<i64>, KeysError> {
         let key = step.change.key;
         let endpoint = &self.running.endpoint;
-        let Some(planned) = self.live.get(key) else { return self.write_over(step, None, conditions).await };
+        let Some(planned) = self.live.get(key) else {
+            return self.write_over(step, None, conditions).await;
+        };
 
         for _ in 0..ATTEMPTS {
             let is_as_planned = |pair: &KeyValue| Version::from_pair(pair.into()).is_still(planned);
@@ -182,14 +204,16 @@ impl Undo<'_> {
         Ok(None)
     }
 
-    /// Writes a step's key if the key is still `present`, and the conditions hold. Returns the revision of the write.
+    /// Writes a step's key if the key is still `present`, and the conditions hold. Returns the
+    /// revision of the write.
     async fn write_over(
         &self,
         step: &UndoStep<'_>,
         present: Option<&KeyValue>,
         conditions: &[Condition],
     ) -> Result<Option<i64>, KeysError> {
-        let own = Condition::modified_at(step.change.key, present.map_or(0, |pair| pair.mod_revision));
+        let own =
+            Condition::modified_at(step.change.key, present.map_or(0, |pair| pair.mod_revision));
         Ok(self
             .running
             .endpoint
@@ -199,7 +223,9 @@ impl Undo<'_> {
 
     fn request(&self, step: &UndoStep<'_>, present: Option<&KeyValue>) -> io::Result<Write> {
         let key = step.change.key;
-        let Some(old) = step.change.before.map(Version::restorable) else { return Ok(Write::delete(key)) };
+        let Some(old) = step.change.before.map(Version::restorable) else {
+            return Ok(Write::delete(key));
+        };
         let value = self.values.get(old)?;
         let value = match (old.object.as_deref().filter(|object| object.uid.is_some()), present) {
             (Some(object), Some(present)) => as_update(object, &value, &present.value),
@@ -210,8 +236,10 @@ impl Undo<'_> {
     }
 
     fn save(&self, pair: &KeyValue) -> io::Result<()> {
-        let mut file =
-            self.saved.as_ref().ok_or_else(|| io::Error::other("there is no file for replaced values"))?;
+        let mut file = self
+            .saved
+            .as_ref()
+            .ok_or_else(|| io::Error::other("there is no file for replaced values"))?;
         let line = json!({
             "key": printable(&pair.key), "keyBase64": BASE64_STANDARD.encode(&pair.key),
             "valueBase64": BASE64_STANDARD.encode(&pair.value), "modRevision": pair.mod_revision,

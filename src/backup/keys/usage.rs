@@ -39,7 +39,8 @@ pub(crate) struct Grouping {
     pub(crate) by_kind: bool,
     pub(crate) by_namespace: bool,
     pub(crate) by_plane: bool,
-    /// Number of segments after the prefix, for keys that are not grouped by kind, namespace or control plane.
+    /// Number of segments after the prefix, for keys that are not grouped by kind, namespace or
+    /// control plane.
     pub(crate) depth: usize,
 }
 
@@ -58,7 +59,8 @@ pub(crate) struct Group<'t> {
 pub(crate) struct Tally {
     prefix: Vec<u8>,
     keys: HashMap<Box<[u8]>, Usage, RandomState>,
-    /// One sample for each directory of Kubernetes objects. All objects in a directory have the same kind and namespace.
+    /// One sample for each directory of Kubernetes objects. All objects in a directory have the
+    /// same kind and namespace.
     objects: HashMap<Box<[u8]>, Option<Box<Sample>>, RandomState>,
 }
 
@@ -106,17 +108,20 @@ impl Tally {
 
     fn sample(&mut self, Pair { key, value, .. }: Pair<'_>) {
         // The layout follows from each `APIService`.
-        let is_next_service =
-            directory(key).ends_with(API_SERVICES.as_bytes()) && self.objects.contains_key(directory(key));
+        let is_next_service = directory(key).ends_with(API_SERVICES.as_bytes())
+            && self.objects.contains_key(directory(key));
         let slot = if is_next_service { key } else { directory(key) };
         if !self.objects.contains_key(slot) {
             // An object whose key doesn't end with its name says nothing about its neighbours.
             let object = Object::read(key, value).filter(|object| {
-                str::from_utf8(key)
-                    .is_ok_and(|key| place::directory(key, &object.namespace, &object.name).is_some())
+                str::from_utf8(key).is_ok_and(|key| {
+                    place::directory(key, &object.namespace, &object.name).is_some()
+                })
             });
-            self.objects
-                .insert(slot.into(), object.map(|object| Box::new(Sample { key: key.to_vec(), object })));
+            self.objects.insert(
+                slot.into(),
+                object.map(|object| Box::new(Sample { key: key.to_vec(), object })),
+            );
         }
     }
 
@@ -130,7 +135,8 @@ impl Tally {
     }
 
     pub(crate) fn has_several_planes(&self) -> bool {
-        let mut planes = self.objects.values().flatten().filter_map(|sample| sample.object.plane.as_ref());
+        let mut planes =
+            self.objects.values().flatten().filter_map(|sample| sample.object.plane.as_ref());
         planes.next().is_some_and(|first| planes.any(|plane| plane != first))
     }
 
@@ -144,18 +150,24 @@ impl Tally {
     pub(crate) fn groups(&self, grouping: Grouping) -> Vec<(Group<'_>, Usage)> {
         let mut groups: HashMap<Group<'_>, Usage, RandomState> = HashMap::default();
         for (key, usage) in &self.keys {
-            let object = self.objects.get(directory(key)).and_then(|sample| Some(&sample.as_ref()?.object));
+            let object =
+                self.objects.get(directory(key)).and_then(|sample| Some(&sample.as_ref()?.object));
             let group = match object.filter(|object| !object.kind.is_empty()) {
-                Some(object) if grouping.by_kind || grouping.by_namespace || grouping.by_plane => Group {
-                    prefix: None,
-                    plane: if grouping.by_plane { object.plane.as_ref() } else { None },
-                    kind: grouping.by_kind.then_some(&object.kind),
-                    namespace: grouping.by_namespace.then_some(&object.namespace),
-                },
+                Some(object) if grouping.by_kind || grouping.by_namespace || grouping.by_plane => {
+                    Group {
+                        prefix: None,
+                        plane: if grouping.by_plane { object.plane.as_ref() } else { None },
+                        kind: grouping.by_kind.then_some(&object.kind),
+                        namespace: grouping.by_namespace.then_some(&object.namespace),
+                    }
+                }
                 _ => {
                     // A slash right after the prefix ends no segment.
-                    let mut slashes = memchr::memchr_iter(b'/', key).filter(|at| *at > self.prefix.len());
-                    let end = slashes.nth(grouping.depth.saturating_sub(1)).map_or(key.len(), |at| at + 1);
+                    let mut slashes =
+                        memchr::memchr_iter(b'/', key).filter(|at| *at > self.prefix.len());
+                    let end = slashes
+                        .nth(grouping.depth.saturating_sub(1))
+                        .map_or(key.len(), |at| at + 1);
                     Group { prefix: key.get(..end), ..Group::default() }
                 }
             };
@@ -163,8 +175,9 @@ impl Tally {
         }
 
         let mut groups: Vec<_> = groups.into_iter().collect();
-        groups
-            .sort_unstable_by_key(|(group, usage)| (Reverse(usage.live_bytes + usage.history_bytes), *group));
+        groups.sort_unstable_by_key(|(group, usage)| {
+            (Reverse(usage.live_bytes + usage.history_bytes), *group)
+        });
         groups
     }
 }

@@ -1,4 +1,5 @@
-//! Turns the listing of a store and a moment into the plan for a recovery, or into a refusal. Planning reads no object.
+//! Turns the listing of a store and a moment into the plan for a recovery, or into a refusal.
+//! Planning reads no object.
 //!
 //! Every command, the retention and the reports use this planner.
 
@@ -28,7 +29,8 @@ const NEAREST_PERIODS: usize = 2;
 /// What a recovery starts from.
 #[derive(Clone, Debug)]
 pub(crate) enum Plan<'c> {
-    /// A full snapshot and the following WAL. `fulls` are the snapshots that lead to the moment, the best snapshot first.
+    /// A full snapshot and the following WAL. `fulls` are the snapshots that lead to the moment,
+    /// the best snapshot first.
     Wal { history: &'c History, fulls: Vec<Full> },
     /// A full snapshot and the deltas of etcd-backup-restore.
     Druid(druid::Chain),
@@ -38,8 +40,9 @@ pub(crate) enum Plan<'c> {
 pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<Plan<'_>, Refusal> {
     let Moment { target, cluster } = moment;
     let mut histories = catalog.select(cluster);
-    histories
-        .retain(|history| !history.is_imported() || cluster.is_some() || catalog.not_imported().is_empty());
+    histories.retain(|history| {
+        !history.is_imported() || cluster.is_some() || catalog.not_imported().is_empty()
+    });
 
     let newest = if of_druid { None } else { histories.last() };
     let Some(newest) = newest else {
@@ -58,12 +61,15 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
         _ => choose_timeline(&histories, newest, target),
     };
 
-    let own = chosen.and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
+    let own =
+        chosen.and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
     // A prefix has both kinds of backups after a takeover from etcd-druid, or after a hand-back.
     let foreign = if cluster.is_none() { newest_foreign(catalog) } else { None };
     match (own, foreign, target) {
         (Err(refusal @ Refusal::NoSuccessor { .. }), ..) if !has_deltas(catalog) => Err(refusal),
-        (_, Some(foreign), Target::Latest) if newest.end() < foreign.taken.checked_sub(SECOND).ok() => {
+        (_, Some(foreign), Target::Latest)
+            if newest.end() < foreign.taken.checked_sub(SECOND).ok() =>
+        {
             plan_druid(catalog, target)
         }
         (Err(refusal @ Refusal::Ambiguous { .. }), ..) => Err(refusal),
@@ -77,20 +83,31 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
 /// Returns the newest backup that no timeline describes.
 pub(crate) fn newest_foreign(catalog: &Catalog) -> Option<druid::Snapshot> {
     let names = catalog.foreign();
-    names.iter().filter_map(|name| druid::Snapshot::parse(name)).max_by_key(|snapshot| snapshot.taken)
+    names
+        .iter()
+        .filter_map(|name| druid::Snapshot::parse(name))
+        .max_by_key(|snapshot| snapshot.taken)
 }
 
 /// Whether etcd-backup-restore has written deltas.
 pub(crate) fn has_deltas(catalog: &Catalog) -> bool {
-    catalog.snapshots.keys().filter_map(|name| druid::Snapshot::parse(name)).any(|snapshot| !snapshot.is_full)
+    catalog
+        .snapshots
+        .keys()
+        .filter_map(|name| druid::Snapshot::parse(name))
+        .any(|snapshot| !snapshot.is_full)
 }
 
 fn no_backup(catalog: &Catalog, which: String) -> Refusal {
     Refusal::NoBackup { store: catalog.store.clone(), which }
 }
 
-/// Returns the timeline with the newest backup, or the successor that has replaced this timeline at about that time.
-fn find_successor<'c>(histories: &[&'c History], newest: &'c History) -> Result<&'c History, Refusal> {
+/// Returns the timeline with the newest backup, or the successor that has replaced this timeline at
+/// about that time.
+fn find_successor<'c>(
+    histories: &[&'c History],
+    newest: &'c History,
+) -> Result<&'c History, Refusal> {
     let Some(at) = newest.replaced() else { return Ok(newest) };
     let successor = histories.iter().copied().rfind(|history| {
         history.replaced().is_none()
@@ -113,28 +130,33 @@ fn choose_timeline<'c>(
         Target::Time(time) => {
             (matching(&|history| choose_fulls(history, target).is_ok()), format!("{time:.0}"))
         }
-        // A timeline counts even if the entry lies in a gap, since the person may mean that timeline.
+        // A timeline counts even if the entry lies in a gap, since the person may mean that
+        // timeline.
         Target::Before(index) => {
             let has = |(first, last): (u64, u64)| first < index && index <= last.saturating_add(1);
             (matching(&|history| history.indices().is_some_and(has)), format!("entry {index}"))
         }
-        Target::Revision(wanted) => {
-            (matching(&|history| may_have_revision(history, newest, wanted)), format!("revision {wanted}"))
-        }
+        Target::Revision(wanted) => (
+            matching(&|history| may_have_revision(history, newest, wanted)),
+            format!("revision {wanted}"),
+        ),
     };
 
     match (found.as_slice(), target) {
         ([history], _) => Ok(history),
         ([], Target::Time(time)) => {
-            // A cluster that was replaced and came back has a gap that spans the other cluster's whole backup.
+            // A cluster that was replaced and came back has a gap that spans the other cluster's
+            // whole backup.
             let gap = |history: &History| history.unmarked().find(|gap| gap.contains(time));
             let periods = histories.iter().flat_map(|history| history.periods());
-            let nearest =
-                matching(&|history| gap(history).is_some()).into_iter().max_by_key(|history| gap(history));
+            let nearest = matching(&|history| gap(history).is_some())
+                .into_iter()
+                .max_by_key(|history| gap(history));
             nearest.ok_or_else(|| outside(time, periods.collect()))
         }
         ([], Target::Revision(wanted)) => {
-            let earlier = matching(&|history| history.described().any(|full| full.revision <= wanted)).pop();
+            let earlier =
+                matching(&|history| history.described().any(|full| full.revision <= wanted)).pop();
             Ok(earlier.or_else(|| histories.first().copied()).unwrap_or(newest))
         }
         ([], _) => Ok(newest),
@@ -160,12 +182,16 @@ fn span(periods: &[Period]) -> Option<Period> {
 pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
     periods.sort_by_key(|period| period.from);
     let next = periods.partition_point(|period| period.from <= time);
-    let periods =
-        periods.into_iter().take(next + NEAREST_PERIODS).skip(next.saturating_sub(NEAREST_PERIODS)).collect();
+    let periods = periods
+        .into_iter()
+        .take(next + NEAREST_PERIODS)
+        .skip(next.saturating_sub(NEAREST_PERIODS))
+        .collect();
     Unrecoverable::Outside { wanted: format!("{time:.0}"), periods }.into()
 }
 
-/// Returns the snapshots from which a timeline's WAL leads to a moment. The result has at least one snapshot. The newest snapshot comes first, since it needs the shortest WAL.
+/// Returns the snapshots from which a timeline's WAL leads to a moment. The result has at least one
+/// snapshot. The newest snapshot comes first, since it needs the shortest WAL.
 pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full>, Refusal> {
     let fulls = &history.timeline.fulls;
     let Some(oldest) = fulls.first() else { return Err(Refusal::NoSnapshot(history.id)) };
@@ -177,18 +203,26 @@ pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full
             Ok(matching(&|full| history.reach(full).last == last).unwrap_or_default())
         }
         Target::Time(time) => {
-            let is_its_time = |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
+            let is_its_time =
+                |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
             if let Some(gap) = history.unmarked().find(|gap| gap.contains(time)) {
-                return matching(&is_its_time).ok_or(Refusal::Unmarked { id: history.id, time, gap });
+                return matching(&is_its_time).ok_or(Refusal::Unmarked {
+                    id: history.id,
+                    time,
+                    gap,
+                });
             }
-            matching(&|full| is_its_time(full) || (full.taken <= time && time <= history.reach(full).until))
-                .ok_or_else(|| outside(time, history.periods()))
+            matching(&|full| {
+                is_its_time(full) || (full.taken <= time && time <= history.reach(full).until)
+            })
+            .ok_or_else(|| outside(time, history.periods()))
         }
         Target::Before(index) => {
             let range = |full: &Full| (full.at_most + 1, history.reach(full).last + 1);
             let contains_index = |(from, to)| (from..=to).contains(&index);
             matching(&|full| contains_index(range(full))).ok_or_else(|| {
-                let mut ranges: Vec<_> = fulls.iter().map(range).filter(|(from, to)| from <= to).collect();
+                let mut ranges: Vec<_> =
+                    fulls.iter().map(range).filter(|(from, to)| from <= to).collect();
                 ranges.dedup_by_key(|(_, to)| *to);
                 Refusal::Index { index, ranges }
             })
@@ -239,15 +273,16 @@ fn plan_druid(catalog: &Catalog, target: Target) -> Result<Plan<'_>, Refusal> {
 
     let chain = druid::chain(&names, target).ok_or_else(|| no_backup(catalog, which))?;
     if chain.changes.iter().chain([&chain.full]).any(|snapshot| snapshot.name.contains(".lzw")) {
-        let which = " that can be read: it is compressed with lzw. Restore it with etcdbrctl".to_owned();
+        let which =
+            " that can be read: it is compressed with lzw. Restore it with etcdbrctl".to_owned();
         return Err(no_backup(catalog, which));
     }
 
     let which = match druid::find_shortfall(&names, &chain, target) {
         None => return Ok(Plan::Druid(chain)),
         Some(Shortfall::Gap { after }) => format!(
-            " of revision {}, so the wanted state is unknown: to accept the loss of all later writes, recover with \
-             --revision {after}",
+            " of revision {}, so the wanted state is unknown: to accept the loss of all later \
+             writes, recover with --revision {after}",
             after + 1
         ),
         Some(Shortfall::End { newest }) => {
@@ -260,8 +295,11 @@ fn plan_druid(catalog: &Catalog, target: Target) -> Result<Plan<'_>, Refusal> {
 /// Returns what a timeline has lost.
 pub(crate) fn describe_losses(history: &History) -> Vec<String> {
     let snapshots = history.unusable.iter().map(|full| {
-        let why =
-            if history.is_behind(full) { "has fewer entries than an earlier snapshot" } else { "is missing" };
+        let why = if history.is_behind(full) {
+            "has fewer entries than an earlier snapshot"
+        } else {
+            "is missing"
+        };
         format!("{} {why}", full.snapshot_name())
     });
     let gap = match choose_fulls(history, Target::Latest) {

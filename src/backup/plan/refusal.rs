@@ -20,35 +20,39 @@ pub(crate) enum Refusal {
     NoSnapshot(TimelineId),
     /// The successor of the newest timeline is gone.
     #[error(
-        "cluster {id}, was replaced at {at:.0}, but its successor is missing in the store. To recover its own last state, \
-         give {flags}",
+        "cluster {id}, was replaced at {at:.0}, but its successor is missing in the store. To \
+         recover its own last state, give {flags}",
         flags = .id.flags()
     )]
     NoSuccessor { id: TimelineId, at: Timestamp },
-    /// The newest timeline is of a cluster that may have begun empty, perhaps by mistake. A cluster that etcdutl has restored from a small snapshot looks the same.
+    /// The newest timeline is of a cluster that may have begun empty, perhaps by mistake. A cluster
+    /// that etcdutl has restored from a small snapshot looks the same.
     #[error(
-        "the newest backups are of cluster {newest}, which may have begun empty. The store also has those of cluster \
-         {other}, until {until:.0}: give {} for those, or {} for the newest. In an annotation, write \"latest of ID\"",
+        "the newest backups are of cluster {newest}, which may have begun empty. The store also \
+         has those of cluster {other}, until {until:.0}: give {} for those, or {} for the newest. \
+         In an annotation, write \"latest of ID\"",
         .other.flags(), .newest.flags()
     )]
     Overshadowed { newest: TimelineId, other: TimelineId, until: Timestamp },
     /// Later objects show that the chain to the newest state is broken.
     #[error(
-        "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to accept the loss of \
-         all later writes, recover with --before {missing}"
+        "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to \
+         accept the loss of all later writes, recover with --before {missing}"
     )]
     Gap { missing: u64, until: Timestamp },
     /// The newest snapshot is behind the WAL.
     #[error(
-        "{snapshot} is the newest snapshot, but has fewer entries than an earlier one: the cluster was rewound, or its \
-         member had no quorum. Restore that file with etcdutl, or recover the state of {until:.0} with --before {before}"
+        "{snapshot} is the newest snapshot, but has fewer entries than an earlier one: the cluster \
+         was rewound, or its member had no quorum. Restore that file with etcdutl, or recover the \
+         state of {until:.0} with --before {before}"
     )]
     Behind { snapshot: String, until: Timestamp, before: u64 },
     /// Nothing says which entries were applied at the time.
     #[error(
-        "{time:.0} can't be recovered: the backup has no times from {from:.0} to {until:.0}, when it didn't run or its \
-         member had no quorum. For the state at the start, recover with --before {before}; at the end, with --before \
-         {after}. Add {flags}. backup log shows the requests in between",
+        "{time:.0} can't be recovered: the backup has no times from {from:.0} to {until:.0}, when \
+         it didn't run or its member had no quorum. For the state at the start, recover with \
+         --before {before}; at the end, with --before {after}. Add {flags}. backup log shows the \
+         requests in between",
         from = .gap.from, until = .gap.until, before = .gap.before + 1, after = .gap.after + 1, flags = .id.flags()
     )]
     Unmarked { id: TimelineId, time: Timestamp, gap: Unmarked },
@@ -63,8 +67,8 @@ pub(crate) enum Refusal {
     LateRevision { wanted: i64, last: i64 },
     /// The revision may be older than the only snapshot that comes into question.
     #[error(
-        "revision {wanted} may be older than the first full snapshot, which was taken under load: choose {certain} or a \
-         later one, or test it with backup export"
+        "revision {wanted} may be older than the first full snapshot, which was taken under load: \
+         choose {certain} or a later one, or test it with backup export"
     )]
     UncertainRevision { wanted: i64, certain: i64 },
     /// Several timelines have the moment, or may have the moment.
@@ -72,15 +76,16 @@ pub(crate) enum Refusal {
     Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
     /// An index was given for backups without indices.
     #[error(
-        "etcd-druid's backups contain no requests: choose a time or a revision. If etcd-warden has taken these snapshots, \
-         their description is missing in the store"
+        "etcd-druid's backups contain no requests: choose a time or a revision. If etcd-warden has \
+         taken these snapshots, their description is missing in the store"
     )]
     NoRequests,
 }
 
 fn show_ranges(ranges: &[(u64, u64)]) -> String {
-    let texts =
-        ranges.iter().map(|(from, to)| if from < to { format!("{from} to {to}") } else { to.to_string() });
+    let texts = ranges
+        .iter()
+        .map(|(from, to)| if from < to { format!("{from} to {to}") } else { to.to_string() });
     texts.collect::<Vec<_>>().join(", ")
 }
 

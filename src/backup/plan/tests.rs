@@ -18,8 +18,12 @@ fn at_second(second: i64) -> Timestamp {
 
 /// Returns the names of a description and its snapshot. The revision is the index.
 fn full(id: TimelineId, index: u64, taken: i64) -> Vec<String> {
-    let full =
-        Full { at_least: index, at_most: index, revision: index.cast_signed(), taken: at_second(taken) };
+    let full = Full {
+        at_least: index,
+        at_most: index,
+        revision: index.cast_signed(),
+        taken: at_second(taken),
+    };
     let label = (id.number > 1).then(|| Label::TimelineOf(id.cluster).name(id.directory()));
     [full.name(id.directory()), full.snapshot_name()].into_iter().chain(label).collect()
 }
@@ -36,12 +40,18 @@ fn part(id: TimelineId, first: u64, last: u64, until: i64) -> Vec<String> {
 
 fn unmarked(from: i64, until: i64) -> Vec<String> {
     vec![
-        Label::Unmarked(Unmarked { from: at_second(from), until: at_second(until), before: 20, after: 30 })
-            .name(FIRST.directory()),
+        Label::Unmarked(Unmarked {
+            from: at_second(from),
+            until: at_second(until),
+            before: 20,
+            after: 30,
+        })
+        .name(FIRST.directory()),
     ]
 }
 
-/// Returns the timeline and the indices of the snapshots that a recovery tries. etcd-druid's have no timeline.
+/// Returns the timeline and the indices of the snapshots that a recovery tries. etcd-druid's have
+/// no timeline.
 fn planned(
     names: &[Vec<String>],
     target: Target,
@@ -64,8 +74,12 @@ fn refuses(names: &[Vec<String>], target: Target, text: &str) {
 
 #[test]
 fn older_snapshot_is_the_fallback_if_the_wal_connects_it() {
-    let mut names =
-        vec![full(FIRST, 2, 10), full(FIRST, 10, 100), part(FIRST, 11, 50, 300), full(FIRST, 40, 200)];
+    let mut names = vec![
+        full(FIRST, 2, 10),
+        full(FIRST, 10, 100),
+        part(FIRST, 11, 50, 300),
+        full(FIRST, 40, 200),
+    ];
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(FIRST), vec![40, 10])));
     assert_eq!(planned(&names, Target::Time(at_second(150)), None), Ok((Some(FIRST), vec![10])));
     assert_eq!(planned(&names, Target::Time(at_second(10)), None), Ok((Some(FIRST), vec![2])));
@@ -78,14 +92,22 @@ fn older_snapshot_is_the_fallback_if_the_wal_connects_it() {
     refuses(&names, Target::Before(7), "What can be: --before 3, 11 to 51");
     refuses(&names, Target::Revision(1), "starts with revision 2");
     names[3].truncate(1);
-    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(FIRST), vec![10])), "the snapshot is gone");
+    assert_eq!(
+        planned(&names, Target::Latest, None),
+        Ok((Some(FIRST), vec![10])),
+        "the snapshot is gone"
+    );
 }
 
 #[test]
 fn anything_after_a_gap_refuses_the_newest_state() {
     let lost = full(FIRST, 40, 200)[..1].to_vec();
     for later in [part(FIRST, 31, 40, 200), part(FIRST, 31, 30, 200), lost] {
-        refuses(&[full(FIRST, 10, 100), part(FIRST, 11, 20, 110), later], Target::Latest, "--before 21");
+        refuses(
+            &[full(FIRST, 10, 100), part(FIRST, 11, 20, 110), later],
+            Target::Latest,
+            "--before 21",
+        );
     }
 }
 
@@ -138,39 +160,52 @@ fn number_in_several_timelines_must_be_chosen() {
 
 #[test]
 fn revision_that_the_newest_timeline_may_reach_must_be_chosen() {
-    let mut catalog =
-        Catalog::of_names([full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(REWOUND, 5, 300)].concat());
+    let mut catalog = Catalog::of_names(
+        [full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(REWOUND, 5, 300)].concat(),
+    );
     (catalog.histories[0].last_revision, catalog.histories[1].last_revision) = (Some(90), Some(5));
-    let refusal = plan(&catalog, Moment { target: Target::Revision(20), cluster: None }, false).unwrap_err();
+    let refusal =
+        plan(&catalog, Moment { target: Target::Revision(20), cluster: None }, false).unwrap_err();
     assert!(matches!(refusal, Refusal::Ambiguous { .. }), "{refusal}");
 }
 
 #[test]
 fn replaced_timeline_is_never_the_newest_state() {
     let replaced = vec![Label::Replaced(at_second(302)).name(FIRST.directory())];
-    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 301), replaced, full(REWOUND, 5, 300)];
+    let mut names =
+        vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 301), replaced, full(REWOUND, 5, 300)];
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(REWOUND), vec![5])));
 
     // Only its snapshot is left.
     names[3] = full(REWOUND, 5, 400)[1..2].to_vec();
     refuses(&names, Target::Latest, "its successor is missing");
-    assert_eq!(planned(&names, Target::Latest, Some(FIRST.selector())), Ok((Some(FIRST), vec![10])));
+    assert_eq!(
+        planned(&names, Target::Latest, Some(FIRST.selector())),
+        Ok((Some(FIRST), vec![10]))
+    );
 }
 
 #[test]
 fn cluster_that_began_empty_hides_no_other_one() {
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(RECOVERED, 8, 300)];
     refuses(&names, Target::Latest, "which may have begun empty");
-    assert_eq!(planned(&names, Target::Latest, Some(FIRST.selector())), Ok((Some(FIRST), vec![10])));
-    assert_eq!(planned(&names, Target::Latest, Some(RECOVERED.selector())), Ok((Some(RECOVERED), vec![8])));
+    assert_eq!(
+        planned(&names, Target::Latest, Some(FIRST.selector())),
+        Ok((Some(FIRST), vec![10]))
+    );
+    assert_eq!(
+        planned(&names, Target::Latest, Some(RECOVERED.selector())),
+        Ok((Some(RECOVERED), vec![8]))
+    );
     names[2] = recovered(8, 300);
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![8])));
 }
 
 #[test]
 fn newer_backups_of_etcd_druid_win() {
-    let druid =
-        ["v2/Full-00000000-00000060-300.gz", "v2/Incr-00000061-00000070-320.gz"].map(str::to_owned).to_vec();
+    let druid = ["v2/Full-00000000-00000060-300.gz", "v2/Incr-00000061-00000070-320.gz"]
+        .map(str::to_owned)
+        .to_vec();
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 50, 200), druid];
     assert_eq!(planned(&names, Target::Latest, None), Ok((None, vec![60])));
     assert_eq!(planned(&names, Target::Time(at_second(310)), None), Ok((None, vec![60])));
@@ -191,13 +226,22 @@ proptest! {
     ) {
         // An entry every three seconds.
         let time = |index: u64| index.cast_signed() * 3;
-        let mut names: Vec<_> = fulls.iter().map(|index| full(FIRST, *index, time(*index))).collect();
-        names.extend(parts.iter().map(|(first, more)| part(FIRST, *first, first + more, time(first + more))));
+        let mut names: Vec<_> = fulls.iter().map(|index| full(
+            FIRST, *index, time(*index)
+        )).collect();
+        names.extend(parts.iter().map(|(first, more)| part(
+            FIRST, *first, first + more, time(first + more)
+        )));
         names.extend(gaps.iter().map(|(from, length)| unmarked(*from, from + length)));
         let periods = Catalog::of_names(names.concat()).histories[0].periods();
         for second in 0..160 {
             let is_listed = periods.iter().any(|period| period.contains(at_second(second)));
-            prop_assert_eq!(planned(&names, Target::Time(at_second(second)), None).is_ok(), is_listed, "{}", second);
+            prop_assert_eq!(
+                planned(&names, Target::Time(at_second(second)), None).is_ok(),
+                is_listed,
+                "{}",
+                second
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Decides where a backup continues. The WAL in the store is continued only with proof that this WAL is the member's own.
+//! Decides where a backup continues. The WAL in the store is continued only with proof that this
+//! WAL is the member's own.
 
 use std::time::Duration;
 
@@ -48,9 +49,11 @@ pub(super) struct Start {
 struct AttachFacts {
     /// The last entry that the timeline has.
     stored: u64,
-    /// Whether the timeline's WAL is the member's, and whether that proof rests on more than equal indices.
+    /// Whether the timeline's WAL is the member's, and whether that proof rests on more than equal
+    /// indices.
     by_wal: (Proof, bool),
-    /// Whether the timeline's newest snapshot is the member's, and whether no WAL follows that snapshot.
+    /// Whether the timeline's newest snapshot is the member's, and whether no WAL follows that
+    /// snapshot.
     by_snapshot: (Proof, bool),
     /// The last entry of the cluster, if the member has a quorum.
     confirmed: Option<u64>,
@@ -62,7 +65,8 @@ enum AttachStep {
     ContinueSnapshot,
     /// The cluster was rewound.
     NewTimeline,
-    /// Nothing links the member to the store. A snapshot after a gap can't be mixed with the stored backups. Without a gap, the snapshot needs another timeline.
+    /// Nothing links the member to the store. A snapshot after a gap can't be mixed with the stored
+    /// backups. Without a gap, the snapshot needs another timeline.
     StartOver {
         needs_timeline: bool,
     },
@@ -79,7 +83,8 @@ fn decide(AttachFacts { stored, by_wal, by_snapshot, confirmed }: AttachFacts) -
 }
 
 impl Session {
-    /// Finds where to continue, and takes a snapshot if needed. Returns `None` if the backup is stopped first.
+    /// Finds where to continue, and takes a snapshot if needed. Returns `None` if the backup is
+    /// stopped first.
     pub(super) async fn attach(
         &mut self,
         link: &Link,
@@ -104,7 +109,8 @@ impl Session {
                 }
                 Some(AttachStep::StartOver { needs_timeline }) => {
                     let found = look.confirmed()?;
-                    // A member that has just joined can continue once another member has uploaded a little more.
+                    // A member that has just joined can continue once another member has uploaded a
+                    // little more.
                     if waits > 0 {
                         waits -= 1;
                         let period = link.backup.period.unwrap_or_default();
@@ -112,12 +118,15 @@ impl Session {
                         continue;
                     }
 
-                    // Another snapshot would end in the same way, and load the member again and again.
+                    // Another snapshot would end in the same way, and load the member again and
+                    // again.
                     if self.started_over.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
                         return Err(FollowError::Gap { next: start.last.last + 1, found }.into());
                     }
 
-                    tracing::warn!("the WAL in the store can't be continued, so a full snapshot is due");
+                    tracing::warn!(
+                        "the WAL in the store can't be continued, so a full snapshot is due"
+                    );
                     if needs_timeline { next } else { current }
                 }
             };
@@ -135,18 +144,23 @@ impl Session {
     }
 
     /// Compares the store with the member. There is no step if the timeline has no backup yet.
-    async fn examine(&mut self, link: &Link) -> Result<(Option<AttachStep>, Start, Look), ShipError> {
+    async fn examine(
+        &mut self,
+        link: &Link,
+    ) -> Result<(Option<AttachStep>, Start, Look), ShipError> {
         let header = link.check_member(&link.observer.fresh().await)?;
         link.mark_wal().await?;
         let cluster = ClusterId(header.cluster);
         if let Some(former) = self.timeline.filter(|former| former.cluster != cluster) {
-            // Another cluster answers at the endpoint. The note spares the new cluster from waiting until the former cluster has been silent for long.
+            // Another cluster answers at the endpoint. The note spares the new cluster from waiting
+            // until the former cluster has been silent for long.
             link.note_end(former).await?;
             self.timeline = None;
         }
 
         let catalog = Catalog::read(link.store()).await?;
-        // The member is asked after the listing, so that a member with a quorum has applied every listed entry.
+        // The member is asked after the listing, so that a member with a quorum has applied every
+        // listed entry.
         let look = link.observer.fresh().await;
         if link.check_member(&look)? != header {
             return Err(FollowError::Replaced(look.applied()).into());
@@ -160,9 +174,11 @@ impl Session {
         let is_working = link.backup.state.borrow().is_working;
         let place = Place { timeline, era: look.era };
         let last = Part { first: 1, last: 0, until: Timestamp::UNIX_EPOCH };
-        let mut start = Start { place, header, last, mark: Mark::default(), taken: None, is_working };
+        let mut start =
+            Start { place, header, last, mark: Mark::default(), taken: None, is_working };
 
-        let Some((history, (_, stored))) = history.and_then(|history| Some((history, history.indices()?)))
+        let Some((history, (_, stored))) =
+            history.and_then(|history| Some((history, history.indices()?)))
         else {
             return Ok((None, start, look));
         };
@@ -197,7 +213,11 @@ impl Session {
             start.taken = taken;
             let is_behind = newest.is_some_and(|full| look.header().revision < full.revision);
             let is_rewound = confirmed.is_some_and(|index| index < stored || is_behind);
-            return Ok(if is_rewound { AttachStep::NewTimeline } else { AttachStep::ContinueSnapshot });
+            return Ok(if is_rewound {
+                AttachStep::NewTimeline
+            } else {
+                AttachStep::ContinueSnapshot
+            });
         }
 
         let mut parts = history.timeline.parts.clone();
@@ -249,7 +269,8 @@ impl Start {
 }
 
 impl Link {
-    /// Checks that endpoint and WAL belong to one member. Returns the header for that member's parts.
+    /// Checks that endpoint and WAL belong to one member. Returns the header for that member's
+    /// parts.
     fn check_member(&self, look: &Look) -> Result<Header, ShipError> {
         let etcd = look.status.as_ref().map_err(Clone::clone)?.version.clone();
         let answer = look.header();
@@ -267,7 +288,12 @@ impl Link {
             }
         }
 
-        Ok(Header { cluster: answer.cluster_id, member: answer.member_id, etcd, ..Header::default() })
+        Ok(Header {
+            cluster: answer.cluster_id,
+            member: answer.member_id,
+            etcd,
+            ..Header::default()
+        })
     }
 
     fn check_rival(&self, catalog: &Catalog, cluster: ClusterId) -> Result<(), ShipError> {
@@ -276,14 +302,14 @@ impl Link {
 
         // A cluster that has lost its nodes notes no end in the store.
         let is_former = |history: &History| self.has_succeeded(history.id.cluster);
-        let others =
-            catalog.histories.iter().filter(is_other).filter(|history| {
-                history.replaced().is_none() && !history.is_imported() && !is_former(history)
-            });
+        let others = catalog.histories.iter().filter(is_other).filter(|history| {
+            history.replaced().is_none() && !history.is_imported() && !is_former(history)
+        });
 
         let others: Vec<Timeline> = others.map(|history| history.timeline.clone()).collect();
         let empty = Timeline::empty(cluster);
-        let Some(rival) = own.first().map_or(&empty, |own| &own.timeline).rival(&others, Timestamp::now())
+        let Some(rival) =
+            own.first().map_or(&empty, |own| &own.timeline).rival(&others, Timestamp::now())
         else {
             return Ok(());
         };
@@ -292,7 +318,8 @@ impl Link {
         Err(ShipError::Shared { store: self.store().location().to_string(), cluster, rival })
     }
 
-    /// Whether this member's cluster is the successor of `cluster`. A copied volume also has the data that its original has set aside, although the original still runs.
+    /// Whether this member's cluster is the successor of `cluster`. A copied volume also has the
+    /// data that its original has set aside, although the original still runs.
     fn has_succeeded(&self, cluster: ClusterId) -> bool {
         let former = self.backup.data.with_file_name(former_name(cluster));
         match &self.backup.pod {
@@ -301,10 +328,12 @@ impl Link {
         }
     }
 
-    /// Whether no other member can have been backed up meanwhile. Another member's backup has marks that this process lacks.
+    /// Whether no other member can have been backed up meanwhile. Another member's backup has marks
+    /// that this process lacks.
     async fn may_be_alone(&self) -> bool {
         let is_in_pod = self.backup.ends_with_member;
-        !is_in_pod || self.backup.endpoint.list(None).await.is_ok_and(|list| list.members.len() == 1)
+        !is_in_pod
+            || self.backup.endpoint.list(None).await.is_ok_and(|list| list.members.len() == 1)
     }
 
     /// Notes that this process no longer backs up a timeline.

@@ -1,4 +1,5 @@
-//! The periodic work of a backup besides uploading the WAL: takes snapshots and hashes, reads notes and requests, and checks that the store still leads to the newest state.
+//! The periodic work of a backup besides uploading the WAL: takes snapshots and hashes, reads notes
+//! and requests, and checks that the store still leads to the newest state.
 
 use std::time::Duration;
 
@@ -25,13 +26,15 @@ use crate::etcd_client::Fault;
 const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_secs(15);
 /// How much later than the working member another member takes a full snapshot.
 const STAND_IN_DELAY: SignedDuration = SignedDuration::from_mins(2);
-/// The notes are read after this number of uploads. Reading the notes also shows whether the store works.
+/// The notes are read after this number of uploads. Reading the notes also shows whether the store
+/// works.
 const UPLOADS_PER_NOTES: u32 = 3;
 /// Longest time between two readings of the notes.
 const NOTES_PERIOD_MAX: Duration = Duration::from_secs(30);
 /// The whole store is listed after this number of readings of the notes.
 const NOTES_PER_LISTING: u32 = 5;
-/// The next listing waits this much longer for each part, so that a large store is listed less often.
+/// The next listing waits this much longer for each part, so that a large store is listed less
+/// often.
 const LISTING_DELAY_PER_PART: Duration = Duration::from_millis(50);
 
 /// What the upload does next.
@@ -53,7 +56,8 @@ pub(super) struct Chores {
     taken: Option<Timestamp>,
     /// When this member began its last snapshot. `None` once that snapshot has succeeded.
     begun: Option<Instant>,
-    /// A full snapshot that is being taken. A snapshot can take minutes, while the upload of the WAL continues.
+    /// A full snapshot that is being taken. A snapshot can take minutes, while the upload of the
+    /// WAL continues.
     full: JoinSet<Result<Full, ShipError>>,
     stop: CancellationToken,
     /// A time until which the store should have marks, since the store has a snapshot of that time.
@@ -83,7 +87,8 @@ struct Hashes {
     /// When the last hash was begun, and of which revision.
     last: (Instant, i64),
     task: JoinSet<Result<Check, Fault>>,
-    /// A hash whose entries aren't in the store yet. If the entries never get there, other entries can take their indices.
+    /// A hash whose entries aren't in the store yet. If the entries never get there, other entries
+    /// can take their indices.
     waiting: Option<Check>,
 }
 
@@ -118,15 +123,20 @@ impl Chores {
         self.requests.wal_is_stored(&self.link, stored);
         let are_notes_due = self.noted.elapsed() >= notes_period(&self.link);
         let is_idle = self.full.is_empty();
-        if are_notes_due && is_idle && self.link.backup.credentials.as_ref().is_some_and(Mounted::has_changed)
+        if are_notes_due
+            && is_idle
+            && self.link.backup.credentials.as_ref().is_some_and(Mounted::has_changed)
         {
             tracing::info!("the credentials for the store have changed");
             return Turn::Reconnect;
         }
 
         let done = async {
-            let turn =
-                if are_notes_due { self.read_notes(look.leads(), is_working).await? } else { Turn::Keep };
+            let turn = if are_notes_due {
+                self.read_notes(look.leads(), is_working).await?
+            } else {
+                Turn::Keep
+            };
             self.finish_full().await;
             if !self.check_store(is_working, stored).await? {
                 return Ok(Turn::Detach);
@@ -183,7 +193,8 @@ impl Chores {
 
         if let Some((wanted, _)) = self.wanted.take_if(|(_, seen)| Some(*seen) <= begun) {
             self.served = wanted.iter().copied().max();
-            let names = wanted.iter().map(|at| Note::FullWanted(*at).name(self.place.timeline.directory()));
+            let names =
+                wanted.iter().map(|at| Note::FullWanted(*at).name(self.place.timeline.directory()));
             if let Err(error) = self.link.store().delete(names.collect()).await {
                 tracing::info!(%error, "the request for this snapshot stays in the store");
             }
@@ -236,7 +247,8 @@ impl Chores {
         self.listed_next = Instant::now() + notes_period(&self.link) * NOTES_PER_LISTING;
         let catalog = Catalog::read(self.link.store()).await?;
         let objects: usize = catalog.histories.iter().map(|history| history.sizes.len()).sum();
-        self.listed_next += LISTING_DELAY_PER_PART.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
+        self.listed_next +=
+            LISTING_DELAY_PER_PART.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
 
         let history = catalog.find(self.place.timeline.directory());
         self.link.report(&catalog, self.place.timeline.directory());
@@ -247,7 +259,8 @@ impl Chores {
 
         let newest = fulls.and_then(|fulls| fulls.ok()?.first().copied());
         // A snapshot that can't be read with this key counts as lost.
-        let is_known = self.taken.is_some() || newest.is_some_and(|full| full.taken > self.attached);
+        let is_known =
+            self.taken.is_some() || newest.is_some_and(|full| full.taken > self.attached);
         let taken = if is_known { newest.map(|full| full.taken) } else { None };
         if taken > self.taken {
             self.snapshot_fault = None;
@@ -266,7 +279,12 @@ impl Chores {
         Ok(!is_working || self.link.backup.period.is_none() || last >= stored)
     }
 
-    async fn hash_if_due(&mut self, look: &Look, is_working: bool, stored: u64) -> Result<(), ShipError> {
+    async fn hash_if_due(
+        &mut self,
+        look: &Look,
+        is_working: bool,
+        stored: u64,
+    ) -> Result<(), ShipError> {
         match self.hash.task.try_join_next().transpose()? {
             Some(Ok(check)) if self.link.observer.fresh().await.era == self.place.era => {
                 self.hash.waiting = Some(check);
@@ -281,11 +299,12 @@ impl Chores {
 
         let (begun, hashed) = self.hash.last;
         let revision = look.header().revision;
-        let is_due =
-            self.link.backup.hash_every.is_some_and(|every| begun.elapsed() >= every) && revision != hashed;
+        let is_due = self.link.backup.hash_every.is_some_and(|every| begun.elapsed() >= every)
+            && revision != hashed;
         let has_wal = self.link.backup.period.is_some();
 
-        let is_idle = self.hash.task.is_empty() && self.hash.waiting.is_none() && self.full.is_empty();
+        let is_idle =
+            self.hash.task.is_empty() && self.hash.waiting.is_none() && self.full.is_empty();
         if is_due && is_working && has_wal && is_idle {
             let endpoint = self.link.backup.endpoint.clone();
             self.hash.last = (Instant::now(), revision);
@@ -295,13 +314,16 @@ impl Chores {
         Ok(())
     }
 
-    /// Reads the notes in the store: whether a full snapshot is wanted, whether the backup was verified, and who uploads.
+    /// Reads the notes in the store: whether a full snapshot is wanted, whether the backup was
+    /// verified, and who uploads.
     async fn read_notes(&mut self, leads: bool, is_working: bool) -> Result<Turn, ShipError> {
         self.noted = Instant::now();
         let store = self.link.store();
         let directory = self.place.timeline.directory();
         let mut listing = Listing::default();
-        store.visit(&Note::directory(directory), None, |name, size| listing.add(name, size)).await?;
+        store
+            .visit(&Note::directory(directory), None, |name, size| listing.add(name, size))
+            .await?;
         self.store_fault = None;
 
         let catalog = listing.finish(String::new());
@@ -331,13 +353,23 @@ impl Chores {
         self.hand_over(leads, is_working, notes).await
     }
 
-    /// Has a follower upload while this member works and leads the cluster: the leader has most to do.
-    async fn hand_over(&mut self, leads: bool, is_working: bool, notes: &[Note]) -> Result<Turn, ShipError> {
+    /// Has a follower upload while this member works and leads the cluster: the leader has most to
+    /// do.
+    async fn hand_over(
+        &mut self,
+        leads: bool,
+        is_working: bool,
+        notes: &[Note],
+    ) -> Result<Turn, ShipError> {
         self.led = if leads && is_working { self.led.saturating_add(1) } else { 0 };
-        // A follower may miss a request. A cluster of one never answers, so the leader asks less and less often.
+        // A follower may miss a request. A cluster of one never answers, so the leader asks less
+        // and less often.
         if self.led.is_power_of_two() {
             let note = Note::Leads(now_in_seconds());
-            self.link.store().create(&note.name(self.place.timeline.directory()), Bytes::new()).await?;
+            self.link
+                .store()
+                .create(&note.name(self.place.timeline.directory()), Bytes::new())
+                .await?;
         }
 
         let asked = notes.iter().filter_map(|note| match note {
@@ -356,7 +388,7 @@ impl Chores {
 }
 
 fn notes_period(link: &Link) -> Duration {
-    link.backup
-        .period
-        .map_or(NOTES_PERIOD_MAX, |period| period.saturating_mul(UPLOADS_PER_NOTES).min(NOTES_PERIOD_MAX))
+    link.backup.period.map_or(NOTES_PERIOD_MAX, |period| {
+        period.saturating_mul(UPLOADS_PER_NOTES).min(NOTES_PERIOD_MAX)
+    })
 }

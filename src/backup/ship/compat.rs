@@ -17,7 +17,8 @@ use crate::etcd_client::Endpoint;
 /// How to back up.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// Time between two uploads. If all members are lost, so are the writes since the last upload. `None` means that only full snapshots are taken.
+    /// Time between two uploads. If all members are lost, so are the writes since the last upload.
+    /// `None` means that only full snapshots are taken.
     pub period: Option<Duration>,
     /// When full snapshots are taken.
     pub fulls: FullsDue,
@@ -38,7 +39,8 @@ pub struct Shipper {
     pub credentials: Option<Mounted>,
     /// How to back up.
     pub settings: Settings,
-    /// Whether the member exits together with the backup. Clients can write until the member has exited.
+    /// Whether the member exits together with the backup. Clients can write until the member has
+    /// exited.
     pub ends_with_member: bool,
     /// A file in which a snapshot can be requested, if any.
     pub requests: Option<PathBuf>,
@@ -48,8 +50,16 @@ pub struct Shipper {
 
 impl From<Shipper> for Backup {
     fn from(shipper: Shipper) -> Self {
-        let Shipper { endpoint, data, store, credentials, settings, ends_with_member, requests, state } =
-            shipper;
+        let Shipper {
+            endpoint,
+            data,
+            store,
+            credentials,
+            settings,
+            ends_with_member,
+            requests,
+            state,
+        } = shipper;
         Self {
             endpoint,
             wal: wal::directory(&data),

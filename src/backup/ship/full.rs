@@ -13,7 +13,11 @@ use crate::util::time::next_second;
 
 impl Link {
     /// Takes a full snapshot. Leaves no open upload if `stop` is cancelled.
-    pub(super) async fn take_full(&self, place: Place, stop: &CancellationToken) -> Result<Full, ShipError> {
+    pub(super) async fn take_full(
+        &self,
+        place: Place,
+        stop: &CancellationToken,
+    ) -> Result<Full, ShipError> {
         let Place { timeline, era } = place;
         let store = self.store();
         if timeline.number > 1 {
@@ -30,7 +34,11 @@ impl Link {
         }
 
         let full = taken.describe(store, timeline.directory(), entry).await?;
-        tracing::info!(revision = full.revision, name = full.snapshot_name(), "took a full snapshot");
+        tracing::info!(
+            revision = full.revision,
+            name = full.snapshot_name(),
+            "took a full snapshot"
+        );
 
         // A deletion that fails now is repeated after the next snapshot.
         if let Some(Err(error)) = stop.run_until_cancelled(self.expire(place, &full)).await {
@@ -45,19 +53,26 @@ impl Link {
         let catalog = Catalog::read(store).await?;
         self.report(&catalog, directory);
 
-        for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory) {
-            let is_earlier = other.id.cluster == timeline.cluster && other.id.number < timeline.number;
+        for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory)
+        {
+            let is_earlier =
+                other.id.cluster == timeline.cluster && other.id.number < timeline.number;
             // Only a timeline that was replaced ever expires.
             let is_kept = catalog.find(directory).is_none_or(|own| own.overshadows(other));
-            if !is_kept && other.replaced().is_none() && (is_earlier || other.end() <= Some(full.taken)) {
+            if !is_kept
+                && other.replaced().is_none()
+                && (is_earlier || other.end() <= Some(full.taken))
+            {
                 let at = next_second(other.end().unwrap_or(full.taken).max(now_in_seconds()));
-                store.create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new()).await?;
+                store
+                    .create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new())
+                    .await?;
             }
         }
 
         let retention = self.backup.retention;
-        let expired =
-            retention.map(|retention| retention.expired_names(&catalog, directory, Timestamp::now()));
+        let expired = retention
+            .map(|retention| retention.expired_names(&catalog, directory, Timestamp::now()));
         if let Some(expired) = expired.filter(|expired| !expired.is_empty()) {
             tracing::info!(objects = expired.len(), "deletes expired backups");
             drop(catalog);

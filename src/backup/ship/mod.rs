@@ -82,10 +82,11 @@ pub struct State {
     pub is_working: bool,
 }
 
-/// Whether [`State::fault`] is the notice that this cluster began empty over another cluster's backups.
+/// Whether [`State::fault`] is the notice that this cluster began empty over another cluster's
+/// backups.
 ///
-/// `State` is released, and can't get this field. To stay consistent with the fault, the flag is only read and written
-/// while the state's channel is locked.
+/// `State` is released, and can't get this field. To stay consistent with the fault, the flag is
+/// only read and written while the state's channel is locked.
 #[derive(Clone, Default)]
 pub(crate) struct NoticeFlag(Arc<AtomicBool>);
 
@@ -112,7 +113,8 @@ pub(crate) struct Backup {
     pub(crate) store: Store,
     /// The mounted credentials for the store, if any.
     pub(crate) credentials: Option<Mounted>,
-    /// Time between two uploads. If all members are lost, so are the writes since the last upload. `None` means that only full snapshots are taken.
+    /// Time between two uploads. If all members are lost, so are the writes since the last upload.
+    /// `None` means that only full snapshots are taken.
     pub(crate) period: Option<Duration>,
     /// When full snapshots are taken.
     pub(crate) fulls: FullsDue,
@@ -120,7 +122,8 @@ pub(crate) struct Backup {
     pub(crate) retention: Option<Retention>,
     /// Time between two hashes of all keys, which `verify` compares.
     pub(crate) hash_every: Option<Duration>,
-    /// Whether the member exits together with the backup. Clients can write until the member has exited.
+    /// Whether the member exits together with the backup. Clients can write until the member has
+    /// exited.
     pub(crate) ends_with_member: bool,
     /// The pod that the backup runs in, if any.
     pub(crate) pod: Option<PodName>,
@@ -161,8 +164,9 @@ pub enum ShipError {
     Task(#[from] JoinError),
     /// Another cluster is backed up to the same place.
     #[error(
-        "{store} has recent backups of cluster {rival}. If that has stopped, this backup begins six minutes after its last upload. \
-         If it goes on, give cluster {cluster} a prefix of its own, or a recovery could take one cluster for the other"
+        "{store} has recent backups of cluster {rival}. If that has stopped, this backup begins \
+         six minutes after its last upload. If it goes on, give cluster {cluster} a prefix of its \
+         own, or a recovery could take one cluster for the other"
     )]
     Shared {
         /// The store.
@@ -174,7 +178,8 @@ pub enum ShipError {
     },
     /// The data directory belongs to another member.
     #[error(
-        "{url} is member {answers}, but {data} holds the data of {holds}: give the endpoint and the data directory of one member"
+        "{url} is member {answers}, but {data} holds the data of {holds}: give the endpoint and \
+         the data directory of one member"
     )]
     OtherMember {
         /// The endpoint.
@@ -198,7 +203,8 @@ pub(crate) struct Session {
     gap_after: Option<(TimelineId, u64)>,
     /// When the last snapshot was taken because the store's WAL couldn't be continued.
     started_over: Option<Instant>,
-    /// Whether the store or an earlier process has failed, and nothing was written since. The fault stays until then.
+    /// Whether the store or an earlier process has failed, and nothing was written since. The fault
+    /// stays until then.
     store_failed: bool,
     /// Whether the warning about a write to the v2 API was logged.
     has_seen_v2: bool,
@@ -211,8 +217,8 @@ impl Session {
         self.fault_is_notice.clone()
     }
 
-    /// Backs up until `stop` is cancelled, and then uploads the rest. Whatever fails is tried again, with a new connection and
-    /// freshly read credentials.
+    /// Backs up until `stop` is cancelled, and then uploads the rest. Whatever fails is tried
+    /// again, with a new connection and freshly read credentials.
     pub(crate) async fn run(
         &mut self,
         connect: impl Fn() -> Result<Backup, ShipError>,
@@ -295,8 +301,9 @@ impl Link {
     fn report(&self, catalog: &Catalog, directory: ClusterId) {
         let history = catalog.find(directory);
         let hidden = history.and_then(|history| catalog.overshadowed_by(history));
-        let notice =
-            hidden.map(|other| BackupReport::overshadows(other.id.cluster, other.end().unwrap_or_default()));
+        let notice = hidden.map(|other| {
+            BackupReport::overshadows(other.id.cluster, other.end().unwrap_or_default())
+        });
         if let (None, Some(notice)) = (self.notice.send_replace(notice.clone()), &notice) {
             tracing::warn!("{notice}");
         }

@@ -1,4 +1,5 @@
-//! Asks the member for its status once a second, and keeps the resulting marks until the store has them.
+//! Asks the member for its status once a second, and keeps the resulting marks until the store has
+//! them.
 //!
 //! The observer is a separate task, so that a slow or unreachable store costs no marks.
 
@@ -42,7 +43,8 @@ impl Look {
         self.status.as_ref().map_or(0, |status| status.raft_applied_index)
     }
 
-    /// Returns the last entry that the member has applied. Fails without a quorum, since the cluster may then have later entries.
+    /// Returns the last entry that the member has applied. Fails without a quorum, since the
+    /// cluster may then have later entries.
     pub(super) fn confirmed(&self) -> Result<u64, Fault> {
         let applied = self.status.as_ref().map_err(Clone::clone)?.raft_applied_index;
         self.quorum.clone().map(|()| applied)
@@ -68,9 +70,11 @@ impl Marks {
         *self = Self { era: self.era + 1, ..Self::default() };
     }
 
-    /// Notes what a member has applied. The index of a cluster with a quorum only decreases if the cluster was rewound.
+    /// Notes what a member has applied. The index of a cluster with a quorum only decreases if the
+    /// cluster was rewound.
     fn see(&mut self, cluster: u64, confirmed: Option<u64>) {
-        if (self.cluster != 0 && self.cluster != cluster) || confirmed.is_some_and(|index| index < self.index)
+        if (self.cluster != 0 && self.cluster != cluster)
+            || confirmed.is_some_and(|index| index < self.index)
         {
             self.start_over();
         }
@@ -85,7 +89,9 @@ impl Marks {
         }
 
         // Of the marks of one index, only the first and the last say something.
-        if self.waiting.iter().rev().take(2).filter(|earlier| earlier.index == mark.index).count() == 2 {
+        if self.waiting.iter().rev().take(2).filter(|earlier| earlier.index == mark.index).count()
+            == 2
+        {
             self.waiting.pop_back();
         }
         if self.waiting.len() >= MARKS_MAX {
@@ -114,7 +120,9 @@ impl Observer {
     /// Observes the member through this connection from now on.
     pub(super) fn watch(&mut self, endpoint: &Endpoint) {
         match &self.task {
-            Some((endpoints, task)) if !task.is_finished() => drop(endpoints.send_replace(endpoint.clone())),
+            Some((endpoints, task)) if !task.is_finished() => {
+                drop(endpoints.send_replace(endpoint.clone()))
+            }
             _ => {
                 let (endpoints, current) = watch::channel(endpoint.clone());
                 let task = tokio::spawn(self.handle.clone().observe(current));

@@ -1,5 +1,6 @@
-//! Compares the last entries in the store with the member's WAL. Equal ids and indices don't show that two histories are
-//! the same: `etcdutl snapshot restore` and `--force-new-cluster` keep the cluster's id.
+//! Compares the last entries in the store with the member's WAL. Equal ids and indices don't show
+//! that two histories are the same: `etcdutl snapshot restore` and `--force-new-cluster` keep the
+//! cluster's id.
 
 use std::path::Path;
 
@@ -48,7 +49,8 @@ const fn is_request(entry: &Entry) -> bool {
     entry.r#type == 0 && !entry.data.is_empty()
 }
 
-/// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails for an encrypted object if there is no key, since plain objects must not follow encrypted objects.
+/// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails for an
+/// encrypted object if there is no key, since plain objects must not follow encrypted objects.
 pub(super) fn if_readable<T>(read: Result<T, ReplayError>) -> Result<Option<T>, ShipError> {
     match read {
         Ok(content) => Ok(Some(content)),
@@ -64,7 +66,8 @@ pub(super) fn if_readable<T>(read: Result<T, ReplayError>) -> Result<Option<T>, 
 }
 
 impl Link {
-    /// Notes where the member's WAL ends. What is proven from now on holds while [`Self::confirm_wal`] succeeds.
+    /// Notes where the member's WAL ends. What is proven from now on holds while
+    /// [`Self::confirm_wal`] succeeds.
     pub(super) async fn mark_wal(&self) -> Result<(), ShipError> {
         if self.backup.period.is_some() {
             let wal = self.backup.wal.clone();
@@ -74,26 +77,31 @@ impl Link {
         Ok(())
     }
 
-    /// Returns whether the member still has the WAL of the bookmark. The member's status doesn't show this: a rewound cluster can pass its former index between two observations.
+    /// Returns whether the member still has the WAL of the bookmark. The member's status doesn't
+    /// show this: a rewound cluster can pass its former index between two observations.
     pub(super) async fn confirm_wal(&self) -> Result<bool, ShipError> {
         let Some(bookmark) = self.bookmark.borrow().clone() else { return Ok(true) };
         let wal = self.backup.wal.clone();
 
-        let is_same = spawn_blocking(move || bookmark.is_in(&wal)).await?.map_err(FollowError::from)?;
+        let is_same =
+            spawn_blocking(move || bookmark.is_in(&wal)).await?.map_err(FollowError::from)?;
         if !is_same {
             self.observer.start_over();
         }
         Ok(is_same)
     }
 
-    /// Returns whether the store's WAL has entries that the member will never have. After `--force-new-cluster`, the member's own WAL continues, while other members may have uploaded more of the former WAL.
+    /// Returns whether the store's WAL has entries that the member will never have. After
+    /// `--force-new-cluster`, the member's own WAL continues, while other members may have uploaded
+    /// more of the former WAL.
     pub(super) async fn has_left_wal_of(&self, directory: ClusterId) -> Result<bool, ShipError> {
         if self.backup.period.is_none() {
             return Ok(false);
         }
 
         let catalog = Catalog::read(self.store()).await?;
-        let mut parts = catalog.find(directory).map(|found| found.timeline.parts.clone()).unwrap_or_default();
+        let mut parts =
+            catalog.find(directory).map(|found| found.timeline.parts.clone()).unwrap_or_default();
         drop(catalog);
         parts.sort_by_key(|part| (part.last, part.until));
 
@@ -141,8 +149,14 @@ impl Link {
     }
 
     /// Compares consecutive entries with the entries that the member has applied.
-    pub(super) async fn compare(&self, expected: &[Fingerprint], applied: u64) -> Result<Proof, ShipError> {
-        let (Some(first), Some(last)) = (expected.first(), expected.last()) else { return Ok(Proof::Same) };
+    pub(super) async fn compare(
+        &self,
+        expected: &[Fingerprint],
+        applied: u64,
+    ) -> Result<Proof, ShipError> {
+        let (Some(first), Some(last)) = (expected.first(), expected.last()) else {
+            return Ok(Proof::Same);
+        };
         let wal = self.backup.wal.clone();
         let range = (first.index, last.index.min(applied));
         let found = match spawn_blocking(move || read_entries(&wal, range)).await? {
@@ -151,7 +165,11 @@ impl Link {
             Err(_) => return Ok(Proof::Unknown),
         };
 
-        if found.iter().zip(expected).any(|(found, expected)| Fingerprint::from_entry(found) != *expected) {
+        if found
+            .iter()
+            .zip(expected)
+            .any(|(found, expected)| Fingerprint::from_entry(found) != *expected)
+        {
             return Ok(Proof::Differs);
         }
         Ok(if found.len() < expected.len() { Proof::Unknown } else { Proof::Same })

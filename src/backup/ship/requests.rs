@@ -37,7 +37,8 @@ impl Requests {
 
         self.0 = None;
         let done = link.backup.state.borrow().requested.as_ref().map(|done| done.occasion.clone());
-        let Some(request) = request.filter(|request| done.as_ref() != Some(&request.occasion)) else {
+        let Some(request) = request.filter(|request| done.as_ref() != Some(&request.occasion))
+        else {
             return;
         };
 
@@ -48,23 +49,28 @@ impl Requests {
         }
 
         if self.wants_wal() && link.backup.period.is_none() {
-            let hint =
-                "only full snapshots are taken: set spec.backup.deltaSnapshotPeriod, or request a full one";
+            let hint = "only full snapshots are taken: set spec.backup.deltaSnapshotPeriod, or \
+                        request a full one";
             self.answer(link, Err(hint.to_owned()));
         }
     }
 
-    /// Whether a delta snapshot is requested, which means the changes that the store doesn't contain yet.
+    /// Whether a delta snapshot is requested, which means the changes that the store doesn't
+    /// contain yet.
     pub(super) const fn wants_wal(&self) -> bool {
         matches!(&self.0, Some(requested) if !requested.request.full)
     }
 
-    /// Whether a full snapshot is requested, and the snapshot that was begun at `begun` is too early for the request.
+    /// Whether a full snapshot is requested, and the snapshot that was begun at `begun` is too
+    /// early for the request.
     pub(super) fn wants_full(&self, begun: Option<Instant>) -> bool {
-        self.0.as_ref().is_some_and(|requested| requested.request.full && begun < Some(requested.seen))
+        self.0
+            .as_ref()
+            .is_some_and(|requested| requested.request.full && begun < Some(requested.seen))
     }
 
-    /// Answers a request for a delta snapshot, if the store's last entry `stored` covers the request.
+    /// Answers a request for a delta snapshot, if the store's last entry `stored` covers the
+    /// request.
     pub(super) fn wal_is_stored(&mut self, link: &Link, stored: u64) {
         if let Some(Requested { time, index, .. }) = self.0
             && self.wants_wal()
@@ -74,15 +80,20 @@ impl Requests {
         }
     }
 
-    /// Answers a request for a full snapshot, unless the snapshot was begun before the request and so lacks writes.
+    /// Answers a request for a full snapshot, unless the snapshot was begun before the request and
+    /// so lacks writes.
     pub(super) fn full_is_stored(&mut self, link: &Link, begun: Option<Instant>, full: &Full) {
         if self.wants_full(None) && !self.wants_full(begun) {
-            self.answer(link, Ok(format!("{} has revision {}", full.snapshot_name(), full.revision)));
+            self.answer(
+                link,
+                Ok(format!("{} has revision {}", full.snapshot_name(), full.revision)),
+            );
         }
     }
 
     fn answer(&mut self, link: &Link, result: Result<String, String>) {
-        let Some(Requested { request: SnapshotRequest { occasion, full }, .. }) = self.0.take() else {
+        let Some(Requested { request: SnapshotRequest { occasion, full }, .. }) = self.0.take()
+        else {
             return;
         };
 

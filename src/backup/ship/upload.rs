@@ -1,4 +1,5 @@
-//! Reads the member's WAL while etcd writes, and uploads the entries that no other member has uploaded.
+//! Reads the member's WAL while etcd writes, and uploads the entries that no other member has
+//! uploaded.
 
 use std::time::Duration;
 
@@ -24,13 +25,16 @@ use crate::pb::backuppb::{Header, Mark};
 use crate::pb::walpb::Entry;
 use crate::util::time::next_second;
 
-/// How long applied entries may be missing in the member's WAL. After this time, the WAL counts as unreadable.
+/// How long applied entries may be missing in the member's WAL. After this time, the WAL counts as
+/// unreadable.
 const MISSING_ENTRIES_TIMEOUT: Duration = Duration::from_mins(1);
-/// Longest time in which a backup that is to stop reads the last entries. A pod has a minute for everything.
+/// Longest time in which a backup that is to stop reads the last entries. A pod has a minute for
+/// everything.
 const LAST_ENTRIES_TIMEOUT: Duration = Duration::from_secs(40);
 /// Time between two checks of a member that is about to exit.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How many parts of other members are remembered, to be compared before this member continues these parts.
+/// How many parts of other members are remembered, to be compared before this member continues
+/// these parts.
 const FOREIGN_PARTS_MAX: usize = 8;
 
 /// Why the WAL isn't followed any further.
@@ -102,7 +106,8 @@ impl<'s> Upload<'s> {
     /// Uploads until the backup stops, detaches or fails. Returns whether to attach again.
     pub(super) async fn follow(mut self, stop: &CancellationToken) -> Result<bool, ShipError> {
         let Err(mut end) = self.run(stop).await;
-        // If the member has failed, the pending entries may be the last that are ever known of the member.
+        // If the member has failed, the pending entries may be the last that are ever known of the
+        // member.
         if !matches!(&end, UploadEnd::Failed(error) if matches!(**error, ShipError::Store(_)))
             && let Err(failed) = self.upload(UploadTime::Now).await
         {
@@ -111,21 +116,27 @@ impl<'s> Upload<'s> {
 
         self.chores.abort().await;
         match end {
-            // With this note, a successor cluster needn't wait until this cluster has been silent for long.
+            // With this note, a successor cluster needn't wait until this cluster has been silent
+            // for long.
             UploadEnd::Stop if stop.is_cancelled() => {
                 tracing::info!(until = %self.last.0.until, index = self.last.0.last, "everything is uploaded");
                 self.link.note_end(self.place.timeline).await.map(|()| false)
             }
             UploadEnd::Stop => Ok(false),
             UploadEnd::Detach => Ok(true),
-            UploadEnd::Failed(error) if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) => {
+            UploadEnd::Failed(error)
+                if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) =>
+            {
                 self.link.note_end(self.place.timeline).await.and(Err(*error))
             }
             UploadEnd::Failed(error) => Err(*error),
         }
     }
 
-    async fn run(&mut self, stop: &CancellationToken) -> Result<std::convert::Infallible, UploadEnd> {
+    async fn run(
+        &mut self,
+        stop: &CancellationToken,
+    ) -> Result<std::convert::Infallible, UploadEnd> {
         let mut look = self.link.observer.latest().await;
         loop {
             if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
@@ -133,7 +144,8 @@ impl<'s> Upload<'s> {
                 return Err(UploadEnd::Stop);
             }
 
-            // etcd 3.4 can apply an entry just before writing the entry to the WAL. A second later, the entry is written.
+            // etcd 3.4 can apply an entry just before writing the entry to the WAL. A second later,
+            // the entry is written.
             let applied = look.applied();
             look = self.link.observer.latest().await;
             self.check(&look)?;
@@ -151,8 +163,11 @@ impl<'s> Upload<'s> {
             }
 
             if !self.session.store_failed {
-                let quorum =
-                    look.quorum.as_ref().err().map(|fault| format!("the member has no quorum: {fault}"));
+                let quorum = look
+                    .quorum
+                    .as_ref()
+                    .err()
+                    .map(|fault| format!("the member has no quorum: {fault}"));
                 self.link.report_fault(quorum.or_else(|| self.chores.fault()));
             }
         }
@@ -165,7 +180,8 @@ impl<'s> Upload<'s> {
         if look.era != self.place.era || is_behind { Err(UploadEnd::Detach) } else { Ok(()) }
     }
 
-    /// Reads all entries that the member has applied. If the member exits together with the backup, clients can write until that exit.
+    /// Reads all entries that the member has applied. If the member exits together with the backup,
+    /// clients can write until that exit.
     async fn read_the_rest(&mut self) -> Result<(), UploadEnd> {
         let backup = &self.link.backup;
         let late = CancellationToken::new();
@@ -191,8 +207,13 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
-    /// Reads the WAL up to an entry, as far as the WAL is written, and uploads full parts on the way.
-    async fn read_until(&mut self, applied: u64, stop: &CancellationToken) -> Result<(), UploadEnd> {
+    /// Reads the WAL up to an entry, as far as the WAL is written, and uploads full parts on the
+    /// way.
+    async fn read_until(
+        &mut self,
+        applied: u64,
+        stop: &CancellationToken,
+    ) -> Result<(), UploadEnd> {
         if self.link.backup.period.is_none() {
             self.link.observer.forget_until(Timestamp::MAX);
             self.session.store_failed = false;
@@ -205,7 +226,9 @@ impl<'s> Upload<'s> {
             if has_entries || is_complete {
                 self.read = Instant::now();
             } else if self.read.elapsed() > MISSING_ENTRIES_TIMEOUT {
-                return Err(self.gap(&FollowError::Gap { next: self.follower.next(), found: applied }));
+                return Err(
+                    self.gap(&FollowError::Gap { next: self.follower.next(), found: applied })
+                );
             }
 
             if !has_entries || is_complete || stop.is_cancelled() {
@@ -243,7 +266,8 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// Adds the next entries to `pending`, with their marks in between. Returns whether there were entries.
+    /// Adds the next entries to `pending`, with their marks in between. Returns whether there were
+    /// entries.
     async fn read(&mut self, applied: u64) -> Result<bool, UploadEnd> {
         let entries = self.read_entries(applied).await?;
         if !self.session.has_seen_v2 && entries.iter().any(is_v2_write) {
@@ -254,7 +278,9 @@ impl<'s> Upload<'s> {
         let mut entries = entries.into_iter().peekable();
         let has_entries = entries.peek().is_some();
         let now = Instant::now();
-        for mark in self.link.observer.marks_after(self.place.era, self.marked, self.follower.next()) {
+        for mark in
+            self.link.observer.marks_after(self.place.era, self.marked, self.follower.next())
+        {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
             self.pending.add(before.collect(), Some(mark), now);
             self.marked = mark.time;
@@ -291,7 +317,9 @@ impl<'s> Upload<'s> {
     fn is_due(&self, when: UploadTime, period: Duration) -> bool {
         match when {
             UploadTime::Now => self.pending.records().next().is_some(),
-            UploadTime::IfDue => self.pending.due(period, /* is_end */ false, Instant::now()).is_some(),
+            UploadTime::IfDue => {
+                self.pending.due(period, /* is_end */ false, Instant::now()).is_some()
+            }
         }
     }
 
@@ -300,17 +328,20 @@ impl<'s> Upload<'s> {
         self.compare_foreign().await?;
         let store = self.link.store();
         let timeline = self.place.timeline;
-        let (earlier, later): (Vec<Mark>, Vec<Mark>) =
-            marks_of(self.pending.records_before(ahead)).partition(|mark| mark.time <= self.mark.time);
+        let (earlier, later): (Vec<Mark>, Vec<Mark>) = marks_of(self.pending.records_before(ahead))
+            .partition(|mark| mark.time <= self.mark.time);
 
-        // A snapshot's time is rounded up, so an earlier mark can have more entries than the snapshot.
+        // A snapshot's time is rounded up, so an earlier mark can have more entries than the
+        // snapshot.
         let index = earlier.iter().map(|mark| mark.index).fold(self.mark.index, u64::max);
         let marks: Vec<Mark> = std::iter::once(Mark { index, ..self.mark }).chain(later).collect();
 
-        // The labels are written before the part, so that the listing never offers an unmarked time.
+        // The labels are written before the part, so that the listing never offers an unmarked
+        // time.
         let mut known_from = None;
         for gap in find_unmarked(&marks) {
-            tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after its first two seconds, it can be recovered only by index");
+            tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after \
+                its first two seconds, it can be recovered only by index");
             self.link.label(timeline, Label::Unmarked(gap)).await?;
             known_from = Some(next_second(gap.until));
         }
@@ -329,11 +360,16 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
-    /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or `u64::MAX` without a gap. This member only fills the gap, and continues the later parts like any other member's parts, with proof.
+    /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or
+    /// `u64::MAX` without a gap. This member only fills the gap, and continues the later parts like
+    /// any other member's parts, with proof.
     async fn skip_what_is_stored(&mut self) -> Result<u64, UploadEnd> {
         let directory = self.place.timeline.directory();
-        let found =
-            self.link.store().list_after(&Part::directory(directory), &self.last.0.name(directory)).await?;
+        let found = self
+            .link
+            .store()
+            .list_after(&Part::directory(directory), &self.last.0.name(directory))
+            .await?;
         let parts = found.into_iter().filter_map(|listed| match listed.object {
             Object::Part(_, part) => Some(part),
             _ => None,
@@ -359,7 +395,8 @@ impl<'s> Upload<'s> {
         Ok(u64::MAX)
     }
 
-    /// Checks that the parts of other members have this member's history, before this member continues these parts.
+    /// Checks that the parts of other members have this member's history, before this member
+    /// continues these parts.
     async fn compare_foreign(&mut self) -> Result<(), UploadEnd> {
         let Some(&last) = self.foreign.last() else { return Ok(()) };
         let tail = self
@@ -367,7 +404,9 @@ impl<'s> Upload<'s> {
             .read_tail(self.place.timeline.directory(), &self.foreign)
             .await?
             .ok_or(UploadEnd::Detach)?;
-        if self.link.compare(&tail.entries, self.follower.next().saturating_sub(1)).await? != Proof::Same {
+        if self.link.compare(&tail.entries, self.follower.next().saturating_sub(1)).await?
+            != Proof::Same
+        {
             return Err(UploadEnd::Detach);
         }
 
@@ -376,7 +415,8 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
-    /// Reports that the store has a part. `from` is the end of a time for which the part has no marks.
+    /// Reports that the store has a part. `from` is the end of a time for which the part has no
+    /// marks.
     fn reached(&mut self, part: Part, from: Option<Timestamp>) {
         self.last = (part, Instant::now());
         self.session.store_failed = false;

@@ -53,7 +53,8 @@ impl Download {
 
             tracing::info!(%error, name = self.name, from = self.read, "resumes the download");
             let range = Some(GetRange::Offset(self.read));
-            let options = GetOptions { range, if_match: self.e_tag.clone(), ..GetOptions::default() };
+            let options =
+                GetOptions { range, if_match: self.e_tag.clone(), ..GetOptions::default() };
             self.pieces = match self.store.get(&self.name, options).await {
                 Ok(found) => pieces_of(found),
                 Err(error) => stream::iter([Err(error)]).boxed(),
@@ -100,8 +101,10 @@ impl Store {
         &self,
         name: &str,
     ) -> Result<(u64, BoxStream<'static, Result<Bytes, StoreError>>), StoreError> {
-        let found =
-            self.get(name, GetOptions::default()).await.map_err(self.failed(format!("read {name}")))?;
+        let found = self
+            .get(name, GetOptions::default())
+            .await
+            .map_err(self.failed(format!("read {name}")))?;
         let size = found.meta.size;
         let e_tag = found.meta.e_tag.clone();
         let download = Download {
@@ -115,20 +118,23 @@ impl Store {
 
         let opener = Opener::new(self.keys.as_ref(), name);
         let cipher = self.cipher(name);
-        let plain =
-            stream::try_unfold((download, Some(opener), cipher), async |(mut download, opener, cipher)| {
+        let plain = stream::try_unfold(
+            (download, Some(opener), cipher),
+            async |(mut download, opener, cipher)| {
                 let Some(mut opener) = opener else { return Ok(None) };
                 let (plain, opener) = match download.next().await? {
                     Some(piece) => (opener.update(&piece).map_err(&cipher)?, Some(opener)),
                     None => (opener.finish().map_err(&cipher)?, None),
                 };
                 Ok(Some((Bytes::from(plain), (download, opener, cipher))))
-            });
+            },
+        );
         Ok((size, plain.boxed()))
     }
 }
 
-/// Reads objects in a given order, several at a time: each object takes a round trip, and a day has thousands of objects.
+/// Reads objects in a given order, several at a time: each object takes a round trip, and a day has
+/// thousands of objects.
 pub(crate) struct Prefetch {
     store: Store,
     /// Names and sizes of the objects that aren't requested yet.
@@ -148,8 +154,9 @@ impl Prefetch {
     fn request(&mut self) {
         let mut used: u64 = self.requested.iter().map(|(size, _)| size).sum();
         while self.requested.len() < CONCURRENT_DOWNLOADS
-            && let Some((name, size)) =
-                self.later.pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= AHEAD)
+            && let Some((name, size)) = self
+                .later
+                .pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= AHEAD)
         {
             let store = self.store.clone();
             let task = tokio::spawn(async move { store.read(&name).await });

@@ -1,4 +1,5 @@
-//! An object store with backups: S3 and compatible stores, Azure, Google Cloud Storage, or a directory.
+//! An object store with backups: S3 and compatible stores, Azure, Google Cloud Storage, or a
+//! directory.
 
 mod download;
 mod providers;
@@ -28,7 +29,8 @@ use super::object::{OWN, Object};
 use crate::text::causes;
 use crate::text::{escaped, sha256};
 
-/// How long a store may be silent. No request has a total timeout, since a large snapshot can take hours.
+/// How long a store may be silent. No request has a total timeout, since a large snapshot can take
+/// hours.
 const SILENCE: Duration = Duration::from_secs(30);
 
 /// Types of object stores.
@@ -60,7 +62,8 @@ pub struct Location {
 /// Text that isn't the URL of a store.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "write the URL of a bucket, such as s3://bucket/path, azure://container/path or gs://bucket/path, or a directory"
+    "write the URL of a bucket, such as s3://bucket/path, azure://container/path or \
+     gs://bucket/path, or a directory"
 )]
 pub struct NoLocation;
 
@@ -84,7 +87,11 @@ impl FromStr for Location {
         let is_plain = |text: &str| !text.contains(['?', '#', '@', ' ']);
 
         // In a host, a backslash would end the name.
-        if container.is_empty() || container.contains('\\') || !is_plain(container) || !is_plain(prefix) {
+        if container.is_empty()
+            || container.contains('\\')
+            || !is_plain(container)
+            || !is_plain(prefix)
+        {
             return Err(NoLocation);
         }
 
@@ -125,7 +132,8 @@ impl fmt::Display for Location {
     }
 }
 
-/// The credentials for a store: the files of a Secret, by name. Without files, the store's own client finds credentials in the environment variables, or uses the identity of the machine.
+/// The credentials for a store: the files of a Secret, by name. Without files, the store's own
+/// client finds credentials in the environment variables, or uses the identity of the machine.
 #[derive(Clone, Default)]
 pub struct Credentials {
     files: BTreeMap<String, String>,
@@ -146,18 +154,23 @@ impl fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// Reads the files of a mounted Secret with the keys that etcd-backup-restore uses. The Secret may also have one JSON file with these keys.
+    /// Reads the files of a mounted Secret with the keys that etcd-backup-restore uses. The Secret
+    /// may also have one JSON file with these keys.
     pub fn read(directory: &Path) -> Result<Self, StoreError> {
         let mut files = Vec::new();
         for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, &error))? {
             let path = entry.map_err(|error| unreadable(directory, &error))?.path();
-            let Some(name) = path.file_name().and_then(|name| name.to_str()).map(str::to_owned) else {
+            let Some(name) = path.file_name().and_then(|name| name.to_str()).map(str::to_owned)
+            else {
                 continue;
             };
 
             // Kubernetes mounts a Secret with links, whose targets are in hidden directories.
             if !name.starts_with('.') && path.is_file() {
-                files.push((name, fs::read_to_string(&path).map_err(|error| unreadable(&path, &error))?));
+                files.push((
+                    name,
+                    fs::read_to_string(&path).map_err(|error| unreadable(&path, &error))?,
+                ));
             }
         }
 
@@ -165,7 +178,8 @@ impl Credentials {
         Ok(Self { directory: Some(directory.to_owned()), ..credentials })
     }
 
-    /// Builds credentials from files that are read already. `origin` is the name of the files' directory or Secret.
+    /// Builds credentials from files that are read already. `origin` is the name of the files'
+    /// directory or Secret.
     pub fn of_files(
         origin: &str,
         files: impl IntoIterator<Item = (String, String)>,
@@ -177,12 +191,15 @@ impl Credentials {
             if Path::new(&name).extension().is_some_and(|extension| extension == "json")
                 && name != SERVICE_ACCOUNT
             {
-                let fields: BTreeMap<String, serde_json::Value> =
-                    serde_json::from_str(text).map_err(|error| {
+                let fields: BTreeMap<String, serde_json::Value> = serde_json::from_str(text)
+                    .map_err(|error| {
                         StoreError::Credentials(format!("can't read {name} of {origin}: {error}"))
                     })?;
                 for (key, value) in fields {
-                    found.insert(key, value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+                    found.insert(
+                        key,
+                        value.as_str().map_or_else(|| value.to_string(), str::to_owned),
+                    );
                 }
             } else {
                 // Files that people write end with a line break.
@@ -212,7 +229,8 @@ impl Credentials {
     }
 
     fn required(&self, key: &'static str) -> Result<&str, StoreError> {
-        self.get(key).ok_or_else(|| StoreError::Credentials(format!("the credentials have no {key}")))
+        self.get(key)
+            .ok_or_else(|| StoreError::Credentials(format!("the credentials have no {key}")))
     }
 }
 
@@ -220,7 +238,8 @@ fn unreadable(path: &Path, error: &std::io::Error) -> StoreError {
     StoreError::Credentials(format!("can't read {}: {error}", path.display()))
 }
 
-/// A mounted Secret with credentials, and the hash of the Secret's content when the credentials were read.
+/// A mounted Secret with credentials, and the hash of the Secret's content when the credentials
+/// were read.
 #[derive(Clone, Debug)]
 pub struct Mounted {
     /// Directories, and single files.
@@ -286,7 +305,8 @@ pub enum StoreError {
     },
     /// A directory doesn't exist, or is gone.
     #[error(
-        "there is no directory {0}: create it, mount its volume, or write a URL such as s3://bucket/path"
+        "there is no directory {0}: create it, mount its volume, or write a URL such as \
+         s3://bucket/path"
     )]
     Gone(String),
     /// A request failed.
@@ -315,9 +335,12 @@ impl StoreError {
 
 fn remedy(error: &object_store::Error) -> &'static str {
     match error {
-        object_store::Error::Unauthenticated { .. } => " (the store doesn't accept the credentials)",
+        object_store::Error::Unauthenticated { .. } => {
+            " (the store doesn't accept the credentials)"
+        }
         object_store::Error::PermissionDenied { .. } => {
-            " (the credentials are valid, but don't allow this: they need to list, read, create and delete objects)"
+            " (the credentials are valid, but don't allow this: they need to list, read, create \
+             and delete objects)"
         }
         _ => "",
     }
@@ -348,7 +371,8 @@ impl Store {
         Self::open_with_client(location, credentials, reqwest::Client::builder)
     }
 
-    /// Opens a store. If the credentials have a `trustedCaCert`, the HTTP clients start from `new_client`.
+    /// Opens a store. If the credentials have a `trustedCaCert`, the HTTP clients start from
+    /// `new_client`.
     fn open_with_client(
         location: Location,
         credentials: &Credentials,
@@ -362,15 +386,25 @@ impl Store {
         let objects: Arc<dyn ObjectStore> = match location.provider {
             Provider::S3 => {
                 let builder = s3(credentials, container, endpoint, new_client)?;
-                Arc::new(builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?)
+                Arc::new(
+                    builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?,
+                )
             }
             Provider::Azure => {
                 let builder = azure(credentials, endpoint, new_client)?;
-                Arc::new(builder.with_container_name(container).with_retry(retry).build().map_err(setup)?)
+                Arc::new(
+                    builder
+                        .with_container_name(container)
+                        .with_retry(retry)
+                        .build()
+                        .map_err(setup)?,
+                )
             }
             Provider::Google => {
                 let builder = google(credentials, endpoint)?;
-                Arc::new(builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?)
+                Arc::new(
+                    builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?,
+                )
             }
             Provider::Directory => {
                 let path = PathBuf::from(container);
@@ -394,9 +428,12 @@ impl Store {
         ObjectPath::from(format!("{}/{name}", self.location.prefix))
     }
 
-    /// Fails if a directory is gone. The client would create the directory again, for example in the place of a volume that isn't mounted any more.
+    /// Fails if a directory is gone. The client would create the directory again, for example in
+    /// the place of a volume that isn't mounted any more.
     fn must_exist(&self) -> Result<(), StoreError> {
-        if self.location.provider != Provider::Directory || Path::new(&self.location.container).is_dir() {
+        if self.location.provider != Provider::Directory
+            || Path::new(&self.location.container).is_dir()
+        {
             return Ok(());
         }
         Err(StoreError::Gone(self.location.container.clone()))
@@ -417,9 +454,15 @@ impl Store {
         self.list_own(directory, Some(name)).await
     }
 
-    async fn list_own(&self, directory: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
+    async fn list_own(
+        &self,
+        directory: &str,
+        after: Option<&str>,
+    ) -> Result<Vec<Listed>, StoreError> {
         let mut found = Vec::new();
-        let add = |name: &str, size| found.extend(Object::parse(name).map(|object| Listed { object, size }));
+        let add = |name: &str, size| {
+            found.extend(Object::parse(name).map(|object| Listed { object, size }))
+        };
         self.visit(directory, after, add).await?;
         Ok(found)
     }
@@ -431,7 +474,8 @@ impl Store {
         Ok(names)
     }
 
-    /// Calls `visit` with the name and the size of each object in a directory. With `after`, skips the objects up to that name.
+    /// Calls `visit` with the name and the size of each object in a directory. With `after`, skips
+    /// the objects up to that name.
     pub(super) async fn visit(
         &self,
         directory: &str,
@@ -440,7 +484,9 @@ impl Store {
     ) -> Result<(), StoreError> {
         self.must_exist()?;
         let mut found = match after {
-            Some(name) => self.objects.list_with_offset(Some(&self.path(directory)), &self.path(name)),
+            Some(name) => {
+                self.objects.list_with_offset(Some(&self.path(directory)), &self.path(name))
+            }
             None => self.objects.list(Some(&self.path(directory))),
         };
         let prefix = format!("{}/", self.path(""));
@@ -532,9 +578,16 @@ mod tests {
             assert_eq!((&parsed, parsed.to_string().as_str()), (&expected, shown));
         }
 
-        for text in
-            ["", "s3://", "s3:///x", "https://b/x", "swift://b", "file://", "s3://b?x=y", "s3://user@b/x"]
-        {
+        for text in [
+            "",
+            "s3://",
+            "s3:///x",
+            "https://b/x",
+            "swift://b",
+            "file://",
+            "s3://b?x=y",
+            "s3://user@b/x",
+        ] {
             assert_eq!(text.parse::<Location>(), Err(NoLocation), "{text}");
         }
     }
@@ -572,7 +625,8 @@ mod tests {
             assert!(error.contains(key), "{error}");
         }
 
-        let error = Store::open("/does/not/exist".parse().unwrap(), &Credentials::default()).unwrap_err();
+        let error =
+            Store::open("/does/not/exist".parse().unwrap(), &Credentials::default()).unwrap_err();
         assert!(error.to_string().contains("/does/not/exist"), "{error}");
     }
 
@@ -600,7 +654,11 @@ mod tests {
         for (after, found) in
             [("warden/7/log/", 1), ("warden/7/log/0000000000000000", 1), ("warden/7/log/1", 0)]
         {
-            assert_eq!(store.list_after("warden/7/log", after).await.unwrap().len(), found, "{after}");
+            assert_eq!(
+                store.list_after("warden/7/log", after).await.unwrap().len(),
+                found,
+                "{after}"
+            );
         }
 
         store.delete(vec![name.to_owned(), name.to_owned()]).await.unwrap();
@@ -611,8 +669,11 @@ mod tests {
     #[tokio::test]
     async fn upload_exists_only_when_it_is_complete() {
         let directory = tempfile::tempdir().unwrap();
-        let store = Store::open(directory.path().to_str().unwrap().parse().unwrap(), &Credentials::default())
-            .unwrap();
+        let store = Store::open(
+            directory.path().to_str().unwrap().parse().unwrap(),
+            &Credentials::default(),
+        )
+        .unwrap();
         let mut upload = store.upload("v2/a").unwrap();
         upload.write(&vec![1; CHUNK + 9]).await.unwrap();
 
@@ -629,6 +690,9 @@ mod tests {
         let (size, pieces) = store.stream("v2/a").await.unwrap();
         let pieces: Vec<Bytes> = pieces.try_collect().await.unwrap();
         let expected = 5 * (CHUNK / 2 + 9);
-        assert_eq!((size, pieces.iter().map(Bytes::len).sum::<usize>()), (expected as u64, expected));
+        assert_eq!(
+            (size, pieces.iter().map(Bytes::len).sum::<usize>()),
+            (expected as u64, expected)
+        );
     }
 }

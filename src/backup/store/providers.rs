@@ -1,4 +1,5 @@
-//! Configures the client of each provider, and checks every value that becomes a host, a header or a path.
+//! Configures the client of each provider, and checks every value that becomes a host, a header or
+//! a path.
 
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
 /// Key of a Google store's URL in a Secret.
 const GOOGLE_ENDPOINT: &str = "storageAPIEndpoint";
 
-/// The keys of a Secret that are no credentials. With only these keys, the client uses the identity of its pod or machine. Any other key may be a misspelt credential.
+/// The keys of a Secret that are no credentials. With only these keys, the client uses the identity
+/// of its pod or machine. Any other key may be a misspelt credential.
 const S3_SETTINGS: &[&str] = &[
     "bucketName",
     "endpoint",
@@ -37,7 +39,8 @@ impl Credentials {
         self.files.keys().all(|key| settings.contains(&key.as_str()))
     }
 
-    /// Whether the client would send this machine's own credentials to another server than the provider's.
+    /// Whether the client would send this machine's own credentials to another server than the
+    /// provider's.
     pub(crate) fn exposes_own_identity(&self, location: &Location) -> bool {
         let endpoint = location.endpoint.as_deref();
 
@@ -46,16 +49,20 @@ impl Credentials {
             Provider::Azure => self.has_only(AZURE_SETTINGS) && self.redirects(endpoint, "domain"),
             Provider::Google => {
                 let endpoint = endpoint.or_else(|| self.get(GOOGLE_ENDPOINT));
-                endpoint.is_some_and(|endpoint| !is_plain(endpoint)) && self.get(SERVICE_ACCOUNT).is_none()
+                endpoint.is_some_and(|endpoint| !is_plain(endpoint))
+                    && self.get(SERVICE_ACCOUNT).is_none()
             }
             Provider::Directory => false,
         }
     }
 
-    /// Whether an endpoint, the Secret's key `host_key` or a TLS setting lets another server answer for the provider.
+    /// Whether an endpoint, the Secret's key `host_key` or a TLS setting lets another server answer
+    /// for the provider.
     fn redirects(&self, endpoint: Option<&str>, host_key: &str) -> bool {
         endpoint.is_some()
-            || [host_key, "trustedCaCert", "insecureSkipVerify"].iter().any(|key| self.get(key).is_some())
+            || [host_key, "trustedCaCert", "insecureSkipVerify"]
+                .iter()
+                .any(|key| self.get(key).is_some())
     }
 
     /// Returns the path of the file with the web identity token.
@@ -67,14 +74,16 @@ impl Credentials {
             Some(file) if file.is_file() => Ok(file.display().to_string()),
             Some(_) => Err(invalid("token", "give it a file of its own")),
             None => Err(StoreError::Credentials(
-                "a Secret with roleARN works only where it is mounted: give the URL of the store, to use your own credentials"
+                "a Secret with roleARN works only where it is mounted: give the URL of the store, \
+                 to use your own credentials"
                     .to_owned(),
             )),
         }
     }
 }
 
-/// Returns an error that doesn't quote the value, since the value may be a secret in the wrong place.
+/// Returns an error that doesn't quote the value, since the value may be a secret in the wrong
+/// place.
 fn invalid(key: &str, remedy: &str) -> StoreError {
     StoreError::Credentials(format!("the store's {key} is invalid: {remedy}"))
 }
@@ -89,28 +98,37 @@ fn check_endpoint(endpoint: &str) -> Result<(), StoreError> {
 
 fn checked_host_part<'a>(key: &str, value: &'a str) -> Result<&'a str, StoreError> {
     let is_valid = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
-    is_valid.then_some(value).ok_or_else(|| invalid(key, "write only letters, digits, hyphens and dots"))
+    is_valid
+        .then_some(value)
+        .ok_or_else(|| invalid(key, "write only letters, digits, hyphens and dots"))
 }
 
 fn checked_header_part<'a>(key: &str, value: &'a str) -> Result<&'a str, StoreError> {
     let is_valid = !value.contains(char::is_control);
-    is_valid.then_some(value).ok_or_else(|| invalid(key, "remove line breaks and other control characters"))
+    is_valid
+        .then_some(value)
+        .ok_or_else(|| invalid(key, "remove line breaks and other control characters"))
 }
 
 fn is_plain(endpoint: &str) -> bool {
     endpoint.starts_with("http://")
 }
 
-fn client_options(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOptions, StoreError> {
+fn client_options(
+    credentials: &Credentials,
+    endpoint: Option<&str>,
+) -> Result<ClientOptions, StoreError> {
     endpoint.map(check_endpoint).transpose()?;
-    let mut options =
-        ClientOptions::new().with_allow_http(endpoint.is_some_and(is_plain)).with_timeout_disabled();
+    let mut options = ClientOptions::new()
+        .with_allow_http(endpoint.is_some_and(is_plain))
+        .with_timeout_disabled();
 
     // The client needs at least one CA certificate, even for an endpoint without TLS.
     if rustls_native_certs::load_native_certs().certs.is_empty() {
         let known = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
         let known = known.filter_map(|certificate| Certificate::from_der(certificate).ok());
-        options = known.fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate);
+        options = known
+            .fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate);
     }
 
     if credentials.is("insecureSkipVerify") {
@@ -128,11 +146,13 @@ fn customer_key(key: &str) -> Result<String, StoreError> {
     }
 }
 
-/// Whether the bucket goes into the host name. As for Amazon's own clients, the bucket must be a DNS label, and the host must not be an IP address.
+/// Whether the bucket goes into the host name. As for Amazon's own clients, the bucket must be a
+/// DNS label, and the host must not be an IP address.
 fn is_virtual_hosted(credentials: &Credentials, bucket: &str, endpoint: Option<&str>) -> bool {
     credentials.get("s3ForcePathStyle").is_some_and(|value| value.eq_ignore_ascii_case("false"))
         && bucket.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
-        && endpoint.is_none_or(|endpoint| Url::parse(endpoint).is_ok_and(|url| url.domain().is_some()))
+        && endpoint
+            .is_none_or(|endpoint| Url::parse(endpoint).is_ok_and(|url| url.domain().is_some()))
 }
 
 pub(super) fn s3(
@@ -157,12 +177,16 @@ pub(super) fn s3(
             .with_config(AmazonS3ConfigKey::WebIdentityTokenFile, credentials.token_file()?)
     } else {
         AmazonS3Builder::new()
-            .with_access_key_id(checked_header_part("accessKeyID", credentials.required("accessKeyID")?)?)
+            .with_access_key_id(checked_header_part(
+                "accessKeyID",
+                credentials.required("accessKeyID")?,
+            )?)
             .with_secret_access_key(credentials.required("secretAccessKey")?)
     };
 
     if let Some(region) = credentials.get("region") {
-        // Amazon's host names contain the region, including the host that takes a role's token. Other stores name regions freely.
+        // Amazon's host names contain the region, including the host that takes a role's token.
+        // Other stores name regions freely.
         let is_in_host = endpoint.is_none() || has_identity || credentials.get("roleARN").is_some();
         let checked = if is_in_host { checked_host_part } else { checked_header_part };
         builder = builder.with_region(checked("region", region)?);
@@ -171,15 +195,18 @@ pub(super) fn s3(
     let mut endpoint = endpoint.map(str::to_owned);
     if is_virtual_hosted(credentials, bucket, endpoint.as_deref()) {
         builder = builder.with_virtual_hosted_style_request(true);
-        endpoint = endpoint
-            .map(|endpoint| endpoint.trim_end_matches('/').replacen("://", &format!("://{bucket}."), 1));
+        endpoint = endpoint.map(|endpoint| {
+            endpoint.trim_end_matches('/').replacen("://", &format!("://{bucket}."), 1)
+        });
     }
 
     if let Some(endpoint) = &endpoint {
-        builder = builder.with_endpoint(endpoint).with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
+        builder =
+            builder.with_endpoint(endpoint).with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
     }
 
-    // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject checksums.
+    // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject
+    // checksums.
     let checksums = credentials.get("requestChecksumCalculation").map(str::to_owned);
     let checksums = checksums.or_else(|| variable("AWS_REQUEST_CHECKSUM_CALCULATION"));
     if !checksums.is_some_and(|when| when.eq_ignore_ascii_case("when_required")) {
@@ -202,7 +229,8 @@ pub(super) fn azure(
 ) -> Result<MicrosoftAzureBuilder, StoreError> {
     let options = client_options(credentials, endpoint)?;
     let has_identity = credentials.has_only(AZURE_SETTINGS);
-    let builder = if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
+    let builder =
+        if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
     let mut builder = builder.with_client_options(options);
 
     if let Some(connector) = Connector::from_credentials(credentials, new_client)? {
@@ -214,7 +242,9 @@ pub(super) fn azure(
     }
 
     let mut account = None;
-    if !has_identity || ["storageAccount", "domain"].iter().any(|key| credentials.get(key).is_some()) {
+    if !has_identity
+        || ["storageAccount", "domain"].iter().any(|key| credentials.get(key).is_some())
+    {
         let name = checked_host_part("storageAccount", credentials.required("storageAccount")?)?;
         builder = builder.with_account(name);
         account = Some(name);
@@ -240,11 +270,15 @@ pub(super) fn google(
     let options = client_options(&Credentials::default(), endpoint)?;
     let mut builder = match credentials.get(SERVICE_ACCOUNT) {
         Some(key)
-            if serde_json::from_str::<serde_json::Value>(key)
-                .is_ok_and(|key| key.get("type").is_some_and(|kind| kind == "external_account")) =>
+            if serde_json::from_str::<serde_json::Value>(key).is_ok_and(|key| {
+                key.get("type").is_some_and(|kind| kind == "external_account")
+            }) =>
         {
-            return Err(StoreError::Credentials("Google credentials of the type external_account aren't supported: use a service account's key, or \
-                 GKE's workload identity".to_owned()));
+            return Err(StoreError::Credentials(
+                "Google credentials of the type external_account aren't supported: use a service \
+                 account's key, or GKE's workload identity"
+                    .to_owned(),
+            ));
         }
         Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
         None => GoogleCloudStorageBuilder::from_env(),
@@ -313,15 +347,23 @@ mod tests {
             ("azure://c", &[("storageAccount", "me"), ("domain", "localhost")], true),
             ("azure://c", &[("storageAccount", "me"), ("insecureSkipVerify", "true")], true),
         ] {
-            assert_eq!(secret(files).exposes_own_identity(&url.parse().unwrap()), exposes, "{files:?}");
+            assert_eq!(
+                secret(files).exposes_own_identity(&url.parse().unwrap()),
+                exposes,
+                "{files:?}"
+            );
         }
     }
 
     #[test]
     fn misspelt_key_is_not_replaced_by_an_identity() {
-        let error =
-            s3(&secret(&[("region", "r"), ("accessKeyId", "me")]), "b", None, reqwest::Client::builder)
-                .unwrap_err();
+        let error = s3(
+            &secret(&[("region", "r"), ("accessKeyId", "me")]),
+            "b",
+            None,
+            reqwest::Client::builder,
+        )
+        .unwrap_err();
         assert_eq!(error.to_string(), "the credentials have no accessKeyID");
     }
 
@@ -331,7 +373,10 @@ mod tests {
         let file = directory.path().join("token");
         for (token, expected) in [(TOKEN, file.to_str().unwrap()), ("/run/token", "/run/token")] {
             std::fs::write(&file, token).unwrap();
-            assert_eq!(Credentials::read(directory.path()).unwrap().token_file().unwrap(), expected);
+            assert_eq!(
+                Credentials::read(directory.path()).unwrap().token_file().unwrap(),
+                expected
+            );
             let error = secret(&[("token", token)]).token_file().unwrap_err().to_string();
             assert!(!error.contains(token), "{error}");
         }

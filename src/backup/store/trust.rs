@@ -1,6 +1,7 @@
 //! Connects to a store with a `trustedCaCert`.
 //!
-//! The HTTP client of `object_store` rejects a server whose certificate is itself a CA, which is what `openssl req -x509` writes.
+//! The HTTP client of `object_store` rejects a server whose certificate is itself a CA, which is
+//! what `openssl req -x509` writes.
 
 use std::time::Duration;
 
@@ -16,11 +17,12 @@ use crate::etcd_client::tls::Trusted;
 /// The default of `object_store`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Returns the builder that an HTTP client starts from. The builder decides which proxies the client uses:
-/// `reqwest::Client::builder` takes them from the environment.
+/// Returns the builder that an HTTP client starts from. The builder decides which proxies the
+/// client uses: `reqwest::Client::builder` takes them from the environment.
 pub(super) type NewClient = fn() -> reqwest::ClientBuilder;
 
-/// Creates HTTP clients that trust the CA certificates of a Secret, and the CA certificates of the system.
+/// Creates HTTP clients that trust the CA certificates of a Secret, and the CA certificates of the
+/// system.
 #[derive(Debug)]
 pub(super) struct Connector {
     tls: ClientConfig,
@@ -44,13 +46,16 @@ impl Connector {
     }
 
     fn tls_config(pem: &str) -> Result<ClientConfig, Box<dyn std::error::Error>> {
-        let own: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>()?;
+        let own: Vec<_> =
+            CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>()?;
         let mut roots = RootCertStore::empty();
 
         // The server that issues tokens has a public certificate.
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         if roots.is_empty() {
-            roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
+            roots.add_parsable_certificates(
+                webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned(),
+            );
         }
         for certificate in &own {
             roots.add(certificate.clone())?;
@@ -62,8 +67,9 @@ impl Connector {
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let allows_http =
-            options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
+        let allows_http = options
+            .get_config_value(&ClientConfigKey::AllowHttp)
+            .is_some_and(|value| value == "true");
 
         let client = (self.new_client)()
             .tls_backend_preconfigured(self.tls.clone())
@@ -107,8 +113,11 @@ mod tests {
             ("storageKey", "bWFkZS11cA=="),
             ("trustedCaCert", pem),
         ];
-        Credentials::of_files("the Secret", files.map(|(key, value)| (key.to_owned(), value.to_owned())))
-            .unwrap()
+        Credentials::of_files(
+            "the Secret",
+            files.map(|(key, value)| (key.to_owned(), value.to_owned())),
+        )
+        .unwrap()
     }
 
     /// Lists an empty store on a loopback port that serves this certificate. Returns the error.
@@ -127,12 +136,16 @@ mod tests {
         let endpoint = format!("https://{}", listener.local_addr().unwrap());
         let task = tokio::spawn(async move {
             loop {
-                let Ok(stream) = acceptor.accept(listener.accept().await.unwrap().0).await else { continue };
+                let Ok(stream) = acceptor.accept(listener.accept().await.unwrap().0).await else {
+                    continue;
+                };
                 let mut lines = BufReader::new(stream).lines();
                 while lines.next_line().await.unwrap().is_some_and(|line| !line.is_empty()) {}
                 let body = "<Result><Blobs/></Result>";
-                let head =
-                    format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+                let head = format!(
+                    "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
+                    body.len()
+                );
                 lines.get_mut().write_all((head + body).as_bytes()).await.unwrap();
                 lines.get_mut().shutdown().await.unwrap();
             }
@@ -140,7 +153,9 @@ mod tests {
 
         let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
         let without_proxy = || reqwest::Client::builder().no_proxy();
-        let store = Store::open_with_client(location, &credentials_trusting(trusted), without_proxy).unwrap();
+        let store =
+            Store::open_with_client(location, &credentials_trusting(trusted), without_proxy)
+                .unwrap();
         let listed = store.list().await;
         task.abort();
         listed.err().map(|error| causes(&error))
@@ -154,13 +169,16 @@ mod tests {
             assert_eq!(list(url, (&ca, &key), &ca.pem()).await, None, "{url}");
         }
 
-        let (leaf, leaf_key) =
-            (CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let (leaf, leaf_key) = (
+            CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(),
+            KeyPair::generate().unwrap(),
+        );
         let signed = leaf.signed_by(&leaf_key, &Issuer::new(params, key)).unwrap();
         assert_eq!(list("s3://b", (&signed, &leaf_key), &ca.pem()).await, None);
     }
 
-    /// A test can't set variables in its own process, so this test runs itself again as the store's client.
+    /// A test can't set variables in its own process, so this test runs itself again as the store's
+    /// client.
     #[tokio::test]
     async fn proxy_of_the_environment_is_used() {
         const TEST: &str = "backup::store::trust::tests::proxy_of_the_environment_is_used";
@@ -197,7 +215,8 @@ mod tests {
     #[tokio::test]
     async fn other_certificate_and_other_host_are_rejected() {
         let [(own, own_key), (other, other_key)] = ["127.0.0.1", "store.example"].map(authority);
-        let (own, other) = (own.self_signed(&own_key).unwrap(), other.self_signed(&other_key).unwrap());
+        let (own, other) =
+            (own.self_signed(&own_key).unwrap(), other.self_signed(&other_key).unwrap());
         let trusted = other.pem();
         let errors = tokio::join!(
             list("s3://b", (&own, &own_key), &trusted),

@@ -28,10 +28,14 @@ fn time_to_send(bytes: usize) -> Duration {
 }
 
 impl Store {
-    /// Creates an object. An existing object of the same name stays, since a name says what an object contains.
+    /// Creates an object. An existing object of the same name stays, since a name says what an
+    /// object contains.
     pub async fn create(&self, name: &str, content: Bytes) -> Result<(), StoreError> {
-        let Some(mut sealer) = self.sealer(name)? else { return self.put(name, content).await.map(drop) };
-        let encrypted = sealer.update(&content).and_then(|begin| Ok([begin, sealer.finish()?].concat()));
+        let Some(mut sealer) = self.sealer(name)? else {
+            return self.put(name, content).await.map(drop);
+        };
+        let encrypted =
+            sealer.update(&content).and_then(|begin| Ok([begin, sealer.finish()?].concat()));
         self.put(name, encrypted.map_err(self.cipher(name))?.into()).await.map(drop)
     }
 
@@ -52,18 +56,24 @@ impl Store {
         let error = loop {
             let is_conditional = !self.rejects_conditions.load(Ordering::Relaxed);
             let mode = if is_conditional { PutMode::Create } else { PutMode::Overwrite };
-            match within(time, self.objects.put_opts(&path, content.clone().into(), mode.into())).await {
+            match within(time, self.objects.put_opts(&path, content.clone().into(), mode.into()))
+                .await
+            {
                 Ok(_) => return Ok(true),
-                // S3 also answers 409 to a write that must be repeated, and the client reports both cases alike.
+                // S3 also answers 409 to a write that must be repeated, and the client reports both
+                // cases alike.
                 Err(error @ (Error::AlreadyExists { .. } | Error::Precondition { .. })) => {
                     match within(SILENCE, self.objects.head(&path)).await {
                         Ok(_) => return Ok(false),
-                        Err(Error::NotFound { .. }) if conflicts < CONFLICT_RETRIES => conflicts += 1,
+                        Err(Error::NotFound { .. }) if conflicts < CONFLICT_RETRIES => {
+                            conflicts += 1
+                        }
                         Err(_) => break error,
                     }
                     sleep(CONFLICT_DELAY).await;
                 }
-                // Backblaze B2 and Alibaba OSS have no conditional writes. The client's error has the status only as text.
+                // Backblaze B2 and Alibaba OSS have no conditional writes. The client's error has
+                // the status only as text.
                 Err(error)
                     if is_conditional
                         && (is_not_implemented(&causes(&error))
@@ -77,10 +87,17 @@ impl Store {
         Err(self.failed(format!("create {name}"))(error))
     }
 
-    /// Begins to upload an object of unknown size. The object exists only once the upload is finished.
+    /// Begins to upload an object of unknown size. The object exists only once the upload is
+    /// finished.
     pub fn upload(&self, name: &str) -> Result<Upload, StoreError> {
         let sealer = self.sealer(name)?;
-        Ok(Upload { store: self.clone(), name: name.to_owned(), small: BytesMut::new(), large: None, sealer })
+        Ok(Upload {
+            store: self.clone(),
+            name: name.to_owned(),
+            small: BytesMut::new(),
+            large: None,
+            sealer,
+        })
     }
 }
 
@@ -88,7 +105,8 @@ fn is_not_implemented(error: &str) -> bool {
     ["501 Not Implemented", "<Code>NotImplemented<"].iter().any(|text| error.contains(text))
 }
 
-/// In a directory, a conditional write is a hard link, which SMB shares and many FUSE file systems lack.
+/// In a directory, a conditional write is a hard link, which SMB shares and many FUSE file systems
+/// lack.
 fn lacks_hard_links(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |error| error.source());
     let number = causes.find_map(|cause| Errno::from_io_error(cause.downcast_ref()?));
@@ -123,9 +141,11 @@ impl Upload {
     async fn send(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         if let Some(large) = &mut self.large {
             large.write(bytes);
-            let waited =
-                within(time_to_send(CHUNK * CONCURRENT_CHUNKS), large.wait_for_capacity(CONCURRENT_CHUNKS))
-                    .await;
+            let waited = within(
+                time_to_send(CHUNK * CONCURRENT_CHUNKS),
+                large.wait_for_capacity(CONCURRENT_CHUNKS),
+            )
+            .await;
             return waited.map_err(self.store.failed(format!("write {}", self.name)));
         }
 
@@ -133,7 +153,8 @@ impl Upload {
         if self.small.len() >= CHUNK {
             self.store.must_exist()?;
             let upload =
-                within(SILENCE, self.store.objects.put_multipart(&self.store.path(&self.name))).await;
+                within(SILENCE, self.store.objects.put_multipart(&self.store.path(&self.name)))
+                    .await;
             let upload = upload.map_err(self.store.failed(format!("create {}", self.name)))?;
             let large = self.large.insert(WriteMultipart::new_with_chunk_size(upload, CHUNK));
             large.put(self.small.split().freeze());
@@ -147,7 +168,8 @@ impl Upload {
         self.finish_if_new().await.map(drop)
     }
 
-    /// Completes the object unless its name exists. Returns whether the object has this upload's content, as far as the store shows.
+    /// Completes the object unless its name exists. Returns whether the object has this upload's
+    /// content, as far as the store shows.
     pub(crate) async fn finish_if_new(mut self) -> Result<bool, StoreError> {
         // An upload in parts has no condition.
         if within(SILENCE, self.store.objects.head(&self.store.path(&self.name))).await.is_ok() {
@@ -162,7 +184,8 @@ impl Upload {
 
         match self.large {
             Some(large) => {
-                let finished = within(time_to_send(CHUNK * (CONCURRENT_CHUNKS + 1)), large.finish()).await;
+                let finished =
+                    within(time_to_send(CHUNK * (CONCURRENT_CHUNKS + 1)), large.finish()).await;
                 finished.map(|_| true).map_err(self.store.failed(format!("write {}", self.name)))
             }
             None => self.store.put(&self.name, self.small.freeze()).await,

@@ -4,7 +4,8 @@ use crate::audit::query::Entry;
 
 use super::table::Column;
 
-/// Number of characters of a UID in a table, also in a pipe. This is enough for `audit show` to find the record.
+/// Number of characters of a UID in a table, also in a pipe. This is enough for `audit show` to
+/// find the record.
 const SHORT_UID: usize = 8;
 
 pub(super) const TIME: Column = Column::new("TIME", 0).whole();

@@ -41,7 +41,13 @@ pub(super) struct Args {
     #[arg(long, short, value_name = "FORMAT", default_value = "table", help_heading = OUTPUT)]
     output: Output,
     /// Prints only the newest NUMBER records
-    #[arg(long, value_name = "NUMBER", help_heading = OUTPUT, value_parser = how_many, allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        help_heading = OUTPUT,
+        value_parser = how_many,
+        allow_hyphen_values = true
+    )]
     limit: Option<usize>,
     /// Continues with new records. Checks the log every half second, and also reads rotated files
     #[arg(long, short, help_heading = OUTPUT)]
@@ -94,7 +100,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Follows a log from another thread, since a pipe blocks while a rejection by the CRD becomes certain.
+/// Follows a log from another thread, since a pipe blocks while a rejection by the CRD becomes
+/// certain.
 fn follow_rejections(mut reader: Reader, printer: &mut Printer) -> Result<Reader, Failure> {
     let mut selector = std::mem::take(&mut reader.selector);
     let (sender, records) = sync_channel(16);
@@ -117,7 +124,9 @@ fn follow_rejections(mut reader: Reader, printer: &mut Printer) -> Result<Reader
         }
         let mut selected = next.ok().and_then(|recorded| selector.select(recorded));
         let is_certain = is_over || last_found.elapsed() >= VALIDATED_WITHIN;
-        print_all(printer, || Ok(selected.take().or_else(|| selector.next_crd_rejection(is_certain))))?;
+        print_all(printer, || {
+            Ok(selected.take().or_else(|| selector.next_crd_rejection(is_certain)))
+        })?;
 
         if is_over {
             return reading.join().map_err(|_| failed("reading the log has failed"))?;
@@ -160,7 +169,8 @@ enum Printer {
     Yaml(Out),
 }
 
-const TABLE_COLUMNS: &[Column] = &[TIME, REVIEW, Column::new("DECISION", 8), OPERATION, OBJECT, USER, RULES];
+const TABLE_COLUMNS: &[Column] =
+    &[TIME, REVIEW, Column::new("DECISION", 8), OPERATION, OBJECT, USER, RULES];
 
 const WIDE_COLUMNS: &[Column] = &[
     TIME,
@@ -191,9 +201,9 @@ impl Printer {
         written(match self {
             Self::Table(table) => table.row(short_row(&recorded.entry)),
             Self::Wide(table) => table.row(wide_row(&recorded.entry)),
-            Self::Json(out) => {
-                out.write_all(recorded.without_credentials().line()).and_then(|()| out.write_all(b"\n"))
-            }
+            Self::Json(out) => out
+                .write_all(recorded.without_credentials().line())
+                .and_then(|()| out.write_all(b"\n")),
             Self::Yaml(out) => {
                 let document = document(&recorded.without_credentials())?;
                 out.write_all(b"---\n").and_then(|()| out.write_all(document.as_bytes()))
@@ -211,8 +221,9 @@ impl Printer {
 
 /// Returns the whole record as YAML.
 pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
-    let whole: serde_json::Value = serde_json::from_slice(recorded.line())
-        .map_err(|error| Failure::Failed(format!("can't read the record {}: {error}", recorded.entry.uid)))?;
+    let whole: serde_json::Value = serde_json::from_slice(recorded.line()).map_err(|error| {
+        Failure::Failed(format!("can't read the record {}: {error}", recorded.entry.uid))
+    })?;
     printable_yaml(&whole)
 }
 
@@ -239,7 +250,10 @@ fn wide_row(entry: &Entry) -> Row {
         format!("{} µs", entry.duration_micros),
     ];
 
-    let words = entry.violations.iter().map(|violation| format!("{} ({})", violation.rule, violation.field));
+    let words = entry
+        .violations
+        .iter()
+        .map(|violation| format!("{} ({})", violation.rule, violation.field));
     let message = entry.message.iter().cloned();
     Row { cells, words: words.chain(message).collect() }
 }

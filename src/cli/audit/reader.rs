@@ -13,8 +13,8 @@ const NAMED_MAX: u64 = 10;
 /// The audit logs to read.
 #[derive(Debug, clap::Args)]
 pub(super) struct Logs {
-    /// Audit logs. Also reads their rotated files (LOG.1 and so on). - means standard input [default: the file in
-    /// `ETCD_WARDEN_AUDIT_LOG`]
+    /// Audit logs. Also reads their rotated files (LOG.1 and so on). - means standard input
+    /// [default: the file in `ETCD_WARDEN_AUDIT_LOG`]
     #[arg(value_name = "LOG", env = "ETCD_WARDEN_AUDIT_LOG", hide_env = true)]
     logs: Vec<PathBuf>,
 }
@@ -29,10 +29,11 @@ impl Logs {
         self.logs.iter().map(|log| in_shell(&log.to_string_lossy())).collect::<Vec<_>>().join(" ")
     }
 
-    /// Opens the logs, to be read from the oldest record on. With `follow`, reading goes on while the server writes.
+    /// Opens the logs, to be read from the oldest record on. With `follow`, reading goes on while
+    /// the server writes.
     pub(super) fn open(&self, filter: Filter, follow: bool) -> Result<Reader, Failure> {
-        let none_named = "no log is named: give its file, or - to read what comes in (kubectl logs ... | etcd-warden \
-                          audit ... -)";
+        let none_named = "no log is named: give its file, or - to read what comes in (kubectl logs \
+                          ... | etcd-warden audit ... -)";
         if self.logs.is_empty() {
             return Err(usage(none_named));
         }
@@ -42,11 +43,13 @@ impl Logs {
 
         let logs = self.logs.iter().map(|path| Log::open(path)).collect::<Result<Vec<_>, _>>()?;
         let mut others: Vec<PathBuf> = logs.iter().flat_map(Log::passed_over).collect();
-        let logs = remove_duplicates(logs).into_iter().map(|log| if follow { log.follow() } else { log });
+        let logs =
+            remove_duplicates(logs).into_iter().map(|log| if follow { log.follow() } else { log });
         let merged = Merged::new(logs.collect());
         if merged.reads_stdout() {
             return Err(usage(
-                "standard output is a log that is read: the answer would be in the log; write it to another file",
+                "standard output is a log that is read: the answer would be in the log; write it \
+                 to another file",
             ));
         }
 
@@ -108,8 +111,8 @@ struct ReadCounts {
 }
 
 impl Reader {
-    /// Returns the next selected record, or `None` at the end. If the log is followed, more may come later. Names
-    /// skipped lines on standard error.
+    /// Returns the next selected record, or `None` at the end. If the log is followed, more may
+    /// come later. Names skipped lines on standard error.
     pub(super) fn next_record(&mut self) -> Result<Option<Recorded>, Failure> {
         let selected = self.select_next()?;
         self.counts.selected += u64::from(selected.is_some());
@@ -122,8 +125,9 @@ impl Reader {
                 return Ok(Some(rejection));
             }
 
-            let next =
-                self.merged.next_record(&mut |line| report_skipped(&line, &mut self.counts.skipped))?;
+            let next = self
+                .merged
+                .next_record(&mut |line| report_skipped(&line, &mut self.counts.skipped))?;
             let Some(recorded) = next else {
                 return Ok(self.selector.next_crd_rejection(/* is_end */ true));
             };
@@ -142,7 +146,8 @@ impl Reader {
         }
     }
 
-    /// Returns the next selected record by time. Buffers records until a limited memory is full or the end is reached.
+    /// Returns the next selected record by time. Buffers records until a limited memory is full or
+    /// the end is reached.
     pub(super) fn next_by_time(&mut self) -> Result<Option<Recorded>, Failure> {
         loop {
             if let Some(oldest) = self.window.overflow() {
@@ -155,8 +160,8 @@ impl Reader {
         }
     }
 
-    /// Warns of skipped lines, of text before records, and of records out of order. Returns the number of skipped
-    /// lines.
+    /// Warns of skipped lines, of text before records, and of records out of order. Returns the
+    /// number of skipped lines.
     pub(super) fn finish(&self) -> u64 {
         if self.counts.skipped > NAMED_MAX {
             warn(&format!("{} lines in all were no records and were skipped", self.counts.skipped));
@@ -171,7 +176,8 @@ impl Reader {
         self.counts.skipped
     }
 
-    /// Fails if the input has no line from a server. A server that has rejected nothing leaves an empty file, or only its container log.
+    /// Fails if the input has no line from a server. A server that has rejected nothing leaves an
+    /// empty file, or only its container log.
     pub(super) fn check_is_log(&self) -> Result<(), Failure> {
         let is_empty_file = self.counts.skipped == 0 && !self.merged.logs().any(Log::is_stream);
         if is_empty_file || self.merged.logs().any(Log::has_server_log) {
@@ -189,7 +195,8 @@ impl Reader {
         }
 
         Err(Failure::Unreadable(format!(
-            "nothing was found, but {} can't be read: export the lines as the server wrote them, or remove the skipped ones",
+            "nothing was found, but {} can't be read: export the lines as the server wrote them, \
+             or remove the skipped ones",
             counted(unreadable, "record")
         )))
     }
@@ -199,10 +206,12 @@ impl Reader {
         let why = match (self.counts.read, self.counts.skipped) {
             (1.., _) => return self.check_empty_result(self.counts.selected),
             (0, 0) => {
-                "the log has no record: check the command before the pipe, or the server's --audit and --audit-log"
+                "the log has no record: check the command before the pipe, or the server's --audit \
+                 and --audit-log"
             }
             (0, _) => {
-                "no line is a record: give the server's audit log, or a collector's export of it as JSON or text"
+                "no line is a record: give the server's audit log, or a collector's export of it \
+                 as JSON or text"
             }
         };
         Err(Failure::Unreadable(format!("nothing was read: {why}")))
@@ -229,10 +238,12 @@ fn describe_prefixed(count: u64, prefix: &str) -> String {
 
 fn describe_passed_over(paths: &[PathBuf]) -> String {
     let are = if paths.len() == 1 { "is" } else { "are" };
-    let names = paths.iter().map(|path| in_shell(&path.to_string_lossy())).collect::<Vec<_>>().join(", ");
+    let names =
+        paths.iter().map(|path| in_shell(&path.to_string_lossy())).collect::<Vec<_>>().join(", ");
     format!(
-        "{names} {are} next to the log, and not read: the server names rotated files LOG.1, LOG.2 and so on. To \
-         read other files, name them too; compressed ones with zcat FILE | etcd-warden audit ... -"
+        "{names} {are} next to the log, and not read: the server names rotated files LOG.1, LOG.2 \
+         and so on. To read other files, name them too; compressed ones with zcat FILE | \
+         etcd-warden audit ... -"
     )
 }
 
@@ -250,8 +261,9 @@ fn explain_missing_warnings(ids: &[&str]) -> String {
 fn describe_late_records(late: u64) -> String {
     let (records, are) = if late == 1 { ("record", "is") } else { ("records", "are") };
     format!(
-        "{late} {records} came too late to be sorted by time, and {are} listed after newer ones. If these are \
-         several logs in a row, give each file separately: then they are merged by time"
+        "{late} {records} came too late to be sorted by time, and {are} listed after newer ones. \
+         If these are several logs in a row, give each file separately: then they are merged by \
+         time"
     )
 }
 
@@ -259,7 +271,9 @@ fn describe_empty_selection(read: u64) -> String {
     match read {
         0 => "the log has no records".to_owned(),
         1 => "no record fits: the one in the log isn't of those that the flags select".to_owned(),
-        read => format!("no record fits: none of the {read} in the log is of those that the flags select"),
+        read => format!(
+            "no record fits: none of the {read} in the log is of those that the flags select"
+        ),
     }
 }
 
@@ -276,10 +290,16 @@ mod tests {
 
     #[test]
     fn missing_and_late_records_are_counted() {
-        for (read, part) in
-            [(0, "the log has no records"), (1, "the one in the log"), (7, "none of the 7 in the log")]
-        {
-            assert!(describe_empty_selection(read).contains(part), "{}", describe_empty_selection(read));
+        for (read, part) in [
+            (0, "the log has no records"),
+            (1, "the one in the log"),
+            (7, "none of the 7 in the log"),
+        ] {
+            assert!(
+                describe_empty_selection(read).contains(part),
+                "{}",
+                describe_empty_selection(read)
+            );
         }
 
         assert!(describe_late_records(1).starts_with("1 record came"));
@@ -299,7 +319,8 @@ mod tests {
                 .starts_with("; even-voters is a warning, which rejects nothing")
         );
         assert!(
-            explain_missing_warnings(&["a", "b"]).starts_with("; a, b are warnings, which reject nothing")
+            explain_missing_warnings(&["a", "b"])
+                .starts_with("; a, b are warnings, which reject nothing")
         );
     }
 }

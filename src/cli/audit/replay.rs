@@ -22,12 +22,14 @@ use super::reader::Logs;
 use super::select::Selection;
 use super::table::{Column, Row, Table};
 
-/// The final decisions, which `/validate` makes. The findings of `/mutate` precede these in the audit log.
+/// The final decisions, which `/validate` makes. The findings of `/mutate` precede these in the
+/// audit log.
 const VALIDATED: [Decision; 3] = [Decision::Rejected, Decision::Warned, Decision::Allowed];
 
 /// The flags of `audit replay`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Give the flags of the server whose verdicts are wanted. Of a server that logs all
+#[command(
+    after_help = "Give the flags of the server whose verdicts are wanted. Of a server that logs all
 decisions (--audit all) it also tells what the present rules would reject.
 
 Exit status: 0 where every verdict is what it was, 1 where a rejection is an acceptance now or the
@@ -36,7 +38,8 @@ other way round, 2 where a log can't be read or has no record.
 Examples:
   etcd-warden audit replay audit.log
   etcd-warden audit replay --rule-levels ports=warn,prod/require-tls=reject audit.log
-  etcd-warden audit replay --allowed-images quay.io/coreos/ --since 30d --output json audit.log")]
+  etcd-warden audit replay --allowed-images quay.io/coreos/ --since 30d --output json audit.log"
+)]
 pub(super) struct Args {
     #[command(flatten)]
     logs: Logs,
@@ -106,8 +109,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
 fn describe_counts(counts: &Counts) -> String {
     let mut text = format!(
-        "{} validated again: {} as before, {} would be accepted now, {} would be rejected now, {} rejected by \
-         other rules\n",
+        "{} validated again: {} as before, {} would be accepted now, {} would be rejected now, {} \
+         rejected by other rules\n",
         counted(counts.records - counts.not_validated.values().sum::<u64>(), "record"),
         counts.same,
         counts.now_accepted,
@@ -138,7 +141,8 @@ fn difference_row(difference: &Difference<'_>) -> Row {
     let entry = difference.entry;
     let time = entry.time.to_the_second();
     let user = entry.user.name.clone();
-    let cells = vec![time, short_uid(entry), entry.operation(), entry.object(), user, change.to_owned()];
+    let cells =
+        vec![time, short_uid(entry), entry.operation(), entry.object(), user, change.to_owned()];
 
     let gone = difference.gone.iter().map(|rule| format!("-{rule}"));
     let new = difference.new.iter().map(|rule| format!("+{rule}"));
@@ -200,7 +204,11 @@ impl Printer {
                 out.flush()
             }
             Self::Json { out, .. } => {
-                writeln!(out, "],\n\"summary\":{}}}", serde_json::to_string(&WithFormerKeys::new(counts))?)?;
+                writeln!(
+                    out,
+                    "],\n\"summary\":{}}}",
+                    serde_json::to_string(&WithFormerKeys::new(counts))?
+                )?;
                 out.flush()
             }
         }

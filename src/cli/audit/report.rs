@@ -20,7 +20,8 @@ use super::select::Selection;
 use super::summary::{FINAL, summarize};
 use super::{OUTPUT, how_many};
 
-/// Maximum size of the records in the page, whatever `--limit` allows, because all records stay in memory until the page is written.
+/// Maximum size of the records in the page, whatever `--limit` allows, because all records stay in
+/// memory until the page is written.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// File mode of the page, the same as the log's: the owner writes, the group reads.
@@ -42,7 +43,14 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE", help_heading = OUTPUT)]
     html: PathBuf,
     /// Number of records that the page shows completely. It counts all
-    #[arg(long, value_name = "NUMBER", default_value = "1000", help_heading = OUTPUT, value_parser = how_many, allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value = "1000",
+        help_heading = OUTPUT,
+        value_parser = how_many,
+        allow_hyphen_values = true
+    )]
     limit: usize,
 }
 
@@ -61,8 +69,11 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     reader.check_empty_result(summary.records)?;
     reader.warn_of_nothing();
 
-    let command =
-        format!("etcd-warden audit list {} {}", args.selection.flags(&decisions), args.logs.in_shell());
+    let command = format!(
+        "etcd-warden audit list {} {}",
+        args.selection.flags(&decisions),
+        args.logs.in_shell()
+    );
     let report = Report {
         made: &format!("{:.0}", Timestamp::now()),
         version: VERSION,
@@ -100,7 +111,8 @@ fn conflict_with_log(logs: &Merged, html: &Path) -> Option<&'static str> {
     }
 }
 
-/// Writes the page to a temporary file next to `html`, and renames the complete file. Writes directly to a path that exists and is no regular file.
+/// Writes the page to a temporary file next to `html`, and renames the complete file. Writes
+/// directly to a path that exists and is no regular file.
 fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
     if fs::metadata(html).is_ok_and(|found| !found.is_file()) {
         return write_to(OpenOptions::new().write(true).open(html)?, report);
@@ -108,8 +120,10 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
 
     let html = fs::canonicalize(html).unwrap_or_else(|_| html.to_owned());
     let temporary = html.with_added_extension(process::id().to_string());
-    let file = OpenOptions::new().write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary);
-    let written = file.and_then(|file| write_to(file, report)).and_then(|()| fs::rename(&temporary, &html));
+    let file =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary);
+    let written =
+        file.and_then(|file| write_to(file, report)).and_then(|()| fs::rename(&temporary, &html));
     if written.is_err() {
         // If the file was never created, there is nothing to remove.
         let _ = fs::remove_file(&temporary);
@@ -134,7 +148,10 @@ fn print_result(args: &Args, summary: &Summary, newest: &Newest) -> Result<(), F
 
     let records = counted(summary.records, "record");
     print_as_is(
-        format!("{}: the report counts {records}, and shows {shown} in full\n", args.html.display())
-            .as_bytes(),
+        format!(
+            "{}: the report counts {records}, and shows {shown} in full\n",
+            args.html.display()
+        )
+        .as_bytes(),
     )
 }

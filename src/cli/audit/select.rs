@@ -22,20 +22,45 @@ use crate::text::in_shell;
 /// Help heading of these flags.
 const SELECTION_HEADING: &str = "Which records (several values: a,b or the flag again)";
 
-/// The flags that select records. A record matches all flags, and one of the values of a repeated flag.
+/// The flags that select records. A record matches all flags, and one of the values of a repeated
+/// flag.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct Selection {
     /// Not older than 2h or 7d, or than a time: 2026-11-29T16:00:00Z, 2026-11-29 (UTC)
-    #[arg(long, value_name = "TIME", help_heading = SELECTION_HEADING, value_parser = parse_time, allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        help_heading = SELECTION_HEADING,
+        value_parser = parse_time,
+        allow_hyphen_values = true
+    )]
     since: Option<Timestamp>,
     /// Older than this. For all records of the 29th: --since 2026-11-29 --until 2026-11-30
-    #[arg(long, value_name = "TIME", help_heading = SELECTION_HEADING, value_parser = parse_time, allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "TIME",
+        help_heading = SELECTION_HEADING,
+        value_parser = parse_time,
+        allow_hyphen_values = true
+    )]
     until: Option<Timestamp>,
     /// Namespace of the object. In this flag and the next three, * means any text
-    #[arg(long, short, value_name = "NAMESPACE", help_heading = SELECTION_HEADING, value_delimiter = ',')]
+    #[arg(
+        long,
+        short,
+        value_name = "NAMESPACE",
+        help_heading = SELECTION_HEADING,
+        value_delimiter = ','
+    )]
     namespace: Vec<String>,
     /// All namespaces, which is the default
-    #[arg(long, short = 'A', conflicts_with = "namespace", help_heading = SELECTION_HEADING, hide = true)]
+    #[arg(
+        long,
+        short = 'A',
+        conflicts_with = "namespace",
+        help_heading = SELECTION_HEADING,
+        hide = true
+    )]
     all_namespaces: bool,
     /// Name of the object
     #[arg(long, value_name = "NAME", help_heading = SELECTION_HEADING, value_delimiter = ',')]
@@ -44,12 +69,20 @@ pub(super) struct Selection {
     #[arg(long, value_name = "USER", help_heading = SELECTION_HEADING)]
     user: Vec<String>,
     /// Rule that was broken, or warning that was given
-    #[arg(long, value_name = "RULE", help_heading = SELECTION_HEADING, value_delimiter = ',', value_parser = TextParser::RECORDED, hide_possible_values = true)]
+    #[arg(
+        long,
+        value_name = "RULE",
+        help_heading = SELECTION_HEADING,
+        value_delimiter = ',',
+        value_parser = TextParser::RECORDED,
+        hide_possible_values = true
+    )]
     rule: Vec<String>,
     /// UID of the review, or the beginning of it
     #[arg(long, value_name = "UID", help_heading = SELECTION_HEADING, value_delimiter = ',')]
     uid: Vec<String>,
-    /// Decision. rejected includes what the CRD rejected. found means that /mutate found mistakes, and left the rejection to the CRD or /validate
+    /// Decision. rejected includes what the CRD rejected. found means that /mutate found mistakes,
+    /// and left the rejection to the CRD or /validate
     #[arg(long, value_name = "DECISION", help_heading = SELECTION_HEADING, value_delimiter = ',')]
     decision: Vec<Decided>,
 }
@@ -77,8 +110,8 @@ fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
     // All flags use the same current time: in `--since 2h --until 2h`, both times are equal.
     static NOW: LazyLock<Timestamp> = LazyLock::new(Timestamp::now);
     moment(text, *NOW).ok_or(
-        "write how long ago (90s, 2h, 7d), or a time (2026-11-29T16:00:00Z, 2026-11-29T16:00 or 2026-11-29, which are \
-         UTC; up to 9999-12-30)",
+        "write how long ago (90s, 2h, 7d), or a time (2026-11-29T16:00:00Z, 2026-11-29T16:00 or \
+         2026-11-29, which are UTC; up to 9999-12-30)",
     )
 }
 
@@ -101,15 +134,22 @@ impl Selection {
             warn(&format!("--rule: {remark}"));
         }
 
-        let patterns = |texts: &[String]| texts.iter().map(|text| Pattern::from(text.as_str())).collect();
-        let rules: Vec<_> = self.rule.iter().map(|rule| Pattern::from(without_brackets(rule))).collect();
+        let patterns =
+            |texts: &[String]| texts.iter().map(|text| Pattern::from(text.as_str())).collect();
+        let rules: Vec<_> =
+            self.rule.iter().map(|rule| Pattern::from(without_brackets(rule))).collect();
         Ok(Filter {
             since: self.since,
             until: self.until,
             decisions: Vec::new(),
             namespaces: if self.all_namespaces { Vec::new() } else { patterns(&self.namespace) },
             names: patterns(&self.name),
-            users: self.user.iter().flat_map(|user| whole_and_parts(user)).map(Pattern::from).collect(),
+            users: self
+                .user
+                .iter()
+                .flat_map(|user| whole_and_parts(user))
+                .map(Pattern::from)
+                .collect(),
             warnings: rules.iter().flat_map(select_warnings).collect(),
             rules,
             uids: self.uid.clone(),
@@ -118,7 +158,8 @@ impl Selection {
 
     /// Describes the given flags in words.
     pub(super) fn words(&self, decisions: &[Decision]) -> String {
-        let mut words = vec![decisions.iter().map(|decision| decision.word()).collect::<Vec<_>>().join(", ")];
+        let mut words =
+            vec![decisions.iter().map(|decision| decision.word()).collect::<Vec<_>>().join(", ")];
         words.extend(self.since.map(|since| format!("since {since}")));
         words.extend(self.until.map(|until| format!("until {until}")));
         for (flag, values) in self.texts() {
@@ -165,23 +206,27 @@ fn check_time_order(since: Timestamp, until: Timestamp) -> Result<(), String> {
             "--since {since} is not before --until {until}: no record can be both, exchange them"
         )),
         Ordering::Equal => Err(format!(
-            "--since and --until are both {since}, and --until is exclusive: no record can be both, {}",
+            "--since and --until are both {since}, and --until is exclusive: no record can be \
+             both, {}",
             suggest_later_until(until)
         )),
     }
 }
 
-/// Suggests a later `--until`, which includes the given time. Midnight probably comes from a date without a time.
+/// Suggests a later `--until`, which includes the given time. Midnight probably comes from a date
+/// without a time.
 fn suggest_later_until(until: Timestamp) -> String {
     let until = until.to_zoned(TimeZone::UTC);
     match until.date().tomorrow() {
-        Ok(day) if until.time() == Time::midnight() => format!("write --until {day} for the whole day"),
+        Ok(day) if until.time() == Time::midnight() => {
+            format!("write --until {day} for the whole day")
+        }
         _ => "write a later --until".to_owned(),
     }
 }
 
-/// Returns a value of `--user` whole, and split at commas. A distinguished name is one user that contains commas;
-/// otherwise commas separate several users.
+/// Returns a value of `--user` whole, and split at commas. A distinguished name is one user that
+/// contains commas; otherwise commas separate several users.
 fn whole_and_parts(user: &str) -> Vec<&str> {
     let mut users = vec![user];
     if user.contains(',') {
@@ -190,8 +235,8 @@ fn whole_and_parts(user: &str) -> Vec<&str> {
     users
 }
 
-/// Returns the warnings that a pattern selects. A pattern that matches a rule selects only rules: `*` means any rule
-/// that was broken.
+/// Returns the warnings that a pattern selects. A pattern that matches a rule selects only rules:
+/// `*` means any rule that was broken.
 fn select_warnings(pattern: &Pattern) -> Vec<&'static str> {
     if RULES.iter().any(|rule| pattern.takes(rule.id)) {
         return Vec::new();
@@ -199,7 +244,8 @@ fn select_warnings(pattern: &Pattern) -> Vec<&'static str> {
     WARNINGS.iter().map(|warning| warning.id).filter(|id| pattern.takes(id)).collect()
 }
 
-/// Explains why no record of this release can have a rule. Returns `None` for a rule that records can have.
+/// Explains why no record of this release can have a rule. Returns `None` for a rule that records
+/// can have.
 fn explain_unknown_rule(rule: &str) -> Option<String> {
     let id = without_brackets(rule);
     if OWN.iter().any(|own| own.id == id) {
@@ -231,7 +277,8 @@ mod tests {
         );
         assert_eq!(
             selection.flags(&decisions),
-            "--decision rejected,warned --since 2026-11-29T16:00:00Z --namespace shop --user 'system:*' --user 'it'\\''s'"
+            "--decision rejected,warned --since 2026-11-29T16:00:00Z --namespace shop --user \
+             'system:*' --user 'it'\\''s'"
         );
     }
 
@@ -278,7 +325,8 @@ mod tests {
         let at = |text: &str| Some(text.parse().unwrap());
         let selection = |since, until| Selection { since, until, ..Selection::default() };
         assert!(selection(at("2026-11-29T16:00:00Z"), at("2026-11-29T17:00:00Z")).filter().is_ok());
-        let failure = selection(at("2026-11-29T17:00:00Z"), at("2026-11-29T17:00:00Z")).filter().unwrap_err();
+        let failure =
+            selection(at("2026-11-29T17:00:00Z"), at("2026-11-29T17:00:00Z")).filter().unwrap_err();
         assert_eq!(failure.status(), 2);
     }
 }

@@ -20,7 +20,8 @@ use crate::{manifest, telemetry};
 use super::list::{document, stage};
 use super::reader::Logs;
 
-/// Maximum number of records that are shown for one uid. People who write reviews often use one uid for all.
+/// Maximum number of records that are shown for one uid. People who write reviews often use one uid
+/// for all.
 const SHOWN_MAX: usize = 10;
 
 /// The flags of `audit show`.
@@ -54,7 +55,9 @@ enum Output {
 /// Shows the record.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if args.uid.is_empty() {
-        return Err(usage("UID is empty: write the beginning of a review's uid, as audit list shows it"));
+        return Err(usage(
+            "UID is empty: write the beginning of a review's uid, as audit list shows it",
+        ));
     }
     if args.logs.is_empty() && (args.uid == "-" || Path::new(&args.uid).is_file()) {
         let log = in_shell(&args.uid);
@@ -115,7 +118,9 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if found.left_out() > 0 {
         let records = counted(found.left_out(), "older record");
         let list = format!("audit list --uid={} {}", in_shell(&args.uid), args.logs.in_shell());
-        telemetry::write(format!("warning: {records} with this uid left out: see `{list}`\n").as_bytes());
+        telemetry::write(
+            format!("warning: {records} with this uid left out: see `{list}`\n").as_bytes(),
+        );
     }
     Ok(())
 }
@@ -148,7 +153,10 @@ fn format_record(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<S
 
     match manifest {
         Some(manifest) => {
-            text = text + "Manifest:\n" + &underline_violations(&yaml(&manifest)?, recorded, style) + "\n";
+            text = text
+                + "Manifest:\n"
+                + &underline_violations(&yaml(&manifest)?, recorded, style)
+                + "\n";
         }
         None => text += &format_block("Violations", entry.violations.iter().map(sentence)),
     }
@@ -167,7 +175,8 @@ fn format_record(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<S
     Ok(text)
 }
 
-/// Returns the manifest with its violations underlined. If the manifest can't be parsed, lists the violations before the manifest.
+/// Returns the manifest with its violations underlined. If the manifest can't be parsed, lists the
+/// violations before the manifest.
 fn underline_violations(yaml: &str, recorded: &Recorded, style: Style) -> String {
     let source = Source::new("manifest", yaml);
     let file = manifest::read(source.text());

@@ -36,7 +36,14 @@ pub(super) struct Args {
     #[arg(long, short, value_name = "FORMAT", default_value = "text", help_heading = OUTPUT)]
     output: Output,
     /// Number of lines in each table
-    #[arg(long, value_name = "NUMBER", default_value = "10", help_heading = OUTPUT, value_parser = how_many, allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value = "10",
+        help_heading = OUTPUT,
+        value_parser = how_many,
+        allow_hyphen_values = true
+    )]
     top: usize,
 }
 
@@ -129,7 +136,8 @@ fn format_header(summary: &Summary) -> String {
 
     let has_only_uncounted = summary.records == 0 && !all.is_empty();
     if all.len() > 1 || has_only_uncounted {
-        let _ = writeln!(text, "in the log: {} (--decision says which are counted)", all.join(", "));
+        let _ =
+            writeln!(text, "in the log: {} (--decision says which are counted)", all.join(", "));
     }
     text
 }
@@ -182,8 +190,10 @@ fn format_chart(title: &str, rows: &[(String, u64)], terminal: Option<usize>) ->
 
     let mut text = format!("\n{title}\n");
     for (name, count) in rows {
-        let line =
-            format!("  {name:name_width$}  {count:>count_width$}  {}", draw_bar(*count, most, longest));
+        let line = format!(
+            "  {name:name_width$}  {count:>count_width$}  {}",
+            draw_bar(*count, most, longest)
+        );
         let _ = writeln!(text, "{}", line.trim_end());
     }
     text
@@ -217,7 +227,10 @@ mod tests {
 
     #[test]
     fn bars_fit_the_terminal() {
-        let rows = [("system:serviceaccount:flux-system:kustomize".to_owned(), 1000), ("bob".to_owned(), 1)];
+        let rows = [
+            ("system:serviceaccount:flux-system:kustomize".to_owned(), 1000),
+            ("bob".to_owned(), 1),
+        ];
         for (terminal, widest) in
             [(None, 2 + 43 + 2 + 4 + 2 + 30), (Some(200), 83), (Some(60), 60), (Some(20), 51)]
         {
@@ -237,8 +250,8 @@ mod tests {
             tally.add(name);
         }
 
-        let lines =
-            [("a", 2), ("(none)", 1), ("(2 others)", 2)].map(|(name, count)| (name.to_owned(), count));
+        let lines = [("a", 2), ("(none)", 1), ("(2 others)", 2)]
+            .map(|(name, count)| (name.to_owned(), count));
         assert_eq!(rank_names(&tally, 2, 9), lines);
 
         tally.add(&"x".repeat(60));
@@ -254,7 +267,8 @@ mod tests {
 
         let bar = "█".repeat(30);
         let expected = format!(
-            "\nBy hour\n  2026-11-29T16:00Z  1  {bar}\n  2026-11-29T17:00Z  0\n  2026-11-29T18:00Z  1  {bar}\n"
+            "\nBy hour\n  2026-11-29T16:00Z  1  {bar}\n  2026-11-29T17:00Z  0\n  \
+             2026-11-29T18:00Z  1  {bar}\n"
         );
         assert_eq!(format_timeline(&times, None), expected);
 

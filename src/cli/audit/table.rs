@@ -44,7 +44,8 @@ impl Column {
     }
 }
 
-/// A row: a cell for each column but the last, and the words of the last column. Only the words that fit are shown.
+/// A row: a cell for each column but the last, and the words of the last column. Only the words
+/// that fit are shown.
 #[derive(Clone, Debug)]
 pub(super) struct Row {
     /// The cells of all columns but the last.
@@ -90,7 +91,8 @@ impl<W: Write> Table<W> {
         }
     }
 
-    /// Computes the widths and prints the headings and the buffered rows. Later rows are printed at once.
+    /// Computes the widths and prints the headings and the buffered rows. Later rows are printed at
+    /// once.
     pub(super) fn settle(&mut self) -> io::Result<()> {
         let Some(waiting) = self.waiting.take_if(|waiting| !waiting.is_empty()) else {
             return self.out.flush();
@@ -103,7 +105,8 @@ impl<W: Write> Table<W> {
         }
 
         self.narrow();
-        let headings: Vec<String> = self.columns.iter().map(|column| column.heading.to_owned()).collect();
+        let headings: Vec<String> =
+            self.columns.iter().map(|column| column.heading.to_owned()).collect();
         self.print_cells(&headings)?;
         for row in &waiting {
             self.print(row)?;
@@ -118,7 +121,9 @@ impl<W: Write> Table<W> {
             let fixed = self.widths.len().saturating_sub(1);
             let columns = self.widths.iter_mut().zip(&mut self.most).zip(self.columns).take(fixed);
             let may_be_cut = columns.filter(|((width, _), column)| **width > column.least);
-            let Some(((width, most), _)) = may_be_cut.max_by_key(|((width, _), _)| **width) else { return };
+            let Some(((width, most), _)) = may_be_cut.max_by_key(|((width, _), _)| **width) else {
+                return;
+            };
             *width -= 1;
             *most = *width;
         }
@@ -138,8 +143,9 @@ impl<W: Write> Table<W> {
 
     fn print(&mut self, row: &Row) -> io::Result<()> {
         let before = self.before_last();
-        let room =
-            self.terminal.map_or(usize::MAX, |terminal| terminal.saturating_sub(before).max(LAST_WIDTH_MIN));
+        let room = self
+            .terminal
+            .map_or(usize::MAX, |terminal| terminal.saturating_sub(before).max(LAST_WIDTH_MIN));
         let cells = row.cells.iter().zip(&self.most).map(|(cell, most)| shortened(cell, *most));
         let mut cells: Vec<String> = cells.collect();
         cells.push(join_fitting_words(&row.words, room));
@@ -175,7 +181,8 @@ fn join_fitting_words(words: &[String], room: usize) -> String {
 mod tests {
     use super::*;
 
-    const COLUMNS: &[Column] = &[Column::new("NAME", 8), Column::new("USER", 100), Column::new("RULES", 0)];
+    const COLUMNS: &[Column] =
+        &[Column::new("NAME", 8), Column::new("USER", 100), Column::new("RULES", 0)];
 
     fn row(name: &str, user: &str, words: &[&str]) -> Row {
         Row {
@@ -197,14 +204,16 @@ mod tests {
 
     #[test]
     fn columns_are_as_wide_as_their_cells() {
-        let rows = [row("a", "alice", &["ports"]), row("abcdefghijkl", "b\u{1b}", &["ports", "type"])];
+        let rows =
+            [row("a", "alice", &["ports"]), row("abcdefghijkl", "b\u{1b}", &["ports", "type"])];
         assert_eq!(
             printed(&rows, Some(80)),
             "NAME      USER     RULES\na         alice    ports\nabcd…jkl  b\\u{1b}  ports, type\n"
         );
         assert_eq!(
             printed(&rows, None),
-            "NAME          USER     RULES\na             alice    ports\nabcdefghijkl  b\\u{1b}  ports, type\n"
+            "NAME          USER     RULES\na             alice    ports\nabcdefghijkl  b\\u{1b}  \
+             ports, type\n"
         );
         assert_eq!(printed(&[], None), "");
     }
@@ -289,6 +298,9 @@ mod tests {
         table.settle().unwrap();
         table.row(row("longer", "b", &["c"])).unwrap();
         drop(table);
-        assert_eq!(String::from_utf8(out).unwrap(), "NAME  USER  RULES\na     b     c\nlonger  b     c\n");
+        assert_eq!(
+            String::from_utf8(out).unwrap(),
+            "NAME  USER  RULES\na     b     c\nlonger  b     c\n"
+        );
     }
 }

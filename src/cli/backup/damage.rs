@@ -23,7 +23,8 @@ pub(super) const DAMAGED: &str = "Damaged files";
 /// The flags for a damaged file.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(super) struct SalvageArgs {
-    /// Reads what is left of a damaged file. If something is missing, it says what, and exits with status 1
+    /// Reads what is left of a damaged file. If something is missing, it says what, and exits with
+    /// status 1
     #[arg(long, help_heading = DAMAGED)]
     pub(super) salvage: bool,
     /// With --salvage, keeps the values that look overwritten, and lists them
@@ -38,14 +39,22 @@ pub(super) const fn suspects(are_kept: bool) -> Suspects {
 /// The flag for a WAL outside of its data directory.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct WalArgs {
-    /// Directory of the member's WAL, as in etcd's --wal-dir [default: member/wal in the data directory]
-    #[arg(long, value_name = "DIRECTORY", help_heading = DAMAGED, value_parser = parse_wal_directory)]
+    /// Directory of the member's WAL, as in etcd's --wal-dir [default: member/wal in the data
+    /// directory]
+    #[arg(
+        long,
+        value_name = "DIRECTORY",
+        help_heading = DAMAGED,
+        value_parser = parse_wal_directory
+    )]
     pub(super) wal_dir: Option<PathBuf>,
 }
 
 fn parse_wal_directory(text: &str) -> Result<PathBuf, &'static str> {
     let path = Path::new(text);
-    path.is_dir().then(|| locate_wal(path)).ok_or("it is no directory: give the one with the .wal files")
+    path.is_dir()
+        .then(|| locate_wal(path))
+        .ok_or("it is no directory: give the one with the .wal files")
 }
 
 impl WalArgs {
@@ -75,7 +84,8 @@ impl WalArgs {
             FileError::Unusable { .. } | FileError::InUse(_) => why,
             FileError::Damaged { .. } | FileError::Database(_) => {
                 format!(
-                    "{why}. Use another copy, or read what is left: add --salvage to get, top or undo, or run {command}"
+                    "{why}. Use another copy, or read what is left: add --salvage to get, top or \
+                     undo, or run {command}"
                 )
             }
         })
@@ -92,7 +102,9 @@ pub(super) fn unusable(path: &Path, error: &FileError) -> Failure {
 /// Returns the failure to read a file's keys.
 pub(super) fn failed_in(file: &SnapshotFile) -> impl Fn(KeysError) -> Failure {
     |error| match error {
-        KeysError::Database(error) if file.salvage.is_none() => unusable(&file.original, &error.into()),
+        KeysError::Database(error) if file.salvage.is_none() => {
+            unusable(&file.original, &error.into())
+        }
         other => failed(other),
     }
 }
@@ -153,7 +165,8 @@ pub(super) fn conclude_with(name: &str, loss: &Loss, doubts: &[Doubt]) -> Result
         [] if loss.has_all_changes() => format!("values in {name} may be wrong"),
         [] => format!("{name} is damaged: the result has only what could be read"),
         [Doubt::Unreplayed(_)] if loss.pages.is_empty() => {
-            "the result lacks what only the WAL has, unless those requests changed nothing".to_owned()
+            "the result lacks what only the WAL has, unless those requests changed nothing"
+                .to_owned()
         }
         [Doubt::EarlierBreak(_)] if loss.is_empty() => {
             "the WAL is damaged, although no write is known to be missing".to_owned()
@@ -162,17 +175,20 @@ pub(super) fn conclude_with(name: &str, loss: &Loss, doubts: &[Doubt]) -> Result
     }))
 }
 
-/// Fails if values may be wrong because of the alarm CORRUPT, unless the person has accepted damage.
+/// Fails if values may be wrong because of the alarm CORRUPT, unless the person has accepted
+/// damage.
 pub(super) fn refuse_corrupt(file: &SnapshotFile) -> Result<(), Failure> {
     if file.salvage.is_none() && file.doubts.iter().any(Doubt::is_about_values) {
         return Err(failed(
-            "nothing was written, because of the alarm CORRUPT: to use these values anyway, add --salvage",
+            "nothing was written, because of the alarm CORRUPT: to use these values anyway, add \
+             --salvage",
         ));
     }
     Ok(())
 }
 
-/// Describes the first key whose value seems overwritten. `keys` has each key with the revision of its write.
+/// Describes the first key whose value seems overwritten. `keys` has each key with the revision of
+/// its write.
 pub(super) fn describe_suspect<'k>(
     file: Option<&SnapshotFile>,
     mut keys: impl Iterator<Item = (&'k [u8], i64)>,
@@ -180,8 +196,8 @@ pub(super) fn describe_suspect<'k>(
     let file = file?;
     let (key, _) = keys.find(|(_, revision)| file.is_suspect(*revision))?;
     Some(format!(
-        "the value of {} in {} has a block of zeros or of another page, as a damaged disk leaves it: --salvage leaves such \
-         values out, and --salvage --keep-suspect keeps them",
+        "the value of {} in {} has a block of zeros or of another page, as a damaged disk leaves \
+         it: --salvage leaves such values out, and --salvage --keep-suspect keeps them",
         printable(key),
         name(file)
     ))
@@ -201,13 +217,15 @@ pub(super) fn describe_pages(loss: &Loss) -> Option<String> {
     match loss.pages.as_slice() {
         [] => None,
         [page] => Some(format!("page {page} is damaged or missing")),
-        pages => {
-            Some(format!("pages {} are damaged or missing", join_limited(pages.iter().map(u64::to_string))))
-        }
+        pages => Some(format!(
+            "pages {} are damaged or missing",
+            join_limited(pages.iter().map(u64::to_string))
+        )),
     }
 }
 
-/// Lists the missing revisions. A gap that is open at its end is always listed, however many gaps precede it.
+/// Lists the missing revisions. A gap that is open at its end is always listed, however many gaps
+/// precede it.
 fn describe_gaps(gaps: &[RangeInclusive<i64>]) -> String {
     match gaps {
         [end] if *end.end() == i64::MAX => format!("{} and later", end.start()),
@@ -225,36 +243,45 @@ fn describe_gap(gap: &RangeInclusive<i64>) -> String {
     }
 }
 
-/// Lists all suspect values if the values were kept, and only the first few if the values were dropped.
+/// Lists all suspect values if the values were kept, and only the first few if the values were
+/// dropped.
 fn describe_suspects(loss: &Loss) -> Vec<String> {
-    let values =
-        loss.suspects.iter().map(|(key, revision)| format!("{} at revision {revision}", printable(key)));
+    let values = loss
+        .suspects
+        .iter()
+        .map(|(key, revision)| format!("{} at revision {revision}", printable(key)));
     if loss.keeps_suspects || loss.suspects.is_empty() {
-        return values.map(|value| format!("the value of {value} looks overwritten, and is kept")).collect();
+        return values
+            .map(|value| format!("the value of {value} looks overwritten, and is kept"))
+            .collect();
     }
 
     vec![format!(
-        "these values look overwritten, and are left out: {}. If they may be right, add --keep-suspect",
+        "these values look overwritten, and are left out: {}. If they may be right, add \
+         --keep-suspect",
         join_limited(values)
     )]
 }
 
 pub(super) fn describe(loss: &Loss) -> Vec<String> {
     let roots = loss.is_behind_older_root.then(|| {
-        "its older meta page leads to later writes: a page write was lost, or etcd's last commit was interrupted".to_owned()
+        "its older meta page leads to later writes: a page write was lost, or etcd's last commit \
+         was interrupted"
+            .to_owned()
     });
 
     let gaps = (!loss.gaps.is_empty()).then(|| {
         format!(
-            "writes and deletions can be missing at revision {}. A key that was written then may be missing or \
-             outdated, and one that was deleted then may be back",
+            "writes and deletions can be missing at revision {}. A key that was written then may \
+             be missing or outdated, and one that was deleted then may be back",
             describe_gaps(&loss.gaps)
         )
     });
 
     let leftovers = loss.may_have_leftovers().then(|| {
-        "the search can have found what a compaction had removed, so a key that was written at those revisions may be back \
-         even if it was deleted later. backup get --salvage marks each key that is in doubt"
+        "the search can have found what a compaction had removed, so a key that was written at \
+         those revisions may be back even if it was deleted later. backup get --salvage marks each \
+         key that is in doubt"
             .to_owned()
     });
 
@@ -269,11 +296,13 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
         .filter(|(bucket, _)| loss.lacks_end() || loss.buckets.contains(bucket))
         .map(|(_, name)| *name)
         .collect();
-    let parts =
-        (!parts.is_empty()).then(|| format!("these may be missing or outdated: {}", parts.join(", ")));
+    let parts = (!parts.is_empty())
+        .then(|| format!("these may be missing or outdated: {}", parts.join(", ")));
 
     let unlocated = loss.is_unlocated.then(|| {
-        "its checksum is wrong, and nothing shows where the damage is: any key or value may have wrong bytes".to_owned()
+        "its checksum is wrong, and nothing shows where the damage is: any key or value may have \
+         wrong bytes"
+            .to_owned()
     });
 
     let pages = describe_pages(loss).map(|pages| match loss.found {
@@ -294,8 +323,10 @@ pub(super) fn add_to_json(mut document: Value, loss: &Loss) -> Value {
         return document;
     }
 
-    let suspects =
-        loss.suspects.iter().map(|(key, revision)| json!({"key": printable(key), "revision": revision}));
+    let suspects = loss
+        .suspects
+        .iter()
+        .map(|(key, revision)| json!({"key": printable(key), "revision": revision}));
     let damage = json!({
         "pages": loss.pages,
         "revisions": loss.gaps.iter().map(gap_to_json).collect::<Value>(),
@@ -323,6 +354,9 @@ mod tests {
     #[test]
     fn lost_end_is_named_after_any_number_of_gaps() {
         let gaps: Vec<_> = (1..=20).map(|it| 2 * it..=2 * it).chain([463..=i64::MAX]).collect();
-        assert_eq!(describe_gaps(&gaps), "2, 4, 6, 8, 10, 12, 14, 16 and 12 more, and at 463 and later");
+        assert_eq!(
+            describe_gaps(&gaps),
+            "2, 4, 6, 8, 10, 12, 14, 16 and 12 more, and at 463 and later"
+        );
     }
 }

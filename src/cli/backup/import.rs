@@ -37,7 +37,8 @@ pub(super) struct Args {
 pub(super) async fn import(args: Args) -> Result<(), Failure> {
     if args.store.file().is_some() {
         return Err(usage(
-            "the second argument is a file or a data directory: give the snapshot file first, and then the store or the Etcd",
+            "the second argument is a file or a data directory: give the snapshot file first, and \
+             then the store or the Etcd",
         ));
     }
 
@@ -45,9 +46,10 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
     let file = open_file(&args.file, &scratch, SalvageArgs::default(), &args.wal)?;
     let store = args.store.open().await?;
 
-    let id =
-        backup::import::import(&file, &store, &|done, all| show_bytes("uploading the snapshot", done, all))
-            .await;
+    let id = backup::import::import(&file, &store, &|done, all| {
+        show_bytes("uploading the snapshot", done, all)
+    })
+    .await;
     end_progress();
 
     let id = id.map_err(|error| match error {
@@ -57,21 +59,26 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
 
     let (command, words) = match &args.store.store {
         StoreName::Of(name) => {
-            let namespace = args.store.cluster.namespace().map(|name| vec!["-n".to_owned(), name.to_owned()]);
+            let namespace =
+                args.store.cluster.namespace().map(|name| vec!["-n".to_owned(), name.to_owned()]);
             (
                 "restore",
-                [vec![name.clone()], namespace.unwrap_or_default(), args.store.cluster.flags()].concat(),
+                [vec![name.clone()], namespace.unwrap_or_default(), args.store.cluster.flags()]
+                    .concat(),
             )
         }
         StoreName::At(location) => (
             "backup restore",
-            [vec![location.to_string(), "DIRECTORY".to_owned()], args.store.access.flags()].concat(),
+            [vec![location.to_string(), "DIRECTORY".to_owned()], args.store.access.flags()]
+                .concat(),
         ),
     };
 
     let text = format!(
-        "{} has the snapshot of revision {}, as cluster {id}. To restore it:\n  etcd-warden {command} {} --cluster {id}\n\
-         Or create an Etcd with this store, and with the annotation\n  etcd-warden.dev/restore: latest of {id}\n",
+        "{} has the snapshot of revision {}, as cluster {id}. To restore it:\n  etcd-warden \
+         {command} {} --cluster {id}\n\
+         Or create an Etcd with this store, and with the annotation\n  etcd-warden.dev/restore: \
+         latest of {id}\n",
         store.location(),
         file.position.revision,
         words.iter().map(|word| in_shell(word)).collect::<Vec<_>>().join(" "),

@@ -49,7 +49,11 @@ async fn check_store(args: &Args, findings: &mut Findings) -> Result<(), Failure
         // The backup of the present cluster works.
         Refusal::Overshadowed { newest, .. } => {
             findings.text = format!("{}Warning: {refusal}.\n", findings.text);
-            plan(&catalog, Moment { cluster: Some(newest.selector()), ..LATEST }, /* of_druid */ false)
+            plan(
+                &catalog,
+                Moment { cluster: Some(newest.selector()), ..LATEST },
+                /* of_druid */ false,
+            )
         }
         other => Err(other),
     });
@@ -64,11 +68,16 @@ async fn check_store(args: &Args, findings: &mut Findings) -> Result<(), Failure
 
 fn describe_all(catalog: &Catalog) -> Findings {
     let histories = catalog.select(None);
-    let mut text = histories.iter().map(|history| describe_timeline(history)).collect::<Vec<_>>().concat();
+    let mut text =
+        histories.iter().map(|history| describe_timeline(history)).collect::<Vec<_>>().concat();
     let mut json = serde_json::Map::new();
-    json.insert("timelines".to_owned(), histories.iter().map(|history| timeline_to_json(history)).collect());
+    json.insert(
+        "timelines".to_owned(),
+        histories.iter().map(|history| timeline_to_json(history)).collect(),
+    );
 
-    // A snapshot without a description, as an interrupted upload leaves it, looks like a snapshot of etcd-druid.
+    // A snapshot without a description, as an interrupted upload leaves it, looks like a snapshot
+    // of etcd-druid.
     let is_newest =
         |foreign: druid::Snapshot| histories.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
@@ -89,7 +98,8 @@ fn describe_all(catalog: &Catalog) -> Findings {
 fn describe_druid(chain: &druid::Chain) -> String {
     let newest = chain.newest();
     format!(
-        "From {}.\nThe newest state is of {} UTC, revision {}: a full snapshot of {}, and {} deltas.\n",
+        "From {}.\nThe newest state is of {} UTC, revision {}: a full snapshot of {}, and {} \
+         deltas.\n",
         shown_origin(chain),
         shown(newest.taken),
         newest.revision,
@@ -142,13 +152,20 @@ fn describe_timeline(history: &History) -> String {
 fn timeline_to_json(history: &History) -> Value {
     let periods = history.periods().into_iter();
     let snapshots = history.timeline.fulls.iter().map(|full| {
-        json!({"taken": full.taken.to_string(), "revision": full.revision, "name": full.snapshot_name()})
+        json!({
+            "taken": full.taken.to_string(),
+            "revision": full.revision,
+            "name": full.snapshot_name()
+        })
     });
 
     json!({
         "cluster": history.id.cluster,
         "timeline": history.id.number,
-        "periods": periods.map(|period| json!({"from": period.from.to_string(), "until": period.until.to_string()})).collect::<Value>(),
+        "periods": periods.map(|period| json!({
+            "from": period.from.to_string(),
+            "until": period.until.to_string()
+        })).collect::<Value>(),
         "snapshots": snapshots.collect::<Value>(),
         "warnings": describe_losses(history),
         "walBytes": history.sizes.values().sum::<u64>(),
@@ -167,9 +184,15 @@ mod tests {
 
     #[test]
     fn periods_and_snapshots_are_listed() {
-        let (id, at) =
-            (ClusterId(0xcdf8), |second: i64| Timestamp::from_second(1_766_224_000 + second).unwrap());
-        let full = |index, second| Full { at_least: index, at_most: index, revision: 7, taken: at(second) };
+        let (id, at) = (ClusterId(0xcdf8), |second: i64| {
+            Timestamp::from_second(1_766_224_000 + second).unwrap()
+        });
+        let full = |index, second| Full {
+            at_least: index,
+            at_most: index,
+            revision: 7,
+            taken: at(second),
+        };
         let mut names: Vec<String> = [full(1, 0), full(90, 9000)]
             .iter()
             .flat_map(|full| [full.name(id), full.snapshot_name()])

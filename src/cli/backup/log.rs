@@ -40,10 +40,23 @@ pub(super) struct Args {
     #[arg(long, value_name = "TIME", value_parser = time, help_heading = REQUESTS)]
     around: Option<Timestamp>,
     /// How long before and after it
-    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration, help_heading = REQUESTS)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        default_value = "1m",
+        value_parser = duration,
+        help_heading = REQUESTS
+    )]
     within: Duration,
     /// Only requests that write or delete keys with this beginning, and leases that end
-    #[arg(long, visible_alias = "prefix", value_name = "KEY", default_value = "", hide_default_value = true, help_heading = REQUESTS)]
+    #[arg(
+        long,
+        visible_alias = "prefix",
+        value_name = "KEY",
+        default_value = "",
+        hide_default_value = true,
+        help_heading = REQUESTS
+    )]
     key: OsString,
 }
 
@@ -57,30 +70,45 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     let window = Period { from, until: around.saturating_add(within).unwrap_or(Timestamp::MAX) };
 
     let histories = catalog.select(args.cluster.id());
-    let which =
-        args.cluster.cluster.map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
+    let which = args
+        .cluster
+        .cluster
+        .map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
     let none = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
     let end = histories.last().and_then(|newest| newest.end()).ok_or_else(none)?;
 
     let mut sections = Vec::new();
     for history in &histories {
         let parts = parts_of(history, window);
-        let found = find_requests(&store, history, &parts, window, args.key.as_bytes(), warn_of_unreadable)
-            .await
-            .map_err(failed)?;
+        let found =
+            find_requests(&store, history, &parts, window, args.key.as_bytes(), warn_of_unreadable)
+                .await
+                .map_err(failed)?;
 
-        for (before, after) in
-            parts.iter().zip(parts.iter().skip(1)).filter(|(before, after)| after.first > before.last + 1)
+        for (before, after) in parts
+            .iter()
+            .zip(parts.iter().skip(1))
+            .filter(|(before, after)| after.first > before.last + 1)
         {
-            warn(&format!("entries {} to {} are missing in the store", before.last + 1, after.first - 1));
+            warn(&format!(
+                "entries {} to {} are missing in the store",
+                before.last + 1,
+                after.first - 1
+            ));
         }
 
-        if !found.is_empty() && !found.values().any(|applied| applied.request.concerns(args.key.as_bytes())) {
+        if !found.is_empty()
+            && !found.values().any(|applied| applied.request.concerns(args.key.as_bytes()))
+        {
             warn("no request of that time names such a key. These leases may have had any keys");
         }
 
         if !found.is_empty() {
-            let id = if histories.len() > 1 { history.id.to_string() } else { shown_timeline(history.id) };
+            let id = if histories.len() > 1 {
+                history.id.to_string()
+            } else {
+                shown_timeline(history.id)
+            };
             sections.push(describe_requests(&id, found));
         }
     }
@@ -132,8 +160,11 @@ fn describe_requests(id: &str, found: BTreeMap<u64, Applied>) -> String {
     for (index, Applied { period, request }) in found {
         let Period { from, until } = period;
         if until.duration_since(from).as_secs() > 2 && explained.replace(until) != Some(until) {
-            let _ =
-                writeln!(text, "(Those with the next time were applied between {} and then.)", shown(from));
+            let _ = writeln!(
+                text,
+                "(Those with the next time were applied between {} and then.)",
+                shown(from)
+            );
         }
         let _ = writeln!(text, "{index:<9}  {}  {}", shown(until), request.text);
     }

@@ -97,7 +97,8 @@ enum Command {
 
 /// Runs the subcommand.
 pub(super) fn run(args: Args) -> Result<(), Failure> {
-    // A store in a directory receives every Secret of the cluster, so only the owner may read new files.
+    // A store in a directory receives every Secret of the cluster, so only the owner may read new
+    // files.
     rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
     match args.command {
         Command::Run(args) => run::run(*args),
@@ -109,9 +110,10 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         Command::Log(args) => run_until_done(log::log(args)),
         Command::Get(args) => run_until_done(until_signal(keys::get::get(args))),
         Command::Diff(args) => run_until_done(until_signal(keys::diff::diff(*args))),
-        Command::Undo(args) => {
-            run_until_done(until_signal_with("run the same command again to go on", keys::undo::undo(*args)))
-        }
+        Command::Undo(args) => run_until_done(until_signal_with(
+            "run the same command again to go on",
+            keys::undo::undo(*args),
+        )),
         Command::Restore(args) => run_until_done(until_signal(recover::restore(args))),
         Command::Export(args) => run_until_done(until_signal(recover::export(args))),
         Command::Verify(args) => run_until_done(until_signal(verify::verify(args))),
@@ -123,7 +125,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 struct StoreArgs {
     #[arg(
         value_name = "STORE",
-        help = "Name of an Etcd, or where the backups are: s3://bucket/path, azure://container/path, gs://bucket/path or a path with a slash"
+        help = "Name of an Etcd, or where the backups are: s3://bucket/path, \
+                azure://container/path, gs://bucket/path or a path with a slash"
     )]
     store: StoreName,
     #[command(flatten)]
@@ -158,13 +161,15 @@ impl FromStr for StoreName {
 /// The flags for access to a store.
 #[derive(Debug, clap::Args)]
 pub(super) struct StoreAccess {
-    /// Directory with the files of a Secret for etcd-druid [default: the usual variables, such as `AWS_ACCESS_KEY_ID`]
+    /// Directory with the files of a Secret for etcd-druid [default: the usual variables, such as
+    /// `AWS_ACCESS_KEY_ID`]
     #[arg(long, value_name = "DIRECTORY", help_heading = STORE)]
     credentials: Option<PathBuf>,
     /// URL of the server, if it isn't the provider's own
     #[arg(long, value_name = "URL", help_heading = STORE)]
     endpoint_url: Option<String>,
-    /// File with the key that encrypts the backup, and older ones below [default: encryptionKey of the credentials]
+    /// File with the key that encrypts the backup, and older ones below [default: encryptionKey of
+    /// the credentials]
     #[arg(long, value_name = "FILE", help_heading = STORE)]
     encryption_key: Option<PathBuf>,
 }
@@ -191,7 +196,8 @@ impl StoreArgs {
         }
     }
 
-    /// Returns the snapshots and databases in the directory that the argument names, unless the directory is a store.
+    /// Returns the snapshots and databases in the directory that the argument names, unless the
+    /// directory is a store.
     fn files(&self) -> Vec<PathBuf> {
         match &self.store {
             StoreName::At(Location { provider: Provider::Directory, container, .. }) => {
@@ -205,8 +211,8 @@ impl StoreArgs {
     async fn open_existing(&self) -> Result<Store, Failure> {
         match self.files().as_slice() {
             files @ [_, ..] if self.file().is_none() => Err(Failure::Failed(format!(
-                "that directory is no store, but has {}: backup get and undo read such a file, and backup import puts it \
-                 into a store",
+                "that directory is no store, but has {}: backup get and undo read such a file, and \
+                 backup import puts it into a store",
                 source::list_files(files)
             ))),
             _ => self.open().await,
@@ -215,7 +221,8 @@ impl StoreArgs {
 
     /// Reads the Etcd that the argument names. A failure mentions a file of that name.
     async fn find_etcd(&self, name: &str) -> Result<(Named, Etcd), Failure> {
-        let named = self.cluster.connect(name).await.map_err(|failure| add_path_hint(failure, name))?;
+        let named =
+            self.cluster.connect(name).await.map_err(|failure| add_path_hint(failure, name))?;
         let etcd = named.etcd().await.map_err(|error| add_path_hint(error.into(), name))?;
         Ok((named, etcd))
     }
@@ -225,7 +232,8 @@ impl StoreArgs {
             && !self.may_be_etcd()
         {
             return Err(Failure::Usage(format!(
-                "{} is a file, and this command needs a store: backup import puts a snapshot into one",
+                "{} is a file, and this command needs a store: backup import puts a snapshot into \
+                 one",
                 file.display()
             )));
         }
@@ -237,8 +245,10 @@ impl StoreArgs {
         let (named, etcd) = self.find_etcd(name).await?;
 
         named.store(&etcd).await?.ok_or_else(|| {
-            let message =
-                format!("{name} is backed up to a directory of its nodes, which this machine can't see: run the command on a node, with that directory as the store");
+            let message = format!(
+                "{name} is backed up to a directory of its nodes, which this machine can't see: \
+                 run the command on a node, with that directory as the store"
+            );
             Failure::Failed(message)
         })
     }
@@ -263,7 +273,11 @@ impl StoreAccess {
             ("--endpoint-url", self.endpoint_url.clone()),
             ("--encryption-key", text(&self.encryption_key)),
         ];
-        flags.into_iter().filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten().collect()
+        flags
+            .into_iter()
+            .filter_map(|(flag, value)| Some([flag.to_owned(), value?]))
+            .flatten()
+            .collect()
     }
 
     pub(super) fn open(&self, location: &Location) -> Result<Store, StoreError> {
@@ -276,7 +290,8 @@ impl StoreAccess {
                 StoreError::Credentials(format!("{}: {error}", path.display()))
             };
             let keys = std::fs::read_to_string(path).map_err(|error| failed(&error))?;
-            credentials.encryption_keys = Some(keys.parse().map_err(|error: NoKey| failed(&error))?);
+            credentials.encryption_keys =
+                Some(keys.parse().map_err(|error: NoKey| failed(&error))?);
         }
 
         Store::open(location, &credentials)
@@ -285,12 +300,13 @@ impl StoreAccess {
 
 fn time(text: &str) -> Result<Timestamp, &'static str> {
     crate::util::time::parse_any(text, Timestamp::now()).ok_or(
-        "write a time of day (14:05 or 14:05:30), a date and time (2026-11-29T16:00), or how long ago (90s, 2h, 7d); \
-         times are UTC unless they have an offset, such as +01:00",
+        "write a time of day (14:05 or 14:05:30), a date and time (2026-11-29T16:00), or how long \
+         ago (90s, 2h, 7d); times are UTC unless they have an offset, such as +01:00",
     )
 }
 
-/// Formats the id of a timeline. Omits the number of the first timeline, since most clusters have no other.
+/// Formats the id of a timeline. Omits the number of the first timeline, since most clusters have
+/// no other.
 fn shown_timeline(id: TimelineId) -> String {
     if id.number == 1 { id.cluster.to_string() } else { id.to_string() }
 }

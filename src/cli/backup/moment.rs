@@ -16,7 +16,13 @@ pub(super) struct ClusterArgs {
     #[arg(long, value_name = "ID", help_heading = STORE)]
     pub(super) cluster: Option<ClusterId>,
     /// Timeline of that cluster, if it was rewound. `backup list` shows them
-    #[arg(long, value_name = "NUMBER", help_heading = STORE, requires = "cluster", value_parser = clap::value_parser!(u64).range(1..=TIMELINES_MAX))]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        help_heading = STORE,
+        requires = "cluster",
+        value_parser = clap::value_parser!(u64).range(1..=TIMELINES_MAX)
+    )]
     timeline: Option<u64>,
 }
 
@@ -31,14 +37,20 @@ impl ClusterArgs {
 /// The flags that choose a moment.
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct MomentArgs {
-    /// A time such as 14:05 (UTC), 2h (ago) or 2026-11-29T16:00:00Z; or before:INDEX, or revision:NUMBER [default: latest]
+    /// A time such as 14:05 (UTC), 2h (ago) or 2026-11-29T16:00:00Z; or before:INDEX, or
+    /// revision:NUMBER [default: latest]
     #[arg(long, value_name = "MOMENT", value_parser = moment, help_heading = MOMENT)]
     at: Option<Moment>,
     /// Before the request with this INDEX, which `backup log` shows
     #[arg(long, value_name = "INDEX", help_heading = MOMENT, conflicts_with = "at")]
     before: Option<u64>,
     /// At this revision, such as the resourceVersion of an object in Kubernetes
-    #[arg(long, value_name = "REVISION", help_heading = MOMENT, conflicts_with_all = ["at", "before"])]
+    #[arg(
+        long,
+        value_name = "REVISION",
+        help_heading = MOMENT,
+        conflicts_with_all = ["at", "before"]
+    )]
     revision: Option<i64>,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -51,7 +63,8 @@ impl MomentArgs {
     }
 
     fn target(&self) -> Option<Target> {
-        let by_number = self.before.map(Target::Before).or_else(|| self.revision.map(Target::Revision));
+        let by_number =
+            self.before.map(Target::Before).or_else(|| self.revision.map(Target::Revision));
         self.at.map(|moment| moment.target).or(by_number)
     }
 }
@@ -59,7 +72,8 @@ impl MomentArgs {
 /// The flags that choose two moments.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("at", |flag| flag.long("from").visible_alias("at").value_parser(earlier).help(
-    "The earlier moment: a time such as 14:05 (UTC) or 2h (ago), before:INDEX, or revision:NUMBER. A file needs none"
+    "The earlier moment: a time such as 14:05 (UTC) or 2h (ago), before:INDEX, or revision:NUMBER. \
+     A file needs none"
 )))]
 pub(super) struct IntervalArgs {
     #[command(flatten)]
@@ -88,7 +102,10 @@ impl IntervalArgs {
     }
 }
 
-fn merge_cluster_ids(moment: Option<Moment>, other: Option<ClusterId>) -> Result<Option<ClusterId>, Failure> {
+fn merge_cluster_ids(
+    moment: Option<Moment>,
+    other: Option<ClusterId>,
+) -> Result<Option<ClusterId>, Failure> {
     match (moment.and_then(|moment| moment.cluster), other) {
         (Some(one), Some(other)) if one != other => {
             Err(usage("the flags name two clusters or timelines: name one, and only once"))
@@ -98,9 +115,13 @@ fn merge_cluster_ids(moment: Option<Moment>, other: Option<ClusterId>) -> Result
 }
 
 fn moment(text: &str) -> Result<Moment, String> {
-    Moment::parse_with(text, |text| crate::util::time::parse_any(text, Timestamp::now())).ok_or_else(|| {
-        format!("{}. Or write before:INDEX, revision:NUMBER or latest", time(text).err().unwrap_or_default())
-    })
+    Moment::parse_with(text, |text| crate::util::time::parse_any(text, Timestamp::now()))
+        .ok_or_else(|| {
+            format!(
+                "{}. Or write before:INDEX, revision:NUMBER or latest",
+                time(text).err().unwrap_or_default()
+            )
+        })
 }
 
 fn earlier(text: &str) -> Result<Moment, String> {
@@ -140,7 +161,10 @@ mod tests {
             let whole = format!("{text} of 1f");
             assert_eq!(whole.parse(), Ok(meant));
             assert_eq!(parse::<MomentArgs>(&["--at", &whole]).moment().unwrap(), meant);
-            assert_eq!(parse::<MomentArgs>(&["--at", text, "--cluster=1f"]).moment().unwrap(), meant);
+            assert_eq!(
+                parse::<MomentArgs>(&["--at", text, "--cluster=1f"]).moment().unwrap(),
+                meant
+            );
 
             for flag in ["--from", "--at"] {
                 let both: IntervalArgs = parse(&[flag, text, "--to", &whole]);
@@ -157,6 +181,10 @@ mod tests {
         assert!(moment("revision:-1").is_err());
         assert!(moment("81").unwrap_err().contains("before:INDEX"));
         assert!(parse::<MomentArgs>(&["--at=latest of 1f", "--cluster=2f"]).moment().is_err());
-        assert!(parse::<IntervalArgs>(&["--from=before:1 of 1f", "--to=latest of 2f"]).cluster().is_err());
+        assert!(
+            parse::<IntervalArgs>(&["--from=before:1 of 1f", "--to=latest of 2f"])
+                .cluster()
+                .is_err()
+        );
     }
 }

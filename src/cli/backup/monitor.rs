@@ -1,4 +1,5 @@
-//! The output of `backup list` and `backup verify` for monitoring: an exit status by age, JSON, and metrics.
+//! The output of `backup list` and `backup verify` for monitoring: an exit status by age, JSON, and
+//! metrics.
 
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
@@ -20,7 +21,8 @@ const MONITORING: &str = "Monitoring";
 /// The flags for monitoring.
 #[derive(Debug, clap::Args)]
 pub(super) struct MonitorArgs {
-    /// Fails if the newest state that can be recovered is older. An idle cluster's is up to five minutes old
+    /// Fails if the newest state that can be recovered is older. An idle cluster's is up to five
+    /// minutes old
     #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = MONITORING)]
     max_age: Option<Duration>,
     /// Output format
@@ -58,7 +60,8 @@ impl MonitorArgs {
         }
 
         Err(Failure::Failed(format!(
-            "the newest backup is of {} UTC, {} s ago, which exceeds --max-age: check that backup run is running",
+            "the newest backup is of {} UTC, {} s ago, which exceeds --max-age: check that backup \
+             run is running",
             shown(newest),
             age.as_secs()
         )))
@@ -76,9 +79,19 @@ impl MonitorArgs {
             Output::Text => text,
             Output::Json | Output::Yaml => {
                 json.insert("ok".to_owned(), result.is_ok().into());
-                json.insert("error".to_owned(), result.as_ref().err().map(ToString::to_string).into());
-                json.insert("newest".to_owned(), newest.map(|newest| format!("{newest:.0}")).into());
-                if self.output == Output::Yaml { printable_yaml(&json)? } else { pretty_json(&json)? }
+                json.insert(
+                    "error".to_owned(),
+                    result.as_ref().err().map(ToString::to_string).into(),
+                );
+                json.insert(
+                    "newest".to_owned(),
+                    newest.map(|newest| format!("{newest:.0}")).into(),
+                );
+                if self.output == Output::Yaml {
+                    printable_yaml(&json)?
+                } else {
+                    pretty_json(&json)?
+                }
             }
             Output::Prometheus => encode_metrics(command, newest, result.is_ok())?,
         };
@@ -88,7 +101,11 @@ impl MonitorArgs {
     }
 }
 
-fn encode_metrics(command: &str, newest: Option<Timestamp>, is_ok: bool) -> Result<String, Failure> {
+fn encode_metrics(
+    command: &str,
+    newest: Option<Timestamp>,
+    is_ok: bool,
+) -> Result<String, Failure> {
     let mut registry = Registry::with_prefix(format!("etcd_warden_backup_{command}"));
     for (name, help, value) in [
         ("success", "Whether the command has succeeded", i64::from(is_ok)),

@@ -28,7 +28,8 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let store = args.store.open().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
 
-    let which = args.cluster.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
+    let which =
+        args.cluster.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
     let no_backup = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
     let history = catalog.select(args.cluster.id()).pop().ok_or_else(no_backup)?;
 
@@ -46,15 +47,17 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
         return Err(Failure::Failed(describe_no_answer(history)));
     };
 
-    let text = format!("Took a full snapshot of {} UTC, revision {}.\n", shown(new.taken), new.revision);
+    let text =
+        format!("Took a full snapshot of {} UTC, revision {}.\n", shown(new.taken), new.revision);
     print_as_is(text.as_bytes())
 }
 
 fn describe_no_answer(history: &History) -> String {
-    let newest = history.end().map(|newest| format!(" Its newest backup was of {} UTC.", shown(newest)));
+    let newest =
+        history.end().map(|newest| format!(" Its newest backup was of {} UTC.", shown(newest)));
     format!(
-        "no full snapshot was taken in {} minutes: does a program still back cluster {} up?{} The condition BackupReady of its \
-         Etcd says what is wrong",
+        "no full snapshot was taken in {} minutes: does a program still back cluster {} up?{} The \
+         condition BackupReady of its Etcd says what is wrong",
         NO_ANSWER.as_secs() / 60,
         history.id.cluster,
         newest.unwrap_or_default()

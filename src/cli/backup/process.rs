@@ -9,7 +9,8 @@ use crate::cli::{Failure, run_until_done};
 use crate::telemetry;
 use crate::util::signals::Signals;
 
-/// Runs the commands that must not depend on their flags being valid. Returns `None` for all others.
+/// Runs the commands that must not depend on their flags being valid. Returns `None` for all
+/// others.
 pub(in crate::cli) fn intercept(arguments: &[OsString]) -> Option<Result<(), Failure>> {
     let [_, backup, command, rest @ ..] = arguments else { return None };
     if backup != "backup" {
@@ -31,11 +32,16 @@ pub(in crate::cli) fn intercept(arguments: &[OsString]) -> Option<Result<(), Fai
         return None;
     }
 
-    Some(run_until_done(async { supervise(arguments.get(1..).unwrap_or_default()).await.map_err(failed) }))
+    Some(run_until_done(async {
+        supervise(arguments.get(1..).unwrap_or_default()).await.map_err(failed)
+    }))
 }
 
-/// Runs a recovery. A signal drops the future, which kills the child processes and deletes the scratch files.
-pub(super) async fn until_signal(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+/// Runs a recovery. A signal drops the future, which kills the child processes and deletes the
+/// scratch files.
+pub(super) async fn until_signal(
+    work: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
     until_signal_with("nothing was created", work).await
 }
 

@@ -8,8 +8,8 @@ use std::{fs, io};
 use jiff::Timestamp;
 
 use super::{
-    ETCD, MOMENT, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress, shown, shown_origin,
-    shown_timeline, warn,
+    ETCD, MOMENT, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress, shown,
+    shown_origin, shown_timeline, warn,
 };
 use crate::backup::cursor::parts_until;
 use crate::backup::history::History;
@@ -46,7 +46,8 @@ pub(super) struct SourceArgs {
 /// Where etcd's programs are.
 #[derive(Debug, clap::Args)]
 pub(super) struct ToolsArgs {
-    /// Directory with etcd and etcdutl, of the release that wrote the backup or a later one [default: PATH]
+    /// Directory with etcd and etcdutl, of the release that wrote the backup or a later one
+    /// [default: PATH]
     #[arg(long, value_name = "DIRECTORY", help_heading = ETCD)]
     pub(super) etcd_dir: Option<PathBuf>,
 }
@@ -83,9 +84,16 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "NAME", help_heading = ETCD, default_value = "default")]
     name: String,
     /// Peer URL of the member
-    #[arg(long, value_name = "URL", help_heading = ETCD, default_value = LOCAL_PEER_URL, value_parser = parse_peer_urls)]
+    #[arg(
+        long,
+        value_name = "URL",
+        help_heading = ETCD,
+        default_value = LOCAL_PEER_URL,
+        value_parser = parse_peer_urls
+    )]
     initial_advertise_peer_urls: String,
-    /// Keeps the revisions as they were. Clients that watched the old cluster, such as those of Kubernetes, then miss changes
+    /// Keeps the revisions as they were. Clients that watched the old cluster, such as those of
+    /// Kubernetes, then miss changes
     #[arg(long, help_heading = ETCD)]
     keep_revisions: bool,
 }
@@ -117,13 +125,15 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     if exists && !is_empty(directory) {
         let name = directory.display();
         return Err(Failure::Usage(format!(
-            "{name} exists: give the store first, and then a new or an empty directory; nothing is overwritten"
+            "{name} exists: give the store first, and then a new or an empty directory; nothing is \
+             overwritten"
         )));
     }
 
     // On the target's file system, so that the result appears by one rename.
     let place = if exists { directory } else { parent(directory) };
-    let Some(RecoveredMoment { outcome, description, tools, scratch }) = args.source.recover(place).await?
+    let Some(RecoveredMoment { outcome, description, tools, scratch }) =
+        args.source.recover(place).await?
     else {
         return Ok(());
     };
@@ -144,11 +154,13 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     } else {
         fs::rename(made, directory)
     };
-    moved.and_then(|()| fs::File::open(place)?.sync_all()).map_err(|error| unwritten(directory, &error))?;
+    moved
+        .and_then(|()| fs::File::open(place)?.sync_all())
+        .map_err(|error| unwritten(directory, &error))?;
 
     let mut text = format!(
-        "{}The data directory {} is ready, and starts at revision {revision}. Start etcd with it:\n  etcd --name {} \
-         --data-dir {} --initial-advertise-peer-urls {} …\n",
+        "{}The data directory {} is ready, and starts at revision {revision}. Start etcd with \
+         it:\n  etcd --name {} --data-dir {} --initial-advertise-peer-urls {} …\n",
         description,
         directory.display(),
         member.name,
@@ -157,7 +169,10 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     );
 
     if member.peer_urls == LOCAL_PEER_URL {
-        text.push_str("No other member can join it at that URL. If one is to, restore with --initial-advertise-peer-urls.\n");
+        text.push_str(
+            "No other member can join it at that URL. If one is to, restore with \
+             --initial-advertise-peer-urls.\n",
+        );
     }
     print_as_is(text.as_bytes())
 }
@@ -182,8 +197,8 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
 
 pub(super) fn describe_bump(file: &Path, bump: u64) -> String {
     format!(
-        "The snapshot is {}. If it replaces the cluster, give etcdutl snapshot restore these flags on every member:\n  \
-         --bump-revision={bump} --mark-compacted\n",
+        "The snapshot is {}. If it replaces the cluster, give etcdutl snapshot restore these flags \
+         on every member:\n  --bump-revision={bump} --mark-compacted\n",
         file.display()
     )
 }
@@ -192,7 +207,10 @@ pub(super) fn must_be_new(file: &Path) -> Result<(), Failure> {
     if fs::symlink_metadata(file).is_err() {
         return Ok(());
     }
-    Err(Failure::Usage(format!("{} exists: give a new file, nothing is overwritten", file.display())))
+    Err(Failure::Usage(format!(
+        "{} exists: give a new file, nothing is overwritten",
+        file.display()
+    )))
 }
 
 pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
@@ -202,7 +220,8 @@ pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
 /// Whether a directory has nothing but what a new file system and a killed recovery leave.
 fn is_empty(directory: &Path) -> bool {
     let is_leftover = |entry: fs::DirEntry| entry.file_name() == "lost+found" || is_scratch(&entry);
-    fs::read_dir(directory).is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_leftover)))
+    fs::read_dir(directory)
+        .is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_leftover)))
 }
 
 /// Names a timeline, with a remark if the store has a newer timeline.
@@ -230,7 +249,11 @@ fn describe_outcome(prepared: &Prepared, Outcome { recovered, time, .. }: &Outco
     let time = describe_time(*time);
     let origin = match &prepared.source {
         Source::Wal { history, .. } => {
-            format!("  cluster  {}\n  index    {}\n", describe_timeline(prepared, history), recovered.index)
+            format!(
+                "  cluster  {}\n  index    {}\n",
+                describe_timeline(prepared, history),
+                recovered.index
+            )
         }
         Source::Druid { chain, .. } => format!("  from     {}\n", shown_origin(chain)),
     };
@@ -245,7 +268,12 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
         Source::Wal { history, fulls, last } => {
             let _ = writeln!(text, "  cluster   {}", describe_timeline(prepared, history));
             let Some(full) = fulls.first() else { return text };
-            let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.snapshot_name(), shown(full.taken));
+            let _ = writeln!(
+                text,
+                "  snapshot  {}, taken {} UTC",
+                full.snapshot_name(),
+                shown(full.taken)
+            );
             let parts = parts_until(history, full, *last);
             let bytes = size(parts.iter().filter_map(|part| history.sizes.get(part)).sum());
             let bound = if last.is_some() { "" } else { "at most " };

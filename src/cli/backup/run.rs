@@ -44,7 +44,8 @@ when it fails.")]
 pub(super) struct Args {
     #[arg(
         value_name = "STORE",
-        help = "Where to back up to: s3://bucket/path, azure://container/path, gs://bucket/path or a directory"
+        help = "Where to back up to: s3://bucket/path, azure://container/path, gs://bucket/path or \
+                a directory"
     )]
     location: String,
     #[command(flatten)]
@@ -79,23 +80,61 @@ pub(super) struct Args {
     /// File with that user's password
     #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "user")]
     password_file: Option<PathBuf>,
-    /// Time between two uploads: the longest possible loss if all members are lost at once. 0s: only full snapshots
-    #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "20s", value_parser = duration)]
+    /// Time between two uploads: the longest possible loss if all members are lost at once. 0s:
+    /// only full snapshots
+    #[arg(
+        long,
+        value_name = "DURATION",
+        help_heading = KEPT,
+        default_value = "20s",
+        value_parser = duration
+    )]
     period: Duration,
     /// Time between two full snapshots
-    #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "24h", value_parser = duration)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        help_heading = KEPT,
+        default_value = "24h",
+        value_parser = duration
+    )]
     full_every: Duration,
     /// Takes full snapshots at these times (UTC) instead: minute, hour, day, month, day of week
-    #[arg(long, value_name = "CRON", help_heading = KEPT, value_parser = parse_schedule, conflicts_with = "full_every")]
+    #[arg(
+        long,
+        value_name = "CRON",
+        help_heading = KEPT,
+        value_parser = parse_schedule,
+        conflicts_with = "full_every"
+    )]
     full_schedule: Option<Schedule>,
-    /// Time between two hashes of all keys, which `backup verify` compares. 0s: only at full snapshots
-    #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "1h", value_parser = duration)]
+    /// Time between two hashes of all keys, which `backup verify` compares. 0s: only at full
+    /// snapshots
+    #[arg(
+        long,
+        value_name = "DURATION",
+        help_heading = KEPT,
+        default_value = "1h",
+        value_parser = duration
+    )]
     hash_every: Duration,
     /// Number of full snapshots to keep, or exponential: one of each hour, day and week
-    #[arg(long, value_name = "NUMBER", help_heading = KEPT, default_value = "7", value_parser = parse_fulls)]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        help_heading = KEPT,
+        default_value = "7",
+        value_parser = parse_fulls
+    )]
     keep: Fulls,
     /// For how long every second stays recoverable
-    #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = DEFAULT_WAL_RETENTION, value_parser = duration)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        help_heading = KEPT,
+        default_value = DEFAULT_WAL_RETENTION,
+        value_parser = duration
+    )]
     keep_log: Duration,
     /// Never deletes anything
     #[arg(long, help_heading = KEPT)]
@@ -110,7 +149,12 @@ pub(super) struct Args {
 #[derive(Debug, clap::Args)]
 struct PodArgs {
     /// Reports to the controller, in an annotation of this pod
-    #[arg(long, hide = true, help_heading = POD, requires_all = ["pod_name", "pod_namespace", "pod_uid"])]
+    #[arg(
+        long,
+        hide = true,
+        help_heading = POD,
+        requires_all = ["pod_name", "pod_namespace", "pod_uid"]
+    )]
     report: bool,
     /// File in which the controller requests snapshots
     #[arg(long, hide = true, help_heading = POD, value_name = "FILE")]
@@ -127,13 +171,17 @@ struct PodArgs {
 }
 
 fn parse_schedule(text: &str) -> Result<Schedule, &'static str> {
-    Schedule::read(text).ok_or("write five fields of cron, such as \"0 2 * * *\" for every night at two")
+    Schedule::read(text)
+        .ok_or("write five fields of cron, such as \"0 2 * * *\" for every night at two")
 }
 
 fn parse_fulls(text: &str) -> Result<Fulls, String> {
     match text {
         "exponential" => Ok(Fulls::Exponential),
-        number => number.parse().map(Fulls::Newest).map_err(|_| "write a number, or exponential".to_owned()),
+        number => number
+            .parse()
+            .map(Fulls::Newest)
+            .map_err(|_| "write a number, or exponential".to_owned()),
     }
 }
 
@@ -150,7 +198,8 @@ async fn back_up(args: Args) -> Result<(), Failure> {
 
     let pod = args.pod.own();
     if pod.is_none() {
-        // Outside a pod, wrong flags fail the command at once. In a pod, the fault is only reported, since a container that exits would take the member out of service.
+        // Outside a pod, wrong flags fail the command at once. In a pod, the fault is only
+        // reported, since a container that exits would take the member out of service.
         args.location().map_err(usage)?;
         args.check_member(&connect().map_err(failed)?).await?;
     }
@@ -159,7 +208,9 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     let fault_is_notice = session.notice_flag();
     let reports = async {
         match pod {
-            Some(pod) => report::report_changes(pod, state.subscribe(), |_| fault_is_notice.get()).await,
+            Some(pod) => {
+                report::report_changes(pod, state.subscribe(), |_| fault_is_notice.get()).await
+            }
             None => std::future::pending().await,
         }
     };
@@ -230,12 +281,14 @@ impl Args {
         Ok(Some(User::with_password(name, without_line_end(&text))))
     }
 
-    /// Fails if the flags don't fit the member. A member that doesn't answer may still be starting, and only causes a warning.
+    /// Fails if the flags don't fit the member. A member that doesn't answer may still be starting,
+    /// and only causes a warning.
     async fn check_member(&self, backup: &Backup) -> Result<(), Failure> {
         let has_tls = self.endpoint.starts_with("https:");
         if has_tls && self.cacert.is_none() && !self.insecure_skip_tls_verify {
             return Err(usage(
-                "for a member with TLS, give --cacert, and --cert and --key if it demands a client certificate",
+                "for a member with TLS, give --cacert, and --cert and --key if it demands a client \
+                 certificate",
             ));
         }
 
@@ -251,7 +304,8 @@ impl Args {
 
         if backup.period.is_some() && wal::read_in(&backup.wal).map_err(failed)?.is_none() {
             return Err(Failure::Usage(format!(
-                "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has one",
+                "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has \
+                 one",
                 backup.wal.display()
             )));
         }
@@ -259,7 +313,8 @@ impl Args {
         Ok(())
     }
 
-    /// Parses the store's URL. If clap parsed the URL, an invalid value would make a pod's container exit.
+    /// Parses the store's URL. If clap parsed the URL, an invalid value would make a pod's
+    /// container exit.
     fn location(&self) -> Result<Location, StoreError> {
         let location = &self.location;
         location

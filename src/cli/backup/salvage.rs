@@ -8,14 +8,16 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::damage::{
-    DAMAGED, USE_ANOTHER, WalArgs, announce, announce_doubts, conclude_with, describe, describe_lost,
-    describe_pages, name, suspects,
+    DAMAGED, USE_ANOTHER, WalArgs, announce, announce_doubts, conclude_with, describe,
+    describe_lost, describe_pages, name, suspects,
 };
 use super::recover::{ToolsArgs, describe_bump, must_be_new, unwritten};
 use super::source::find_file;
 use super::{end_progress, failed, show_progress, warn};
 use crate::backup::replay::{ReplayError, append_checksum};
-use crate::backup::rescue::{Base, Rescue, Rescued, doubts_without_database, find_bases, needed_minor};
+use crate::backup::rescue::{
+    Base, Rescue, Rescued, doubts_without_database, find_bases, needed_minor,
+};
 use crate::backup::restore::next_revision;
 use crate::backup::scratch::{Scratch, parent};
 use crate::backup::tools::Tools;
@@ -74,7 +76,8 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
         opened => opened.map(Arc::new).map_err(|error| escaped(&error.to_string())),
     };
 
-    let bases = find_bases(given.clone().ok(), &witnesses, &scratch.path, suspects).map_err(failed)?;
+    let bases =
+        find_bases(given.clone().ok(), &witnesses, &scratch.path, suspects).map_err(failed)?;
     let tools = if bases.iter().any(|base| base.wal().is_some()) {
         Some(args.find_tools(&bases).await?)
     } else {
@@ -95,8 +98,10 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     let Some(rescued) = rescued.map_err(failed)? else {
         announce_doubts(&doubts_without_database(&bases));
         let why = given.map_or_else(|why| why, |file| describe_lost(&file));
-        let advice = without_etcd
-            .map_or_else(|| USE_ANOTHER.to_owned(), |why| format!("The WAL can be replayed, but {why}"));
+        let advice = without_etcd.map_or_else(
+            || USE_ANOTHER.to_owned(),
+            |why| format!("The WAL can be replayed, but {why}"),
+        );
         return Err(Failure::Failed(format!("{why}. {advice}")));
     };
 
@@ -106,7 +111,8 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
         (Ok(_), Some(given)) if !std::ptr::eq(given, rescued.base) => warn_of_unused(given),
         (Ok(file), _) if witnesses.wal.is_none() && !file.has_checksum && file.cut.is_none() => {
             warn(&format!(
-                "{} has no checksum, so wrong bytes in it don't show. If its member's WAL is left, add --wal-dir",
+                "{} has no checksum, so wrong bytes in it don't show. If its member's WAL is left, \
+                 add --wal-dir",
                 name(&file)
             ));
         }
@@ -114,21 +120,26 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     }
 
     warn_of_losses(&rescued, &bases);
-    let concluded = conclude_with(&escaped(&source.to_string_lossy()), &rescued.loss, &rescued.doubts);
+    let concluded =
+        conclude_with(&escaped(&source.to_string_lossy()), &rescued.loss, &rescued.doubts);
     if let (Some(why), Err(_)) = (without_etcd, &concluded) {
         warn(&format!("the WAL wasn't replayed, because {why}"));
     }
 
-    print_as_is((describe_result(&rescued, &source) + &describe_bump(&args.file, bump)).as_bytes())?;
+    print_as_is(
+        (describe_result(&rescued, &source) + &describe_bump(&args.file, bump)).as_bytes(),
+    )?;
     concluded
 }
 
 impl Args {
-    /// Finds etcd and etcdutl. Fails only if `--etcd-dir` names unusable programs. Otherwise, the inner error says why the WAL isn't replayed.
+    /// Finds etcd and etcdutl. Fails only if `--etcd-dir` names unusable programs. Otherwise, the
+    /// inner error says why the WAL isn't replayed.
     async fn find_tools(&self, bases: &[Base]) -> Result<Result<Tools, Failure>, Failure> {
         let found = self.tools.find().await.and_then(|tools| match needed_minor(bases) {
             Some(needed) if tools.release.minor < needed => Err(Failure::Failed(format!(
-                "etcd {} is older than the member's: give the directory of etcd {needed} or later with --etcd-dir",
+                "etcd {} is older than the member's: give the directory of etcd {needed} or later \
+                 with --etcd-dir",
                 tools.release
             ))),
             _ => Ok(tools),
@@ -141,11 +152,13 @@ impl Args {
 async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, Failure> {
     let last_change = database::last_change(&rescued.database).map_err(failed)?;
     let path = rescued.database.clone();
-    let appended = tokio::task::spawn_blocking(move || append_checksum(&path)).await.map_err(failed)?;
+    let appended =
+        tokio::task::spawn_blocking(move || append_checksum(&path)).await.map_err(failed)?;
     appended.map_err(|error| unwritten(file, &error))?;
     must_be_new(file)?;
 
-    let moved = fs::rename(&rescued.database, file).and_then(|()| File::open(parent(file))?.sync_all());
+    let moved =
+        fs::rename(&rescued.database, file).and_then(|()| File::open(parent(file))?.sync_all());
     moved.map_err(|error| unwritten(file, &error))?;
 
     // The lost revisions can be later than all that were read.
@@ -176,7 +189,8 @@ fn describe_result(rescued: &Rescued<'_>, source: &Path) -> String {
     if rescued.uncommitted > 0 {
         let _ = writeln!(
             text,
-            "That includes {} at the end that this member didn't know to be committed, but that clients may have seen succeed.",
+            "That includes {} at the end that this member didn't know to be committed, but that \
+             clients may have seen succeed.",
             counted(rescued.uncommitted, "request")
         );
     }
@@ -189,7 +203,11 @@ fn describe_result(rescued: &Rescued<'_>, source: &Path) -> String {
 
 fn warn_of_failed_replay(base: &Base, error: &ReplayError) {
     end_progress();
-    warn(&format!("the replay on {} has failed: {}", describe_base(base), escaped(&error.to_string())));
+    warn(&format!(
+        "the replay on {} has failed: {}",
+        describe_base(base),
+        escaped(&error.to_string())
+    ));
 }
 
 /// Names the damage of a database that the result doesn't come from.
@@ -201,8 +219,9 @@ fn warn_of_unused(given: &Base) {
 
     let (loss, doubts) = given.faults();
     let lost_write = doubts.iter().find(|doubt| !doubt.is_about_values()).map(Doubt::to_string);
-    let why =
-        describe_pages(&loss).or(lost_write).unwrap_or_else(|| "it may be incomplete or wrong".to_owned());
+    let why = describe_pages(&loss)
+        .or(lost_write)
+        .unwrap_or_else(|| "it may be incomplete or wrong".to_owned());
     warn(&format!("{}: {why}. The result doesn't rely on that part", name(file)));
 }
 
@@ -215,7 +234,8 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
 
     if rescued.may_diverge() {
         warn(
-            "the WAL was replayed on data that may be damaged, so a request with a condition can have had another result than its client got",
+            "the WAL was replayed on data that may be damaged, so a request with a condition can \
+             have had another result than its client got",
         );
     }
 
@@ -229,7 +249,8 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
         let exact = others.filter(|base| base.is_exact()).max_by_key(|base| base.end());
         if let Some(exact) = exact.filter(|exact| exact.end() < rescued.base.end()) {
             warn(&format!(
-                "starting from {} gives exact data, but only up to entry {} of {}: for that, salvage a copy of the directory without {}",
+                "starting from {} gives exact data, but only up to entry {} of {}: for that, \
+                 salvage a copy of the directory without {}",
                 describe_base(exact),
                 exact.end(),
                 rescued.base.end(),
@@ -241,7 +262,8 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
     let Repairs { leased_keys, disables_authentication } = rescued.repairs;
     if leased_keys > 0 {
         warn(&format!(
-            "the leases of {} are lost: the snapshot has new ones with the same ids, for {} minutes",
+            "the leases of {} are lost: the snapshot has new ones with the same ids, for {} \
+             minutes",
             counted(leased_keys, "key"),
             LEASE_SECONDS / 60
         ));
@@ -249,8 +271,8 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
 
     if disables_authentication {
         warn(
-            "the snapshot has authentication disabled: if the cluster had it, check its users and roles, and run etcdctl \
-             auth enable before clients can reach it",
+            "the snapshot has authentication disabled: if the cluster had it, check its users and \
+             roles, and run etcdctl auth enable before clients can reach it",
         );
     }
 }

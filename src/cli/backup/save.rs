@@ -52,7 +52,8 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
     snapshot.checksum().map_err(failed)?;
     must_be_new(&file)?;
 
-    let moved = fs::rename(&snapshot.database, &file).and_then(|()| File::open(parent(&file))?.sync_all());
+    let moved =
+        fs::rename(&snapshot.database, &file).and_then(|()| File::open(parent(&file))?.sync_all());
     moved.map_err(|error| unwritten(&file, &error))?;
 
     let text = format!(
@@ -64,7 +65,8 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
     print_as_is(text.as_bytes())
 }
 
-/// Downloads the snapshot of a member, by default of the member with the highest applied index. Also returns the member's name.
+/// Downloads the snapshot of a member, by default of the member with the highest applied index.
+/// Also returns the member's name.
 pub(super) async fn fetch(
     (cluster, named, etcd): (&ClusterAccess, &Named, &Etcd),
     member: Option<&str>,
@@ -73,7 +75,8 @@ pub(super) async fn fetch(
     let chosen = etcdctl::ordinal(etcd, member)?;
     let clients = as_root(named, etcd).await?;
 
-    let ordinals = (0..etcdctl::count_members(etcd)).filter(|ordinal| member.is_none() || *ordinal == chosen);
+    let ordinals =
+        (0..etcdctl::count_members(etcd)).filter(|ordinal| member.is_none() || *ordinal == chosen);
     let answers = join_all(ordinals.map(async |ordinal| {
         let tunnel = Tunnel::open(cluster.kubectl(), named, etcd, ordinal, &clients)
             .await
@@ -88,8 +91,11 @@ pub(super) async fn fetch(
     }));
 
     let answers = answers.await;
-    let faults =
-        answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect::<Vec<_>>().join("; ");
+    let faults = answers
+        .iter()
+        .filter_map(|answer| answer.as_ref().err().cloned())
+        .collect::<Vec<_>>()
+        .join("; ");
     let Some((status, tunnel, name)) =
         answers.into_iter().flatten().max_by_key(|(status, ..)| status.raft_applied_index)
     else {

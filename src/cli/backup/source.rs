@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use super::damage::{
-    SalvageArgs, USE_ANOTHER, USE_THE_REST, WalArgs, announce, announce_doubts, conclude, describe_lost,
-    suspects,
+    SalvageArgs, USE_ANOTHER, USE_THE_REST, WalArgs, announce, announce_doubts, conclude,
+    describe_lost, suspects,
 };
 use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
@@ -44,7 +44,10 @@ pub(super) fn describe_source(argument: clap::Arg) -> clap::Arg {
     if argument.get_id() != "store" {
         return argument;
     }
-    argument.value_name("SOURCE").help("A snapshot file, a data directory, the name of an Etcd, or a store such as s3://bucket/path or ./backups")
+    argument.value_name("SOURCE").help(
+        "A snapshot file, a data directory, the name of an Etcd, or a store such as \
+         s3://bucket/path or ./backups",
+    )
 }
 
 /// The place that keys are read from.
@@ -71,9 +74,14 @@ impl KeysSource {
         (self.store.file().is_none() && !is_file_name).then_some(name)
     }
 
-    pub(super) async fn open(&self, scratch: &Scratch, damage: SalvageArgs) -> Result<Source, Failure> {
-        let open =
-            |path: &Path| open_file(path, scratch, damage, &self.wal).map(|file| Source::File(file.into()));
+    pub(super) async fn open(
+        &self,
+        scratch: &Scratch,
+        damage: SalvageArgs,
+    ) -> Result<Source, Failure> {
+        let open = |path: &Path| {
+            open_file(path, scratch, damage, &self.wal).map(|file| Source::File(file.into()))
+        };
         match &self.store.store {
             _ if let Some(file) = self.store.file() => {
                 if self.store.may_be_etcd() {
@@ -95,7 +103,9 @@ impl KeysSource {
             {
                 open(container.as_ref())
             }
-            _ if let files @ [_, ..] = self.store.files().as_slice() => open(choose_only_file(files)?),
+            _ if let files @ [_, ..] = self.store.files().as_slice() => {
+                open(choose_only_file(files)?)
+            }
             _ => {
                 self.refuse_flags_for_files(damage)?;
                 self.store.open().await.map(Source::Store)
@@ -117,7 +127,8 @@ impl KeysSource {
     }
 }
 
-/// Returns the path of the database that an argument stands for. In a data directory, that file may be missing.
+/// Returns the path of the database that an argument stands for. In a data directory, that file may
+/// be missing.
 pub(super) fn find_file(path: &Path) -> Result<PathBuf, Failure> {
     let path = if path == "-" { Path::new(STDIN) } else { path };
     match locate(path).or_else(|| locate_lost(path)) {
@@ -145,7 +156,8 @@ pub(super) fn open_file(
 
     let mut file = opened.map_err(|error| wal.unusable(&path, &error))?;
     let witnesses = wal.witnesses(&path);
-    let testimony = witnesses.examine(Some(&file)).map_err(|error| wal.unusable(&path, &error.into()))?;
+    let testimony =
+        witnesses.examine(Some(&file)).map_err(|error| wal.unusable(&path, &error.into()))?;
     let has_more = testimony.reach.is_some() || !witnesses.databases.is_empty();
     let command = wal.salvage_command(&path);
 
@@ -170,17 +182,22 @@ pub(super) fn search_files(directory: &Path) -> Vec<PathBuf> {
 
 fn choose_only_file(files: &[PathBuf]) -> Result<&Path, Failure> {
     let [file] = files else {
-        return Err(Failure::Failed(format!("that directory has {}: give one of them", list_files(files))));
+        return Err(Failure::Failed(format!(
+            "that directory has {}: give one of them",
+            list_files(files)
+        )));
     };
     crate::telemetry::write(format!("Reading {}.\n", list_files(files)).as_bytes());
     Ok(file)
 }
 
-/// Lists files, quoted for a shell. Of many files it lists the last, which are the newest if the names have dates.
+/// Lists files, quoted for a shell. Of many files it lists the last, which are the newest if the
+/// names have dates.
 pub(super) fn list_files(files: &[PathBuf]) -> String {
     const LISTED_MAX: usize = 10;
     let (first, last) = files.split_at(files.len().saturating_sub(LISTED_MAX));
-    let names: Vec<_> = last.iter().map(|file| escaped(&in_shell(&file.to_string_lossy()))).collect();
+    let names: Vec<_> =
+        last.iter().map(|file| escaped(&in_shell(&file.to_string_lossy()))).collect();
     let more = if first.is_empty() { String::new() } else { format!(" and {} more", first.len()) };
     names.join(", ") + &more
 }
@@ -203,12 +220,11 @@ pub(super) async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, F
 }
 
 pub(super) fn unprepared(error: RecoveryError, target: Target) -> Failure {
-    let is_recent =
-        matches!(target, Target::Time(time) if Timestamp::now().duration_since(time).as_mins().abs() < 6);
+    let is_recent = matches!(target, Target::Time(time) if Timestamp::now().duration_since(time).as_mins().abs() < 6);
     match error {
-        RecoveryError::Refused(_) if is_recent => {
-            Failure::Failed(format!("{error}. If that time isn't uploaded yet, try again in a minute"))
-        }
+        RecoveryError::Refused(_) if is_recent => Failure::Failed(format!(
+            "{error}. If that time isn't uploaded yet, try again in a minute"
+        )),
         _ => failed(error),
     }
 }

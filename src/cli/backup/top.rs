@@ -54,7 +54,8 @@ pub(in crate::cli) struct Args {
     /// Only keys with this beginning
     #[arg(long, value_name = "KEY", help_heading = ROWS)]
     prefix: Option<OsString>,
-    /// How Kubernetes objects are grouped [default: kind,namespace; with --prefix or --depth: prefix]
+    /// How Kubernetes objects are grouped [default: kind,namespace; with --prefix or --depth:
+    /// prefix]
     #[arg(long, value_name = "WHAT", value_delimiter = ',', help_heading = ROWS)]
     by: Vec<By>,
     /// Number of segments after the prefix that a row has [default: 1]
@@ -67,7 +68,13 @@ pub(in crate::cli) struct Args {
     #[arg(long, value_name = "NUMBER", default_value = "20", help_heading = ROWS)]
     limit: usize,
     /// Counts the writes of this time, before the end of the backup
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration, help_heading = ROWS)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        default_value = "1h",
+        value_parser = duration,
+        help_heading = ROWS
+    )]
     since: Duration,
     /// Output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text", help_heading = ROWS)]
@@ -142,9 +149,11 @@ impl Column {
 impl Args {
     fn grouping(&self, tally: &Tally) -> Grouping {
         let is_default = self.by.is_empty() && self.prefix.is_none() && self.depth.is_none();
-        let [by_kind, by_namespace] = [By::Kind, By::Namespace].map(|by| is_default || self.by.contains(&by));
+        let [by_kind, by_namespace] =
+            [By::Kind, By::Namespace].map(|by| is_default || self.by.contains(&by));
         // Namespaces of two control planes have nothing in common but their name.
-        let by_plane = self.by.contains(&By::ControlPlane) || (by_namespace && tally.has_several_planes());
+        let by_plane =
+            self.by.contains(&By::ControlPlane) || (by_namespace && tally.has_several_planes());
         Grouping { by_kind, by_namespace, by_plane, depth: self.depth.map_or(1, NonZero::get) }
     }
 
@@ -161,14 +170,18 @@ impl Args {
                     let Some(store) = named.store(&etcd).await? else { return Ok(()) };
                     self.count_writes(&mut found, &store, &prepare(&store, newest).await?).await
                 };
-                count.await.unwrap_or_else(|failure| warn(&format!("writes aren't counted: {failure}")));
+                count
+                    .await
+                    .unwrap_or_else(|failure| warn(&format!("writes aren't counted: {failure}")));
             }
 
             return Ok(found);
         }
 
         if access.namespace().is_some() {
-            return Err(usage("--namespace is that of an Etcd: to see namespaces, write --by namespace"));
+            return Err(usage(
+                "--namespace is that of an Etcd: to see namespaces, write --by namespace",
+            ));
         }
 
         let store = match self.source.open(scratch, self.damage).await? {
@@ -180,11 +193,13 @@ impl Args {
         };
 
         let prepared = prepare(&store, newest).await?;
-        let outcome =
-            prepared.recover(&store, &self.source.tools.find().await?, &scratch.path, &show_progress).await;
+        let outcome = prepared
+            .recover(&store, &self.source.tools.find().await?, &scratch.path, &show_progress)
+            .await;
         end_progress();
 
-        let mut found = self.tally(&*outcome.map_err(failed)?.recovered.database, None).map_err(failed)?;
+        let mut found =
+            self.tally(&*outcome.map_err(failed)?.recovered.database, None).map_err(failed)?;
         self.count_writes(&mut found, &store, &prepared).await?;
         Ok(found)
     }
@@ -205,16 +220,22 @@ impl Args {
         store: &Store,
         prepared: &Prepared,
     ) -> Result<(), Failure> {
-        let Some(history) = prepared.history().filter(|history| !history.timeline.parts.is_empty()) else {
+        let Some(history) = prepared.history().filter(|history| !history.timeline.parts.is_empty())
+        else {
             return Ok(());
         };
 
         let until = history.end().unwrap_or_default();
         let since = until.checked_sub(self.since).unwrap_or(Timestamp::MIN);
-        visit_writes(store, history, since, |key| found.tally.add_write(key)).await.map_err(failed)?;
+        visit_writes(store, history, since, |key| found.tally.add_write(key))
+            .await
+            .map_err(failed)?;
 
-        let first =
-            history.periods().iter().find(|period| period.until >= since).map_or(since, |period| period.from);
+        let first = history
+            .periods()
+            .iter()
+            .find(|period| period.until >= since)
+            .map_or(since, |period| period.from);
         found.period = Some(Period { from: since.max(first), until });
         Ok(())
     }
@@ -231,10 +252,14 @@ fn sum_usage(groups: &[(Group<'_>, Usage)]) -> Usage {
 impl DatabaseUsage {
     fn to_json(&self, groups: &[(Group<'_>, Usage)]) -> Value {
         let total = self.group_to_json(&Group::default(), &sum_usage(groups));
-        let groups: Value = groups.iter().map(|(group, usage)| self.group_to_json(group, usage)).collect();
-        let writes = self.period.map(
-            |Period { from, until }| json!({"from": format!("{from:.0}"), "until": format!("{until:.0}")}),
-        );
+        let groups: Value =
+            groups.iter().map(|(group, usage)| self.group_to_json(group, usage)).collect();
+        let writes = self.period.map(|Period { from, until }| {
+            json!({
+                "from": format!("{from:.0}"),
+                "until": format!("{until:.0}")
+            })
+        });
 
         json!({
             "revision": self.revisions.last,

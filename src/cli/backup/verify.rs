@@ -1,4 +1,5 @@
-//! `backup verify`: recovers everything that `backup list` offers, and compares the keys with the cluster's hashes.
+//! `backup verify`: recovers everything that `backup list` offers, and compares the keys with the
+//! cluster's hashes.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -10,8 +11,8 @@ use serde_json::{Value, json};
 use super::monitor::{Findings, MonitorArgs};
 use super::recover::ToolsArgs;
 use super::{
-    ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown, shown_origin, shown_timeline,
-    warn,
+    ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown, shown_origin,
+    shown_timeline, warn,
 };
 use crate::backup::catalog::Catalog;
 use crate::backup::error::RecoveryError;
@@ -71,9 +72,11 @@ impl Args {
         let scratch = Scratch::create(&self.scratch_dir).map_err(failed)?;
 
         let mut catalog = Catalog::read(&store).await.map_err(failed)?;
-        let mut result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
+        let mut result =
+            self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
         if result.as_ref().is_err_and(RecoveryError::is_not_found) {
-            // The object may have expired meanwhile. If the object was lost, a new listing or its plan shows the loss.
+            // The object may have expired meanwhile. If the object was lost, a new listing or its
+            // plan shows the loss.
             catalog = Catalog::read(&store).await.map_err(failed)?;
             *findings = Findings::default();
             result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
@@ -89,7 +92,8 @@ impl Args {
         Ok(())
     }
 
-    /// Returns the name of the note that records the verification, if the newest backup was compared.
+    /// Returns the name of the note that records the verification, if the newest backup was
+    /// compared.
     async fn verify_catalog(
         &self,
         (store, tools, scratch): (&Store, &Tools, &Path),
@@ -103,7 +107,9 @@ impl Args {
         let mut warnings = Vec::new();
         for history in catalog.select(moment.cluster) {
             warnings.extend(
-                describe_losses(history).into_iter().map(|loss| format!("cluster {}: {loss}", history.id)),
+                describe_losses(history)
+                    .into_iter()
+                    .map(|loss| format!("cluster {}: {loss}", history.id)),
             );
             let (is_newest, fulls): (bool, &[Full]) = match &newest {
                 Plan::Wal { history: of, fulls } if of.id == history.id && self.newest => {
@@ -114,8 +120,13 @@ impl Args {
                 Plan::Druid(_) => (false, &history.timeline.fulls),
             };
 
-            let recovery =
-                Recovery { store, cluster: history.directory(), tools, scratch, progress: &show_progress };
+            let recovery = Recovery {
+                store,
+                cluster: history.directory(),
+                tools,
+                scratch,
+                progress: &show_progress,
+            };
             let verified = Verified::verify(&recovery, history, fulls).await?;
             findings.text.push_str(&describe_timeline(history, fulls.len(), &verified));
             timelines.push(timeline_to_json(history, fulls.len(), &verified));
@@ -124,7 +135,11 @@ impl Args {
                 warnings.extend(verified.lacks_v2.then(|| V2_WARNING.to_owned()));
                 let Verified { until, recovered, is_newest_compared, .. } = verified;
                 findings.newest = Some(until);
-                findings.text.push_str(&describe_newest(until, recovered.revision, is_newest_compared));
+                findings.text.push_str(&describe_newest(
+                    until,
+                    recovered.revision,
+                    is_newest_compared,
+                ));
                 findings.json.insert("compared".to_owned(), is_newest_compared.into());
                 let note = Note::Verified { until, at: Timestamp::now() };
                 proof = is_newest_compared.then(|| note.name(history.directory()));
@@ -168,7 +183,10 @@ impl Args {
 /// Describes what was verified of a timeline. Writing to a string can't fail.
 fn describe_timeline(history: &History, snapshots: usize, verified: &Verified) -> String {
     if history.is_imported() {
-        return format!("Cluster {}: restored the imported snapshot.\n", shown_timeline(history.id));
+        return format!(
+            "Cluster {}: restored the imported snapshot.\n",
+            shown_timeline(history.id)
+        );
     }
 
     let snapshots = counted(snapshots, "snapshot");
@@ -185,7 +203,8 @@ fn describe_timeline(history: &History, snapshots: usize, verified: &Verified) -
             let count = verified.compared.len();
             writeln!(
                 text,
-                "  The keys had the cluster's hash in {count} comparisons, from revision {first} to {last}."
+                "  The keys had the cluster's hash in {count} comparisons, from revision {first} \
+                 to {last}."
             )
         }
     };
@@ -193,8 +212,10 @@ fn describe_timeline(history: &History, snapshots: usize, verified: &Verified) -
     for gap in &verified.unmarked {
         let from = shown(gap.from);
         let until = shown(gap.until);
-        let _ =
-            writeln!(text, "  From {from} to {until} it has no times: recover with --before or --revision.");
+        let _ = writeln!(
+            text,
+            "  From {from} to {until} it has no times: recover with --before or --revision."
+        );
     }
     text
 }
@@ -205,7 +226,10 @@ fn describe_newest(until: Timestamp, revision: i64, is_compared: bool) -> String
     } else {
         "It has no hash to be compared with, so no verification is recorded.\n"
     };
-    format!("The newest backup, of {} UTC, can be recovered: revision {revision}.\n{limit}", shown(until))
+    format!(
+        "The newest backup, of {} UTC, can be recovered: revision {revision}.\n{limit}",
+        shown(until)
+    )
 }
 
 fn timeline_to_json(history: &History, snapshots: usize, verified: &Verified) -> Value {

@@ -114,13 +114,17 @@ impl<'a> From<&'a Entry> for ListedEntry<'a> {
 fn read_example<'a>(page: &'a Page<'_>, title: &str) -> Option<Example<'a>> {
     let section = page.section(title)?;
     let code = |kind: &str| section.code(kind).map(|(_, text)| text);
-    let (kind, operation, object) =
-        OPERATIONS.into_iter().find_map(|(kind, operation)| Some((kind, operation, code(kind)?)))?;
+    let (kind, operation, object) = OPERATIONS
+        .into_iter()
+        .find_map(|(kind, operation)| Some((kind, operation, code(kind)?)))?;
 
     // The section `Fix` doesn't repeat the stored object of `Example`.
     let mut stored = code("stored");
     if stored.is_none() && matches!(kind, "update" | "status") {
-        stored = page.section("Example").and_then(|example| example.code("stored")).map(|(_, text)| text);
+        stored = page
+            .section("Example")
+            .and_then(|example| example.code("stored"))
+            .map(|(_, text)| text);
     }
 
     Some(Example {
@@ -169,8 +173,9 @@ mod tests {
             }
 
             let page = entry.page();
-            let has_effect =
-                ["What happens without it", "If you ignore it"].iter().any(|it| page.section(it).is_some());
+            let has_effect = ["What happens without it", "If you ignore it"]
+                .iter()
+                .any(|it| page.section(it).is_some());
             assert_eq!(value["without"] != "", has_effect, "{}", entry.id);
 
             if let Some(answer) = value["example"]["answer"].as_str() {
@@ -188,6 +193,8 @@ mod tests {
             assert!(value[part]["stored"].as_str().unwrap().contains("etcd:3.5.30"), "{part}");
             assert!(value[part]["object"].as_str().unwrap().contains(image), "{part}");
         }
-        assert!(value["without"].as_str().unwrap().contains("```text\npanic: not implemented\n```"));
+        assert!(
+            value["without"].as_str().unwrap().contains("```text\npanic: not implemented\n```")
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Contains the pages of the manual, and finds the section that a reference such as `docs/recover.md#go-back-in-time` names.
+//! Contains the pages of the manual, and finds the section that a reference such as
+//! `docs/recover.md#go-back-in-time` names.
 
 use serde::Serialize;
 
@@ -10,7 +11,8 @@ macro_rules! pages {
     };
 }
 
-/// The pages, by path in `docs/`. Commands have `help` instead, and the pages that only evaluate the project are left out.
+/// The pages, by path in `docs/`. Commands have `help` instead, and the pages that only evaluate
+/// the project are left out.
 const PAGES: &[(&str, &str)] = pages!(
     "README" "alerts" "annotations" "audit" "audit-record" "audit-replay" "audit-summary" "back-up" "backup-format"
     "backup-stores" "bitnami" "ci" "clients" "compatibility" "control-plane" "damaged" "dashboard" "database-full"
@@ -25,10 +27,12 @@ const PAGES: &[(&str, &str)] = pages!(
     "uninstall" "upgrade" "users" "validate" "verify-backups" "webhook-down"
 );
 
-/// The site's configuration. The redirects in this file map old pages and sections to the current ones.
+/// The site's configuration. The redirects in this file map old pages and sections to the current
+/// ones.
 const BOOK: &str = include_str!("../../../book.toml");
 
-/// A page, or a section with subsections. The field names are the format of `explain --output json`.
+/// A page, or a section with subsections. The field names are the format of
+/// `explain --output json`.
 #[derive(Debug, Serialize)]
 pub(super) struct Excerpt {
     /// The reference that names the excerpt.
@@ -43,7 +47,9 @@ pub(super) struct Excerpt {
 /// A reference that names nothing in the program.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum UnknownReference {
-    #[error("the program contains no page {page:?}; try {nearest}, or docs/README.md for an overview")]
+    #[error(
+        "the program contains no page {page:?}; try {nearest}, or docs/README.md for an overview"
+    )]
     Page { page: String, nearest: &'static str },
     #[error("docs/{page} has no section {anchor:?}; write one of {}", .anchors.join(", "))]
     Section { page: &'static str, anchor: String, anchors: Vec<String> },
@@ -57,7 +63,8 @@ pub(super) struct Reference<'a> {
 }
 
 impl<'a> Reference<'a> {
-    /// Parses `docs/PAGE.md#ANCHOR`. `docs/` and the anchor are optional, and punctuation from a message is ignored.
+    /// Parses `docs/PAGE.md#ANCHOR`. `docs/` and the anchor are optional, and punctuation from a
+    /// message is ignored.
     pub(super) fn parse(word: &'a str) -> Option<Self> {
         let word = word.trim().trim_matches(['`', '(', ')', '.', ',', ':']);
         let (path, anchor) = word.split_once('#').unwrap_or((word, ""));
@@ -92,13 +99,15 @@ impl<'a> Reference<'a> {
             return Err(UnknownReference::Section { page, anchor: anchor.to_owned(), anchors });
         };
 
-        let end = rest.find(|next| next.level <= first.level).map_or(text.len(), |next| next.offset);
+        let end =
+            rest.find(|next| next.level <= first.level).map_or(text.len(), |next| next.offset);
         let text = text.get(first.offset..end).unwrap_or_default();
         Ok(Excerpt { id: format!("docs/{page}#{anchor}"), text, page })
     }
 }
 
-/// Returns what `explain` takes to follow a link on a page. Returns `None` if the program doesn't contain the target.
+/// Returns what `explain` takes to follow a link on a page. Returns `None` if the program doesn't
+/// contain the target.
 pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
     let path = match (page.rsplit_once('/'), target.strip_prefix("../")) {
         _ if target.starts_with('#') => format!("{page}{target}"),
@@ -127,7 +136,10 @@ fn parse_redirect(line: &str) -> Option<(String, String)> {
 
 fn unknown_page(name: &str) -> UnknownReference {
     let nearest = nearest_with_score(name, PAGES.iter().map(|(page, _)| *page));
-    UnknownReference::Page { page: name.to_owned(), nearest: nearest.map_or("README.md", |(page, _)| page) }
+    UnknownReference::Page {
+        page: name.to_owned(),
+        nearest: nearest.map_or("README.md", |(page, _)| page),
+    }
 }
 
 struct Heading {
@@ -146,7 +158,11 @@ fn headings(text: &str) -> Vec<Heading> {
         in_code ^= line.trim_start().starts_with("```");
         let title = line.trim_start_matches('#');
         if !in_code && title.len() < line.len() {
-            headings.push(Heading { level: line.len() - title.len(), anchor: anchor(title.trim()), offset });
+            headings.push(Heading {
+                level: line.len() - title.len(),
+                anchor: anchor(title.trim()),
+                offset,
+            });
         }
         offset += line.len();
     }
@@ -223,7 +239,8 @@ mod tests {
     /// Whether the site has this page or section. It has more pages than the program.
     fn exists(place: &str) -> bool {
         let reference = Reference::parse(place).unwrap();
-        let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(reference.page);
+        let file =
+            std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(reference.page);
         let Ok(text) = std::fs::read_to_string(file) else { return false };
         reference.anchor.is_empty()
             || headings(&text).iter().any(|heading| heading.anchor == reference.anchor)

@@ -1,4 +1,5 @@
-//! Formats a part of the manual for a terminal. Code is never wrapped, so that commands can be pasted.
+//! Formats a part of the manual for a terminal. Code is never wrapped, so that commands can be
+//! pasted.
 
 use std::fmt::Write;
 
@@ -11,7 +12,8 @@ const WARNING_PREFIX: &str = "| ";
 /// Formats an excerpt, followed by the commands that print the linked pages.
 pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     let mut text = String::new();
-    let mut lines = excerpt.text.trim_end().lines().filter(|line| !line.starts_with("<!--")).peekable();
+    let mut lines =
+        excerpt.text.trim_end().lines().filter(|line| !line.starts_with("<!--")).peekable();
     while let Some(line) = lines.next() {
         let content = line.trim_start();
         let margin = line.strip_suffix(content).unwrap_or_default();
@@ -40,7 +42,8 @@ pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
             let description = picture.split("](").next().unwrap_or_default();
             push_wrapped(&mut text, &format_prose(description), width, "Picture: ", "");
         } else if content.starts_with('|') {
-            let rows = std::iter::from_fn(|| lines.next_if(|row| row.trim_start().starts_with('|')));
+            let rows =
+                std::iter::from_fn(|| lines.next_if(|row| row.trim_start().starts_with('|')));
             // The first row only separates the titles from the other rows.
             for row in rows.skip(1) {
                 push_row(&mut text, content, row, width);
@@ -65,7 +68,8 @@ fn continues_paragraph(line: &str) -> bool {
 
 /// Returns the width of the `- ` or `1. ` that begins a list item, or 0.
 fn marker_width(content: &str) -> usize {
-    let is_number = |word: &str| word.strip_suffix('.').is_some_and(|digits| digits.parse::<u8>().is_ok());
+    let is_number =
+        |word: &str| word.strip_suffix('.').is_some_and(|digits| digits.parse::<u8>().is_ok());
     match content.split_once(' ') {
         Some((word, _)) if word == "-" || is_number(word) => word.len() + 1,
         _ => 0,
@@ -77,7 +81,13 @@ fn push_row(text: &mut String, titles: &str, row: &str, width: usize) {
     let filled = cells(titles).zip(cells(row)).filter(|(_, cell)| !cell.is_empty());
     for (index, (title, cell)) in filled.enumerate() {
         let line = if title.is_empty() { cell.to_owned() } else { format!("{title}: {cell}") };
-        push_wrapped(text, &format_prose(&line), width, if index == 0 { "- " } else { "  " }, INDENT);
+        push_wrapped(
+            text,
+            &format_prose(&line),
+            width,
+            if index == 0 { "- " } else { "  " },
+            INDENT,
+        );
     }
 }
 
@@ -119,18 +129,23 @@ mod tests {
 
     #[test]
     fn text_is_wrapped_and_code_is_not() {
-        let text = "## Title\n\n<!-- x -->\n1. Do [this](operate.md#scale) and\n   then that, [too](operate.md#scale):\n\n   \
-                    ```sh\n   # a comment that is longer than a line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | b<br>\\| c |\n| | d |\n";
-        let expected = "Title\n\n1. Do this and then\n   that, too:\n\n# a comment that is longer than a line\n2. End\n\n\
-                        - if: a\n  then: b | c\n- then: d\n\nSee also\n    etcd-warden explain docs/operate.md#scale\n";
+        let text = "## Title\n\n<!-- x -->\n1. Do [this](operate.md#scale) and\n   then that, \
+                    [too](operate.md#scale):\n\n   ```sh\n   # a comment that is longer than a \
+                    line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | b<br>\\| c |\n| | d \
+                    |\n";
+        let expected = "Title\n\n1. Do this and then\n   that, too:\n\n# a comment that is longer \
+                        than a line\n2. End\n\n\
+                        - if: a\n  then: b | c\n- then: d\n\nSee also\n    etcd-warden explain \
+                        docs/operate.md#scale\n";
         assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 20), expected);
     }
 
     #[test]
     fn warning_is_marked_and_picture_is_described() {
-        let text =
-            "![A pod](images/pod.svg)\n\n> [!WARNING]\n> Keep the key and the certificate.\n>\n> Really.\n";
-        let expected = "Picture: A pod\n\n| Warning\n| Keep the key and the\n| certificate.\n|\n| Really.\n";
+        let text = "![A pod](images/pod.svg)\n\n> [!WARNING]\n> Keep the key and the certificate.\n\
+                    >\n> Really.\n";
+        let expected =
+            "Picture: A pod\n\n| Warning\n| Keep the key and the\n| certificate.\n|\n| Really.\n";
         assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 22), expected);
     }
 
@@ -139,8 +154,10 @@ mod tests {
         let mut commands = 0;
         for page in pages() {
             let printed = plain(&page, 60);
-            let is_command = |line: &&str| line.starts_with(INDENT) && line.trim().starts_with("kubectl ");
-            let fenced = page.text.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+            let is_command =
+                |line: &&str| line.starts_with(INDENT) && line.trim().starts_with("kubectl ");
+            let fenced =
+                page.text.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
             for line in fenced.flat_map(str::lines).chain(page.text.lines().filter(is_command)) {
                 assert!(printed.lines().any(|it| it.trim() == line.trim()), "{}: {line}", page.id);
                 commands += 1;

@@ -1,5 +1,5 @@
-//! `explain`: explains why a rule exists and how to fix a violation, or what a reason in a status means.
-//! The command also prints the sections of the manual that messages name.
+//! `explain`: explains why a rule exists and how to fix a violation, or what a reason in a status
+//! means. The command also prints the sections of the manual that messages name.
 
 mod json;
 mod manual;
@@ -32,7 +32,8 @@ Examples:
 
 Exit status: 0, or 2 if nothing is found.")]
 pub(super) struct Args {
-    /// Id of a rule or a warning, a condition or its reason, a page of the manual, or words to search for [default: all rules]
+    /// Id of a rule or a warning, a condition or its reason, a page of the manual, or words to
+    /// search for [default: all rules]
     #[arg(value_name = "RULE", value_parser = TextParser::SEARCH, hide_possible_values = true)]
     words: Vec<String>,
     /// Lists the reasons of all conditions, and those why a member waits
@@ -52,7 +53,8 @@ enum Explained {
     Manual(Excerpt),
 }
 
-/// Prints the explanation of a rule or a part of the manual, or lists the reasons and rules that the words name.
+/// Prints the explanation of a rule or a part of the manual, or lists the reasons and rules that
+/// the words name.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let width = output::reading_width();
     let found = if args.reasons {
@@ -75,9 +77,10 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
                 }
             })
         }
-        Explained::Manual(excerpt) => {
-            args.output.document(excerpt)?.unwrap_or_else(|| markdown::format_excerpt(excerpt, width))
-        }
+        Explained::Manual(excerpt) => args
+            .output
+            .document(excerpt)?
+            .unwrap_or_else(|| markdown::format_excerpt(excerpt, width)),
     };
     output::print(&text, args.color)
 }
@@ -104,7 +107,8 @@ fn look_up(words: &str) -> Result<Explained, Failure> {
     let word = words.trim().trim_matches(['[', ']', ':', ',']);
 
     // In lower case, a word such as "certificate" is a search for rules.
-    let is_named = |name: &str| name == word || (rules.is_empty() && name.eq_ignore_ascii_case(word));
+    let is_named =
+        |name: &str| name == word || (rules.is_empty() && name.eq_ignore_ascii_case(word));
     let reasons: Vec<_> = explanations()
         .filter(|reason| {
             is_named(&reason.id)
@@ -149,13 +153,18 @@ mod tests {
         assert!(reasons("certificate").is_empty());
     }
 
-    /// Returns each `docs/….md` in a file, with its anchor. Skips comments, and the files that the compiler includes.
+    /// Returns each `docs/….md` in a file, with its anchor. Skips comments, and the files that the
+    /// compiler includes.
     fn references(text: &str) -> Vec<String> {
         let code = text.split("#[cfg(test)]\nmod tests").next().unwrap();
-        let lines =
-            code.lines().filter(|line| !line.trim().starts_with("//") && !line.contains("include_str!"));
+        let lines = code
+            .lines()
+            .filter(|line| !line.trim().starts_with("//") && !line.contains("include_str!"));
         let words = lines.flat_map(|line| line.split([' ', '"', '`']));
-        words.filter(|word| word.starts_with("docs/") && word.contains(".md")).map(str::to_owned).collect()
+        words
+            .filter(|word| word.starts_with("docs/") && word.contains(".md"))
+            .map(str::to_owned)
+            .collect()
     }
 
     #[test]
@@ -163,7 +172,8 @@ mod tests {
         let mut named: Vec<String> = explanations().filter_map(|reason| reason.steps).collect();
         for folder in ["src", "manifests/components/monitoring"] {
             let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-            let files = walkdir::WalkDir::new(root).into_iter().map(|entry| entry.unwrap().into_path());
+            let files =
+                walkdir::WalkDir::new(root).into_iter().map(|entry| entry.unwrap().into_path());
             let texts = files.filter_map(|file| std::fs::read_to_string(file).ok());
             let found: Vec<String> = texts.flat_map(|text| references(&text)).collect();
             assert!(found.len() > 8, "{folder}: {found:?}");
@@ -187,6 +197,8 @@ mod tests {
                 );
             }
         }
-        assert!(matches!(look_up("docs/rules/ports.md"), Ok(Explained::One(entry)) if entry.id == "ports"));
+        assert!(
+            matches!(look_up("docs/rules/ports.md"), Ok(Explained::One(entry)) if entry.id == "ports")
+        );
     }
 }

@@ -4,8 +4,8 @@ use crate::lint::{find, search};
 use crate::rules::{Entry, entries};
 use crate::text::typos::count_typos;
 
-/// Terms that ids and summaries spell differently or not at all, each group with the matching rules, the most relevant first. The terms have only
-/// lower-case letters and digits.
+/// Terms that ids and summaries spell differently or not at all, each group with the matching
+/// rules, the most relevant first. The terms have only lower-case letters and digits.
 const SYNONYMS: [(&[&str], &[&str]); 8] = [
     (
         &["immutable", "immutability", "readonly", "unchangeable", "freeze", "locked"],
@@ -45,18 +45,21 @@ const SYNONYMS: [(&[&str], &[&str]); 8] = [
     (&["scaledown"], &["replicas-no-shrink", "scale-in"]),
 ];
 
-/// Returns the rules and warnings that the words are a synonym for, and then the entries whose id, summary or page contains the words.
+/// Returns the rules and warnings that the words are a synonym for, and then the entries whose id,
+/// summary or page contains the words.
 pub(super) fn search_rules(words: &str) -> Vec<Entry> {
     let mut containing = search(words);
     if containing.is_empty() {
         containing = search(&words.replace(['-', '_'], " "));
     }
 
-    // Further words may narrow a search, as in "storage class immutable". If the search finds nothing, the term alone counts.
+    // Further words may narrow a search, as in "storage class immutable". If the search finds
+    // nothing, the term alone counts.
     let is_fuzzy = containing.is_empty();
     let asked: String = words.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
-    let rows =
-        SYNONYMS.iter().filter(|(terms, _)| terms.iter().any(|term| matches_term(&asked, term, is_fuzzy)));
+    let rows = SYNONYMS
+        .iter()
+        .filter(|(terms, _)| terms.iter().any(|term| matches_term(&asked, term, is_fuzzy)));
     let named: Vec<Entry> = rows.flat_map(|(_, ids)| *ids).filter_map(|id| find(id).ok()).collect();
 
     // If nothing else is found, the caller offers the nearest ids.
@@ -77,7 +80,8 @@ fn matches_term(asked: &str, term: &str, is_fuzzy: bool) -> bool {
     asked == term || (is_fuzzy && (asked.contains(term) || is_one_typo_from(asked, term)))
 }
 
-/// Whether a text is a long word with one typo. A short word is one letter away from too many other words.
+/// Whether a text is a long word with one typo. A short word is one letter away from too many other
+/// words.
 fn is_one_typo_from(typed: &str, word: &str) -> bool {
     word.len() >= 8 && count_typos(typed, word) == 1
 }
@@ -108,7 +112,8 @@ mod tests {
             ("bootstrapWithExistingCluster", "bootstrap-create-only"),
             ("peer_url_unique", "bootstrap-peer-url-unique"),
         ] {
-            let printed = anstream::adapter::strip_str(&format_list(&search_rules(words), 98)).to_string();
+            let printed =
+                anstream::adapter::strip_str(&format_list(&search_rules(words), 98)).to_string();
             let line = printed.lines().nth(1).unwrap();
             assert_eq!(line.split_whitespace().next(), Some(first), "{words}: {printed}");
         }
@@ -120,7 +125,10 @@ mod tests {
             for term in terms {
                 let found = ids(term);
                 assert!(found.starts_with(expected), "{term}: {found:?}");
-                assert!(!found[expected.len()..].iter().any(|id| expected.contains(id)), "{term}: {found:?}");
+                assert!(
+                    !found[expected.len()..].iter().any(|id| expected.contains(id)),
+                    "{term}: {found:?}"
+                );
             }
         }
     }

@@ -11,7 +11,8 @@ use crate::rules::{Block, Entry, Group, Kind, Page};
 pub(super) const HEADING: Style = Style::new().bold();
 const CODE: Style = AnsiColor::Cyan.on_default();
 pub(super) const INDENT: &str = "    ";
-/// Minimum width of the summaries in the list. In a narrower terminal, each summary is printed below the id.
+/// Minimum width of the summaries in the list. In a narrower terminal, each summary is printed
+/// below the id.
 const SUMMARY_WIDTH_MIN: usize = 42;
 
 /// Lists id and summary of the entries, by group.
@@ -19,8 +20,10 @@ pub(super) fn format_list(entries: &[Entry], width: usize) -> String {
     let column = entries.iter().map(|entry| entry.id.len()).max().unwrap_or_default() + 4;
     let mut text = String::new();
     for group in Group::ALL {
-        let of_group = |kind| entries.iter().filter(move |entry| entry.group == group && entry.kind == kind);
-        for (kind, what) in [(Kind::Rule, "what is rejected"), (Kind::Warning, "what is warned of")] {
+        let of_group =
+            |kind| entries.iter().filter(move |entry| entry.group == group && entry.kind == kind);
+        for (kind, what) in [(Kind::Rule, "what is rejected"), (Kind::Warning, "what is warned of")]
+        {
             if of_group(kind).next().is_none() {
                 continue;
             }
@@ -36,7 +39,8 @@ pub(super) fn format_list(entries: &[Entry], width: usize) -> String {
     text + "etcd-warden explain RULE says why, with an example.\n"
 }
 
-/// Formats reasons, each with the conditions that show the reason, a summary, and the page with the steps.
+/// Formats reasons, each with the conditions that show the reason, a summary, and the page with the
+/// steps.
 pub(super) fn format_reasons(reasons: &[Explanation], width: usize) -> String {
     reasons.iter().map(|reason| format_reason(reason, width)).collect::<Vec<_>>().join("\n")
 }
@@ -47,7 +51,13 @@ fn format_reason(reason: &Explanation, width: usize) -> String {
         Some(status) => format!("{}: {status}", reason.conditions.join(", ")),
         None => "why a member waits".to_owned(),
     };
-    push_wrapped(&mut text, &format!("{HEADING}{}{HEADING:#} ({place})", reason.id), width, "", INDENT);
+    push_wrapped(
+        &mut text,
+        &format!("{HEADING}{}{HEADING:#} ({place})", reason.id),
+        width,
+        "",
+        INDENT,
+    );
     push_wrapped(&mut text, &inline(reason.summary), width, "  ", "  ");
 
     if let Some(steps) = &reason.steps {
@@ -112,7 +122,8 @@ fn push_block(text: &mut String, block: &Block<'_>, width: usize) {
     }
 }
 
-/// Joins the lines of messages that were wrapped to fit a page: an indented line continues the previous one.
+/// Joins the lines of messages that were wrapped to fit a page: an indented line continues the
+/// previous one.
 pub(super) fn unwrapped(text: &str) -> String {
     text.replace(&format!("\n{INDENT}"), " ")
 }
@@ -199,7 +210,11 @@ mod tests {
                 assert!(text.lines().any(|line| begins(&line)), "{}", entry.id);
                 let whole: Vec<&str> =
                     [entry.id].into_iter().chain(entry.summary.split_whitespace()).collect();
-                assert!(words.windows(whole.len()).any(|found| found == whole.as_slice()), "{}", entry.id);
+                assert!(
+                    words.windows(whole.len()).any(|found| found == whole.as_slice()),
+                    "{}",
+                    entry.id
+                );
             }
         }
     }

@@ -52,10 +52,24 @@ pub(super) struct Args {
     #[command(flatten)]
     levels: LevelArgs,
     /// Checks only these rules and warnings, comma-separated [default: all]
-    #[arg(long, value_name = "IDS", help_heading = RULES_HEADING, value_delimiter = ',', value_parser = IdParser, hide_possible_values = true)]
+    #[arg(
+        long,
+        value_name = "IDS",
+        help_heading = RULES_HEADING,
+        value_delimiter = ',',
+        value_parser = IdParser,
+        hide_possible_values = true
+    )]
     rule: Vec<Entry>,
     /// Skips these rules and warnings, comma-separated
-    #[arg(long, value_name = "IDS", help_heading = RULES_HEADING, value_delimiter = ',', value_parser = IdParser, hide_possible_values = true)]
+    #[arg(
+        long,
+        value_name = "IDS",
+        help_heading = RULES_HEADING,
+        value_delimiter = ',',
+        value_parser = IdParser,
+        hide_possible_values = true
+    )]
     skip: Vec<Entry>,
     /// Treats warnings as errors
     #[arg(long, value_name = "WHAT", help_heading = RULES_HEADING)]
@@ -67,14 +81,22 @@ pub(super) struct Args {
     #[arg(long, value_name = "PREFIXES", help_heading = RULES_HEADING, value_delimiter = ',')]
     allowed_images: Vec<String>,
 
-    /// Checks for etcd-warden's controller, and announces what changes do [default: checks for etcd-druid]
+    /// Checks for etcd-warden's controller, and announces what changes do [default: checks for
+    /// etcd-druid]
     #[arg(long, help_heading = RULES_HEADING)]
     with_controller: bool,
     #[command(flatten)]
     allowed: AllowanceArgs,
 
     /// Output format
-    #[arg(long, short = 'o', visible_alias = "output", value_name = "FORMAT", help_heading = OUTPUT_HEADING, default_value = "text")]
+    #[arg(
+        long,
+        short = 'o',
+        visible_alias = "output",
+        value_name = "FORMAT",
+        help_heading = OUTPUT_HEADING,
+        default_value = "text"
+    )]
     format: Format,
     #[command(flatten, next_help_heading = OUTPUT_HEADING)]
     color: ColorArgs,
@@ -105,7 +127,8 @@ enum Format {
     Github,
 }
 
-/// Validates the inputs that the flags name, and prints the findings. The error contains the exit status.
+/// Validates the inputs that the flags name, and prints the findings. The error contains the exit
+/// status.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let paths = [args.filename.as_slice(), &args.paths].concat();
     let mut inputs = files::find_inputs(&paths);
@@ -122,7 +145,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let before = match read_before(args, &lint, &inputs) {
         Ok(before) => before,
         Err(failure) => {
-            // A CI job uploads the SARIF document also after a failure, and must not find an empty file.
+            // A CI job uploads the SARIF document also after a failure, and must not find an empty
+            // file.
             if args.format == Format::Sarif {
                 let name = inputs.first().map_or(".", |input| input.name.as_str());
                 let files = vec![lint.unreadable(name, &failure.to_string())];
@@ -157,7 +181,9 @@ fn read_before(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Before, Fai
 pub(super) enum NamespaceError {
     #[error("names no namespace: write one, or leave the flag out (is a variable empty?)")]
     Empty,
-    #[error("write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit")]
+    #[error(
+        "write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit"
+    )]
     NoDnsLabel,
 }
 

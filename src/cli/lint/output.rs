@@ -149,10 +149,13 @@ fn format_summary(summary: &Summary) -> String {
         (0, 0) => "nothing wrong: ".to_owned(),
         (errors, 0) => counted(errors, "error") + ": ",
         (0, warnings) => counted(warnings, "warning") + ": ",
-        (errors, warnings) => format!("{}, {}: ", counted(errors, "error"), counted(warnings, "warning")),
+        (errors, warnings) => {
+            format!("{}, {}: ", counted(errors, "error"), counted(warnings, "warning"))
+        }
     };
 
-    let mut line = format!("{found}{} in {}", format_validated(summary), counted(summary.files, "file"));
+    let mut line =
+        format!("{found}{} in {}", format_validated(summary), counted(summary.files, "file"));
     if summary.unreadable > 0 {
         let _ = write!(line, ", {} of them not readable", summary.unreadable);
     }
@@ -175,11 +178,17 @@ fn format_summary(summary: &Summary) -> String {
     line + &advise_on_unvalidated(summary)
 }
 
-/// Returns a line for each kind of file that `lint` can only validate after kustomize or Helm has built the manifests.
+/// Returns a line for each kind of file that `lint` can only validate after kustomize or Helm has
+/// built the manifests.
 fn advise_on_unvalidated(summary: &Summary) -> String {
     let mut advice = String::new();
     for (count, one, several, command) in [
-        (summary.kustomize_patches, "kustomize patch not", "kustomize patches not", "kustomize build ."),
+        (
+            summary.kustomize_patches,
+            "kustomize patch not",
+            "kustomize patches not",
+            "kustomize build .",
+        ),
         (
             summary.kustomize_bases,
             "kustomize base partly",
@@ -197,10 +206,14 @@ fn advise_on_unvalidated(summary: &Summary) -> String {
         }
     }
 
-    if let Some(compared) = summary.compared.as_ref().filter(|compared| compared.changed_kustomizations > 0) {
+    if let Some(compared) =
+        summary.compared.as_ref().filter(|compared| compared.changed_kustomizations > 0)
+    {
         let changed = counted(compared.changed_kustomizations, "changed kustomization");
-        let _ =
-            writeln!(advice, "{changed} not compared: lint the build with `--old FORMER_BUILD --complete`");
+        let _ = writeln!(
+            advice,
+            "{changed} not compared: lint the build with `--old FORMER_BUILD --complete`"
+        );
     }
     advice
 }
@@ -213,6 +226,8 @@ fn format_validated(summary: &Summary) -> String {
     match &summary.compared {
         None => validated,
         Some(ComparisonCounts { updates: 0, .. }) => validated + " (no update)",
-        Some(ComparisonCounts { updates, .. }) => format!("{validated} ({})", counted(*updates, "update")),
+        Some(ComparisonCounts { updates, .. }) => {
+            format!("{validated} ({})", counted(*updates, "update"))
+        }
     }
 }

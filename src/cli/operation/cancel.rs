@@ -15,12 +15,17 @@ fn too_late(title: &str, why: &dyn std::fmt::Display) -> Failure {
     Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why.to_string())))
 }
 
-pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs) -> Result<(), Failure> {
+pub(super) async fn cancel(
+    etcd: &EtcdArgs,
+    which: Option<&str>,
+    wait: &WaitArgs,
+) -> Result<(), Failure> {
     let named = etcd.connect().await?;
     let (etcd, new) = with_all_operations(&named).await?;
     if !new.is_empty() {
         return Err(Failure::Failed(escaped(&format!(
-            "no controller has taken a request yet: to take it back, run kubectl delete etcdopstasks {} -n {}",
+            "no controller has taken a request yet: to take it back, run kubectl delete \
+             etcdopstasks {} -n {}",
             new.into_iter().map(|task| task.name).collect::<Vec<_>>().join(" "),
             named.namespace
         ))));
@@ -35,11 +40,18 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
     withdraw_request(&named, operation).await?.map_err(|why| too_late(&title, &why))?;
     if wait.no_wait {
         wait.say(&format!("the request for {title} is taken back\n"))?;
-        return wait.conclude(&named, operation.task.as_deref(), &operation.state, &operation.message);
+        return wait.conclude(
+            &named,
+            operation.task.as_deref(),
+            &operation.state,
+            &operation.message,
+        );
     }
 
     if awaits_effect(operation) {
-        wait.say("waiting to see whether the member has left already; this can take two minutes\n")?;
+        wait.say(
+            "waiting to see whether the member has left already; this can take two minutes\n",
+        )?;
     }
 
     match watch(&named, &etcd, |other| other.id == operation.id, None, wait).await? {

@@ -1,4 +1,5 @@
-//! The commands that request an operation, and `cancel`. The controller carries an operation out, so a command can exit at any time.
+//! The commands that request an operation, and `cancel`. The controller carries an operation out,
+//! so a command can exit at any time.
 
 mod cancel;
 mod print;
@@ -156,7 +157,13 @@ The members restart twice, one after the other. Afterwards they reject all forme
         #[command(flatten)]
         common: Common,
         /// How long clients have to take their new certificate
-        #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "10m", help_heading = REQUEST)]
+        #[arg(
+            long,
+            value_name = "DURATION",
+            value_parser = duration,
+            default_value = "10m",
+            help_heading = REQUEST
+        )]
         overlap: Duration,
     },
     /// Take a running cluster over from etcd-druid, in place
@@ -252,9 +259,11 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         Command::Restart(common) => (common, "restart", json!({})),
         Command::RescueVolumes(common) => (common, "rescueVolumes", json!({})),
         Command::Defragment(common) => (common, "defragment", json!({})),
-        Command::Compact { common, revision } => {
-            (common, "compact", revision.map_or_else(|| json!({}), |revision| json!({"revision": revision})))
-        }
+        Command::Compact { common, revision } => (
+            common,
+            "compact",
+            revision.map_or_else(|| json!({}), |revision| json!({"revision": revision})),
+        ),
         Command::Lead { common, member } => (common, "lead", json!({"member": member})),
         Command::ReplaceMember { confirmed, member, delete_volume: true, .. } => {
             return run_until_done(replace_with_volume(&confirmed, &member));
@@ -275,8 +284,12 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         Command::Discard { confirmed, cluster } => {
             return run_until_done(succession::discard(&confirmed, cluster));
         }
-        Command::Takeover { common, image } => return run_until_done(takeover::take_over(&common, image)),
-        Command::HandBack { common, image } => return run_until_done(takeover::hand_back(&common, image)),
+        Command::Takeover { common, image } => {
+            return run_until_done(takeover::take_over(&common, image));
+        }
+        Command::HandBack { common, image } => {
+            return run_until_done(takeover::hand_back(&common, image));
+        }
         Command::Cancel { etcd, operation, wait } => {
             return run_until_done(cancel::cancel(&etcd, operation.as_deref(), &wait));
         }
@@ -290,14 +303,18 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
 
 async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Failure> {
     let (named, etcd) = flags.common.connect().await?;
-    // An earlier CRD drops the second parameter. The operation then waits for a person to delete the PVC.
-    let request =
-        Request::new("replaceMember", json!({"member": member, "newVolume": true, "deleteVolume": true}));
+    // An earlier CRD drops the second parameter. The operation then waits for a person to delete
+    // the PVC.
+    let request = Request::new(
+        "replaceMember",
+        json!({"member": member, "newVolume": true, "deleteVolume": true}),
+    );
     submit::admit(&etcd, &request)?;
 
     if !etcd.status.is_true("Ready") {
         return Err(Failure::Failed(format!(
-            "{0} has no quorum, so the volume of {member} may have data that no other member has: see etcd-warden status {0} -n {1}",
+            "{0} has no quorum, so the volume of {member} may have data that no other member has: \
+             see etcd-warden status {0} -n {1}",
             etcd.name, etcd.namespace
         )));
     }
@@ -311,14 +328,16 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
         .map(|other| other.name.as_str())
         .collect();
     let slip = match down.first() {
-        Some(other) if !down.contains(&member) => {
-            Some(format!("Check the name: {member} is ready, and {} isn't.\n", crate::text::escaped(other)))
-        }
+        Some(other) if !down.contains(&member) => Some(format!(
+            "Check the name: {member} is ready, and {} isn't.\n",
+            crate::text::escaped(other)
+        )),
         _ => None,
     };
 
     let warning = format!(
-        "{}The PVC {}/{claim} is deleted with all that it contains, once {member} is out of the cluster.\n",
+        "{}The PVC {}/{claim} is deleted with all that it contains, once {member} is out of the \
+         cluster.\n",
         slip.unwrap_or_default(),
         etcd.namespace
     );

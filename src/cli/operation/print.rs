@@ -15,11 +15,13 @@ use crate::text::escaped;
 /// The state of a request that was only checked.
 pub(super) const DRY_RUN: &str = "DryRun";
 
-/// How long a message must last to be printed. A shorter-lived message is about the controller's bookkeeping, or about a pod that is just starting.
+/// How long a message must last to be printed. A shorter-lived message is about the controller's
+/// bookkeeping, or about a pod that is just starting.
 const MESSAGE_LASTING_MIN: Duration = Duration::from_secs(5);
 
 impl WaitArgs {
-    /// Prints text for a person. With JSON or YAML, standard output is reserved for the result, and the text goes to standard error.
+    /// Prints text for a person. With JSON or YAML, standard output is reserved for the result, and
+    /// the text goes to standard error.
     pub(super) fn say(&self, text: &str) -> Result<(), Failure> {
         if self.output == Output::Text {
             return print_as_is(text.as_bytes());
@@ -36,7 +38,13 @@ impl WaitArgs {
         state: &str,
         message: &str,
     ) -> Result<(), Failure> {
-        let result = json!({"namespace": named.namespace, "name": named.name, "task": task, "state": state, "message": message});
+        let result = json!({
+            "namespace": named.namespace,
+            "name": named.name,
+            "task": task,
+            "state": state,
+            "message": message
+        });
         print_as_is(self.output.document(&result)?.unwrap_or_default().as_bytes())
     }
 }

@@ -1,4 +1,5 @@
-//! `restore`: checks that the store has a moment, and requests a new cluster that is restored from that moment.
+//! `restore`: checks that the store has a moment, and requests a new cluster that is restored from
+//! that moment.
 
 use serde_json::json;
 
@@ -37,20 +38,25 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     let prepared = if args.unchecked { None } else { check_backup(&named, &etcd, moment).await? };
     let history = prepared.as_ref().and_then(Prepared::history);
     if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
-        // A restored cluster has its own indices and revisions, so the number alone would soon mean another moment.
+        // A restored cluster has its own indices and revisions, so the number alone would soon mean
+        // another moment.
         moment.cluster = moment.cluster.or_else(|| history.map(|history| history.id.directory()));
         if moment.cluster.is_none() {
             return Err(usage(
-                "--before and --revision need the --cluster that status or backup log shows, since the store isn't checked",
+                "--before and --revision need the --cluster that status or backup log shows, since \
+                 the store isn't checked",
             ));
         }
     }
 
     let until = history.and_then(|history| history.timeline.newest());
-    let newest = until.map(|until| format!(" (the newest backup is of {until:.0})")).unwrap_or_default();
-    let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails and changes nothing.\n";
+    let newest =
+        until.map(|until| format!(" (the newest backup is of {until:.0})")).unwrap_or_default();
+    let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails \
+                  and changes nothing.\n";
     let warning = format!(
-        "Etcd {}/{} goes back to {}{newest}.\n- What was written later is not in the new cluster.\n{STOPS}{}",
+        "Etcd {}/{} goes back to {}{newest}.\n- What was written later is not in the new cluster.\n\
+         {STOPS}{}",
         named.namespace,
         named.name,
         describe_moment(moment),
@@ -61,12 +67,20 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
 
 impl Args {
     fn request(&self, moment: Moment) -> Request {
-        Request::new("restore", with_member(json!({"moment": moment.to_string()}), self.member.as_deref()))
+        Request::new(
+            "restore",
+            with_member(json!({"moment": moment.to_string()}), self.member.as_deref()),
+        )
     }
 }
 
-/// Checks that the store of an Etcd has the backup. Returns the plan, or `None` if the store is a directory on the nodes.
-async fn check_backup(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prepared>, Failure> {
+/// Checks that the store of an Etcd has the backup. Returns the plan, or `None` if the store is a
+/// directory on the nodes.
+async fn check_backup(
+    named: &Named,
+    etcd: &Etcd,
+    moment: Moment,
+) -> Result<Option<Prepared>, Failure> {
     let Some(store) = named.store(etcd).await? else { return Ok(None) };
     let checked = async {
         let prepared = Prepared::read(&store, moment, /* of_druid */ false).await?;
@@ -74,15 +88,17 @@ async fn check_backup(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Opti
     };
     let prepared = checked.await.map_err(|error| {
         Failure::Failed(format!(
-            "{error}\nNothing was changed. If only this machine can't reach the store, add --unchecked"
+            "{error}\nNothing was changed. If only this machine can't reach the store, add \
+             --unchecked"
         ))
     })?;
 
     let runs = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
     match (prepared.least_minor(&store).await, runs) {
         (Some(written), Some(runs)) if runs < written => Err(Failure::Failed(format!(
-            "that backup is of etcd {written}, and etcd {runs} can't replay it. Nothing was changed.\nName an image of etcd \
-             {written} in spec.etcd.image, restore, and then downgrade again"
+            "that backup is of etcd {written}, and etcd {runs} can't replay it. Nothing was \
+             changed.\nName an image of etcd {written} in spec.etcd.image, restore, and then \
+             downgrade again"
         ))),
         _ => Ok(Some(prepared)),
     }

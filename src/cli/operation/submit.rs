@@ -1,4 +1,5 @@
-//! Requests an operation: by an `EtcdOpsTask`, or by an annotation where no such task can be created.
+//! Requests an operation: by an `EtcdOpsTask`, or by an annotation where no such task can be
+//! created.
 
 use super::print::DRY_RUN;
 use super::watch::watch;
@@ -18,7 +19,8 @@ pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
     if !etcd.has_finalizer() {
         let Etcd { name, namespace, .. } = etcd;
         return Err(Failure::Failed(format!(
-            "{name} isn't run by etcd-warden's controller, which carries operations out: see etcd-warden status {name} -n {namespace}"
+            "{name} isn't run by etcd-warden's controller, which carries operations out: see \
+             etcd-warden status {name} -n {namespace}"
         )));
     }
 
@@ -43,10 +45,15 @@ async fn check_preflight(named: &Named, etcd: &Etcd, request: &Request) -> Resul
     }
 }
 
-async fn store_request(named: &Named, request: &Request, dry_run: bool) -> Result<Submitted, Failure> {
+async fn store_request(
+    named: &Named,
+    request: &Request,
+    dry_run: bool,
+) -> Result<Submitted, Failure> {
     match create_task(named, request, dry_run).await {
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
-        // A user may have no permission for tasks, and etcd-druid's CRD for tasks only knows snapshots.
+        // A user may have no permission for tasks, and etcd-druid's CRD for tasks only knows
+        // snapshots.
         Err(error) if error.is_final() => match annotation_of(&request.kind) {
             Some(annotation) => Ok(annotate(named, request, annotation, dry_run).await?),
             None if error.is_not_found() => {
@@ -98,7 +105,8 @@ pub(super) async fn submit(
                 return wait.conclude(named, first.task.as_deref(), &first.state, &first.message);
             }
 
-            let ended = watch(named, etcd, |operation| operation.id == first.id, None, wait).await?;
+            let ended =
+                watch(named, etcd, |operation| operation.id == first.id, None, wait).await?;
             return conclude_ended(named, wait, &title, first.task.as_deref(), ended);
         }
         Some(Earlier::Task(task)) => {
@@ -123,7 +131,8 @@ pub(super) async fn submit(
         return wait.conclude(named, submitted.task(), State::Pending.name(), &effect);
     }
 
-    let ended = watch(named, etcd, |operation| submitted.is(operation), Some(&submitted), wait).await?;
+    let ended =
+        watch(named, etcd, |operation| submitted.is(operation), Some(&submitted), wait).await?;
     conclude_ended(named, wait, &submitted.to_string(), submitted.task(), ended)
 }
 
@@ -136,12 +145,17 @@ fn conclude_ended(
     (state, message): (State, String),
 ) -> Result<(), Failure> {
     wait.conclude(named, task, state.name(), &message)?;
-    if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{title}: {message}"))) }
+    if state == State::Succeeded {
+        Ok(())
+    } else {
+        Err(Failure::Failed(format!("{title}: {message}")))
+    }
 }
 
 fn describe_dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
-    let ahead = active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
+    let ahead =
+        active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
 
     // `recover` doesn't wait for unready members, since unready members are its reason.
     let unready = etcd
@@ -149,6 +163,7 @@ fn describe_dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
         .condition("AllMembersReady")
         .filter(|ready| ready.status != "True" && request.kind != "recover");
     let unready = unready.map(|ready| format!("it may have to wait: {}", ready.message));
-    let lines = [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);
+    let lines =
+        [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);
     lines.map(|line| escaped(&line) + "\n").collect()
 }

@@ -1,4 +1,5 @@
-//! `recover`, `revert` and `discard`, and the code that these share with `restore`. Each command says which data is given up, and asks for confirmation.
+//! `recover`, `revert` and `discard`, and the code that these share with `restore`. Each command
+//! says which data is given up, and asks for confirmation.
 
 use std::collections::BTreeSet;
 
@@ -62,14 +63,18 @@ pub(super) async fn request(
     let Some(former) = status.former_clusters.pop() else { return Ok(()) };
     let which = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
 
-    // After a recovery, too few members have the former data for a comparison, so the advice names the member.
-    let recovery =
-        status.operations.iter().rfind(|operation| operation.kind == "recover" && request.kind == "recover");
+    // After a recovery, too few members have the former data for a comparison, so the advice names
+    // the member.
+    let recovery = status
+        .operations
+        .iter()
+        .rfind(|operation| operation.kind == "recover" && request.kind == "recover");
     let from = recovery
         .and_then(|recovery| recovery.results.last())
         .map(|prepared| format!(" --from {}", escaped(&prepared.member)));
     let advice = format!(
-        "To return to the former data:\n  etcd-warden revert {which}{}\nOnce you don't need it any more:\n  etcd-warden discard {which}\n",
+        "To return to the former data:\n  etcd-warden revert {which}{}\nOnce you don't need it any \
+         more:\n  etcd-warden discard {which}\n",
         from.unwrap_or_default()
     );
     flags.common.wait.say(&advice)
@@ -80,7 +85,8 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     let recovery = Request::new("recover", with_member(json!({}), from));
     admit(&etcd, &recovery)?;
 
-    let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
+    let mut lines =
+        vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
     let mut lost_nodes = BTreeSet::new();
     let mut may_have_data = false;
 
@@ -89,8 +95,10 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
         let member = etcd.member(ordinal);
         let pod = named.pod(&etcd.pod_name(ordinal)).await?;
         let lost = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
-        let report = pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
-        let is_empty = lost.is_none() && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
+        let report =
+            pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
+        let is_empty =
+            lost.is_none() && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
         may_have_data |= !is_empty;
 
         if from == Some(&member) && is_empty {
@@ -112,7 +120,8 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
         let fence = how_to_fence(lost_nodes.iter().map(String::as_str));
         lines.push(format!("Nothing was changed: {fence}"));
         lines.push(
-            "Once the node has that taint, its pods end within about a minute. Then run this command again."
+            "Once the node has that taint, its pods end within about a minute. Then run this \
+             command again."
                 .to_owned(),
         );
         return Err(failure_from_lines(&lines));
@@ -121,18 +130,24 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     lines.push(format!("  the backup: {}", describe_backup(&named, &etcd).await));
     if !may_have_data {
         lines.push(
-            "No member has data to recover from. For the other ways, run etcd-warden explain docs/recover.md"
+            "No member has data to recover from. For the other ways, run etcd-warden explain \
+             docs/recover.md"
                 .to_owned(),
         );
         return Err(failure_from_lines(&lines));
     }
 
-    lines.push(format!("It goes on with the data of {}.", from.unwrap_or("the member with the newest log")));
+    lines.push(format!(
+        "It goes on with the data of {}.",
+        from.unwrap_or("the member with the newest log")
+    ));
     lines.push(
-        "- Writes that this member never received are lost. If the others may return, wait for them."
+        "- Writes that this member never received are lost. If the others may return, wait for \
+         them."
             .to_owned(),
     );
-    let warning: String = lines.iter().map(|line| escaped(line) + "\n").chain([STOPS.to_owned()]).collect();
+    let warning: String =
+        lines.iter().map(|line| escaped(line) + "\n").chain([STOPS.to_owned()]).collect();
     request(&named, &etcd, flags, &recovery, &warning).await
 }
 
@@ -166,17 +181,22 @@ async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
         Err(failure) => return unseen(&failure),
     };
 
-    let read =
-        Prepared::read(&store, Moment { target: Target::Latest, cluster: None }, /* of_druid */ false);
+    let read = Prepared::read(
+        &store,
+        Moment { target: Target::Latest, cluster: None },
+        /* of_druid */ false,
+    );
     match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
         Err(_) => unseen(&"the store doesn't answer"),
         Ok(Err(error)) => unseen(&error),
-        Ok(Ok(prepared)) => match prepared
-            .history()
-            .and_then(|history| Some((history.id, history.indices()?.1, history.timeline.newest()?)))
-        {
+        Ok(Ok(prepared)) => match prepared.history().and_then(|history| {
+            Some((history.id, history.indices()?.1, history.timeline.newest()?))
+        }) {
             Some((cluster, last, time)) => {
-                format!("cluster {cluster}, up to entry {last} at {time:.0}; etcd-warden restore uses that")
+                format!(
+                    "cluster {cluster}, up to entry {last} at {time:.0}; etcd-warden restore uses \
+                     that"
+                )
             }
             None => "one of etcd-druid; etcd-warden restore uses that".to_owned(),
         },
@@ -205,20 +225,36 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
     let (named, etcd) = flags.common.connect().await?;
     if cluster.is_none() && etcd.status.former_clusters.iter().all(|former| former.discarded) {
         let warning = format!(
-            "{}/{} keeps no data of a former cluster. The data that replaced members have set aside is deleted.\n",
+            "{}/{} keeps no data of a former cluster. The data that replaced members have set \
+             aside is deleted.\n",
             named.namespace, named.name
         );
-        return submit_confirmed(&named, &etcd, flags, &Request::new("discard", json!({})), &warning).await;
+        return submit_confirmed(
+            &named,
+            &etcd,
+            flags,
+            &Request::new("discard", json!({})),
+            &warning,
+        )
+        .await;
     }
 
     let FormerCluster { id, ended_at, .. } = find_former_cluster(&etcd, cluster)?;
     let warning = format!(
-        "The data of cluster {id}, which ran until {}, is deleted from the volumes of {}/{}. Its backups stay.\n",
+        "The data of cluster {id}, which ran until {}, is deleted from the volumes of {}/{}. Its \
+         backups stay.\n",
         escaped(ended_at),
         named.namespace,
         named.name
     );
-    submit_confirmed(&named, &etcd, flags, &Request::new("discard", json!({"cluster": id})), &warning).await
+    submit_confirmed(
+        &named,
+        &etcd,
+        flags,
+        &Request::new("discard", json!({"cluster": id})),
+        &warning,
+    )
+    .await
 }
 
 /// Returns the former cluster with this id or, without an id, the only former cluster.

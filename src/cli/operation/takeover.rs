@@ -1,4 +1,5 @@
-//! `takeover` and `hand-back`. Both check what the controller can't see, write an annotation, and follow the progress.
+//! `takeover` and `hand-back`. Both check what the controller can't see, write an annotation, and
+//! follow the progress.
 
 use std::time::{Duration, Instant};
 
@@ -27,7 +28,8 @@ const TAKEOVER_STEPS: [&str; 7] = [
     "a new StatefulSet adopts the pods",
     "one pod after the other is replaced, while all others are healthy, the leader last",
     "the objects serve the new pods alone, and etcd-druid's finalizers are removed",
-    "backups go on in the same prefix, with a full snapshot. etcd-druid's snapshots stay until you delete them",
+    "backups go on in the same prefix, with a full snapshot. etcd-druid's snapshots stay until you \
+     delete them",
 ];
 
 const HAND_BACK_STEPS: [&str; 4] = [
@@ -45,7 +47,9 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
             (check_takeover(common, &named, &etcd, image).await?, &TAKEOVER_STEPS)
         }
         Some(State::HandingBack) => {
-            return Err(Failure::Failed(format!("{name} is being handed back: wait until that has ended")));
+            return Err(Failure::Failed(format!(
+                "{name} is being handed back: wait until that has ended"
+            )));
         }
         // An interrupted command continues, and a waiting hand-back is withdrawn.
         Some(State::InProgress | State::Complete | State::HandBackWaits) => {
@@ -57,7 +61,8 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         }
         None => {
             return Err(Failure::Failed(format!(
-                "{name} has no condition {TAKEN_OVER}: install etcd-warden's controller, which says whether it is etcd-druid's"
+                "{name} has no condition {TAKEN_OVER}: install etcd-warden's controller, which \
+                 says whether it is etcd-druid's"
             )));
         }
     };
@@ -66,11 +71,14 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         return Ok(());
     }
 
-    let is_done =
-        |etcd: &Etcd| State::from_etcd(etcd) == Some(State::Complete) && etcd.status.ready == Some(true);
+    let is_done = |etcd: &Etcd| {
+        State::from_etcd(etcd) == Some(State::Complete) && etcd.status.ready == Some(true)
+    };
     let etcd = follow_condition(&named, &common.wait, is_done).await?;
     release_secrets(&named, &etcd).await?;
-    common.wait.say(&format!("{name} is taken over. Write the same spec.etcd.image into your manifest\n"))?;
+    common.wait.say(&format!(
+        "{name} is taken over. Write the same spec.etcd.image into your manifest\n"
+    ))?;
     common.wait.conclude(&named, None, operation::State::Succeeded.name(), "taken over")
 }
 
@@ -93,7 +101,9 @@ async fn check_takeover(
 
     let mut wanted = etcd.clone();
     wanted.spec.etcd.image = Some(image.clone());
-    wanted.annotations.insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
+    wanted
+        .annotations
+        .insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
 
     let preview = preview_takeover(&named.cluster.client, &wanted).await?;
     let mut checks = preview.forward;
@@ -139,7 +149,10 @@ async fn check_takeover(
     common.wait.say("\n")?;
 
     Ok(json!({
-        "metadata": {"uid": etcd.uid, "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former}},
+        "metadata": {
+            "uid": etcd.uid,
+            "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former}
+        },
         "spec": {"etcd": {"image": image}},
     }))
 }
@@ -174,7 +187,10 @@ async fn store_request(
     if common.dry_run {
         let steps = steps.iter().zip(1..).map(|(step, number)| format!("{number}. {step}\n"));
         common.wait.say(
-            &["dry run, nothing was changed\n".to_owned()].into_iter().chain(steps).collect::<String>(),
+            &["dry run, nothing was changed\n".to_owned()]
+                .into_iter()
+                .chain(steps)
+                .collect::<String>(),
         )?;
     }
 
@@ -192,7 +208,8 @@ async fn follow_condition(
     wait: &WaitArgs,
     is_done: impl Fn(&Etcd) -> bool,
 ) -> Result<Etcd, Failure> {
-    /// How long a refusal must last to count, since the state may be from before the request. A failover of the controller takes less time.
+    /// How long a refusal must last to count, since the state may be from before the request. A
+    /// failover of the controller takes less time.
     const REFUSAL_TIMEOUT: Duration = Duration::from_mins(1);
 
     let began = Instant::now();
@@ -239,16 +256,19 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
         let preview = preview_takeover(&named.cluster.client, &etcd).await?;
         let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
         let later = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
-            "its images have etcd 3.5, with its feature gate UpgradeEtcdVersion, and spec.etcd.image names none: go back to 3.5, or give --image"
+            "its images have etcd 3.5, with its feature gate UpgradeEtcdVersion, and \
+             spec.etcd.image names none: go back to 3.5, or give --image"
                 .to_owned()
         });
 
-        let stranger = (!etcd.has_finalizer()).then(|| "the controller hasn't seen this Etcd".to_owned());
+        let stranger =
+            (!etcd.has_finalizer()).then(|| "the controller hasn't seen this Etcd".to_owned());
         let own = [("etcd-warden runs it", stranger), ("etcd-druid has its minor", later)];
         print_checks(common, &[&own[..], &preview.back].concat())?;
     }
 
-    let change = json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
+    let change =
+        json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
     if !store_request(common, &named, &change, &HAND_BACK_STEPS).await? {
         return common.wait.say(if common.dry_run {
             ""
@@ -257,20 +277,24 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
         });
     }
 
-    let etcd =
-        follow_condition(&named, &common.wait, |etcd| State::from_etcd(etcd) == Some(State::ManagedByDruid))
-            .await?;
+    let etcd = follow_condition(&named, &common.wait, |etcd| {
+        State::from_etcd(etcd) == Some(State::ManagedByDruid)
+    })
+    .await?;
 
     // Before the hand-back was complete, the controller would have rolled this image out.
     let former = etcd.annotations.get(FORMER_IMAGE).cloned();
     let image = image.or(former).or_else(|| image_for_druid(&etcd));
-    let change =
-        json!({"metadata": {"annotations": {FORMER_IMAGE: null}}, "spec": {"etcd": {"image": image}}});
+    let change = json!({
+        "metadata": {"annotations": {FORMER_IMAGE: null}},
+        "spec": {"etcd": {"image": image}}
+    });
     patch(&named, &change, /* dry_run */ false).await?;
 
     common.wait.say(&format!(
-            "{name} is handed back, and nothing creates its pods again until you go on: start etcd-druid, and run\n  kubectl annotate \
-             etcd {name} -n {namespace} druid.gardener.cloud/operation=reconcile\n"
-        ))?;
+        "{name} is handed back, and nothing creates its pods again until you go on: start \
+         etcd-druid, and run\n  kubectl annotate etcd {name} -n {namespace} \
+         druid.gardener.cloud/operation=reconcile\n"
+    ))?;
     common.wait.conclude(&named, None, operation::State::Succeeded.name(), "handed back")
 }

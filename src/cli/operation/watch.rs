@@ -16,10 +16,12 @@ use crate::text::escaped;
 
 /// Time between two reads of the Etcd.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// After this time without a record in the status, no controller works on the request. A failover of the controller takes less time.
+/// After this time without a record in the status, no controller works on the request. A failover
+/// of the controller takes less time.
 const UNRECORDED_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Prints the progress of an operation until the operation ends. Returns the final state and message.
+/// Prints the progress of an operation until the operation ends. Returns the final state and
+/// message.
 pub(super) async fn watch(
     named: &Named,
     etcd: &Etcd,
@@ -38,14 +40,19 @@ pub(super) async fn watch(
             // The operation goes on meanwhile.
             Err(error) if !error.is_final() => {
                 seen = Instant::now();
-                wait.say(&progress.steps.line(&error.to_person(), /* begins_step */ true, seen))?;
+                wait.say(&progress.steps.line(
+                    &error.to_person(),
+                    /* begins_step */ true,
+                    seen,
+                ))?;
             }
             Err(error) => return Err(error.into()),
             Ok(found) => {
                 let found = found.filter(|found| found.metadata.uid.as_ref() == Some(&etcd.uid));
                 let found = found.ok_or_else(|| named.missing())?;
                 let now = Etcd::read(&found).map_err(RemoteError::from)?;
-                let end = match now.status.operations.iter().find(|operation| is_watched(operation)) {
+                let end = match now.status.operations.iter().find(|operation| is_watched(operation))
+                {
                     Some(operation) => {
                         seen = Instant::now();
                         progress.print(operation, wait)?
@@ -61,13 +68,14 @@ pub(super) async fn watch(
 
         if seen.elapsed() > UNRECORDED_TIMEOUT {
             return Err(Failure::Failed(format!(
-                "no controller has taken the request, which stays stored: see etcd-warden status {commands}"
+                "no controller has taken the request, which stays stored: see etcd-warden status \
+                 {commands}"
             )));
         }
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             return Err(Failure::Failed(format!(
-                "--timeout is over, and the operation goes on: follow it with etcd-warden status {commands}, or stop it \
-                 with etcd-warden cancel {commands}"
+                "--timeout is over, and the operation goes on: follow it with etcd-warden status \
+                 {commands}, or stop it with etcd-warden cancel {commands}"
             )));
         }
     }
@@ -83,10 +91,18 @@ struct PrintedProgress {
 }
 
 impl PrintedProgress {
-    /// Prints new results and steps. Returns the final state and message once the operation has ended.
-    fn print(&mut self, operation: &Operation, wait: &WaitArgs) -> Result<Option<(State, String)>, Failure> {
-        let results: Vec<String> =
-            operation.results.iter().map(|result| format!("{}: {}", result.member, result.message)).collect();
+    /// Prints new results and steps. Returns the final state and message once the operation has
+    /// ended.
+    fn print(
+        &mut self,
+        operation: &Operation,
+        wait: &WaitArgs,
+    ) -> Result<Option<(State, String)>, Failure> {
+        let results: Vec<String> = operation
+            .results
+            .iter()
+            .map(|result| format!("{}: {}", result.member, result.message))
+            .collect();
         for result in results.iter().skip(self.results) {
             wait.say(&(escaped(result) + "\n"))?;
         }

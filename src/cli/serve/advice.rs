@@ -1,4 +1,5 @@
-//! Tests the advice of every finding in the fixtures by following it, with the flags that the server gets for them.
+//! Tests the advice of every finding in the fixtures by following it, with the flags that the
+//! server gets for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -28,8 +29,10 @@ impl Server {
         let flags = fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
         let command = Args::augment_args(clap::Command::new("serve").no_binary_name(true));
         let command = command.mut_args(|flag| flag.env(None::<&str>));
-        let args = Args::from_arg_matches(&command.get_matches_from(flags.split_whitespace())).unwrap();
-        let settings = ReviewSettings { rules: args.rules.settings(None), ..args.review_settings().unwrap() };
+        let args =
+            Args::from_arg_matches(&command.get_matches_from(flags.split_whitespace())).unwrap();
+        let settings =
+            ReviewSettings { rules: args.rules.settings(None), ..args.review_settings().unwrap() };
         let stored = args.stored_etcds.map(|file| {
             let etcds = Etcds::new(Metrics::default());
             etcds.fill(stored::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap());
@@ -54,7 +57,9 @@ fn visit_fixtures(mut visit: impl FnMut(&mut Server, &str, &Value)) {
     for folder in entries(&root).iter().filter(|path| path.is_dir()) {
         let mut server = Server::from_folder(folder);
         for file in entries(folder) {
-            let Ok(review) = serde_json::from_slice::<Value>(&fs::read(&file).unwrap()) else { continue };
+            let Ok(review) = serde_json::from_slice::<Value>(&fs::read(&file).unwrap()) else {
+                continue;
+            };
             if review["request"].is_object() {
                 visit(&mut server, file.strip_prefix(&root).unwrap().to_str().unwrap(), &review);
             }
@@ -145,7 +150,11 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
                 let after = server.find(&follow(review, finding, suggestion, words)).unwrap();
                 let failure = describe_failure(finding, &before, &after);
                 let failure = failure.map(|why| {
-                    format!("{name}: {}: {}\n  after {words}: {why}", finding.field, finding.message())
+                    format!(
+                        "{name}: {}: {}\n  after {words}: {why}",
+                        finding.field,
+                        finding.message()
+                    )
                 });
 
                 if suggestion.action == Action::Choose {
@@ -168,7 +177,12 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
     });
     println!("followed {fixes} fixes of {} rules and warnings, with {edits} edits", rules.len());
 
-    assert!(failures.is_empty(), "{} of {edits} edits fail:\n{}", failures.len(), failures.join("\n"));
+    assert!(
+        failures.is_empty(),
+        "{} of {edits} edits fail:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
     assert!(fixes > 300, "only {fixes} fixes of {} rules name an edit", rules.len());
     assert!(rules.len() > 50, "only {fixes} fixes of {} rules name an edit", rules.len());
 }
@@ -176,7 +190,8 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
 #[test]
 fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
     let has_level = |id: &&str| !WITHOUT_LEVEL.contains(id);
-    let mut unseen: BTreeSet<&str> = WARNINGS.iter().map(|warning| warning.id).filter(has_level).collect();
+    let mut unseen: BTreeSet<&str> =
+        WARNINGS.iter().map(|warning| warning.id).filter(has_level).collect();
     let raised: Vec<String> = unseen.iter().map(|id| format!("{id}=reject")).collect();
     let raised = Levels::new(Setting::parse_all(&raised.join(",")).unwrap()).unwrap();
     let mut errors = 0;

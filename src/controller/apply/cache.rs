@@ -1,5 +1,6 @@
-//! Caches the objects of one resource. The objects are kept as JSON text, which takes a tenth of the memory of parsed objects, and are indexed, so
-//! that a reconciliation reads only the objects of its Etcd.
+//! Caches the objects of one resource. The objects are kept as JSON text, which takes a tenth of
+//! the memory of parsed objects, and are indexed, so that a reconciliation reads only the objects
+//! of its Etcd.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -40,7 +41,8 @@ pub(super) enum Listing {
     #[default]
     Pending,
     Failed,
-    /// The controller has no permission in this namespace, which may not exist. The cache has no objects of the namespace.
+    /// The controller has no permission in this namespace, which may not exist. The cache has no
+    /// objects of the namespace.
     Denied,
     Complete,
 }
@@ -69,9 +71,14 @@ impl Cache {
         Self { content: Mutex::default(), keys }
     }
 
-    /// Applies an event of a watch. A new list replaces the objects one by one, so that there are never two copies of all objects. At the end of a list,
-    /// returns the objects that were deleted without an event.
-    pub(super) fn apply(&self, extent: &Extent, event: &mut Event<DynamicObject>) -> Vec<DynamicObject> {
+    /// Applies an event of a watch. A new list replaces the objects one by one, so that there are
+    /// never two copies of all objects. At the end of a list, returns the objects that were deleted
+    /// without an event.
+    pub(super) fn apply(
+        &self,
+        extent: &Extent,
+        event: &mut Event<DynamicObject>,
+    ) -> Vec<DynamicObject> {
         match event {
             Event::Init => self.content().begin_list(extent),
             Event::Apply(object) | Event::InitApply(object) => {
@@ -144,7 +151,9 @@ impl CacheContent {
             self.unconfirmed.extract_if(|(namespace, _)| extent.contains(namespace)).collect();
         let mut gone = Vec::new();
         for name in names {
-            gone.extend(self.objects.get(&name).and_then(|stored| serde_json::from_str(&stored.json).ok()));
+            gone.extend(
+                self.objects.get(&name).and_then(|stored| serde_json::from_str(&stored.json).ok()),
+            );
             self.remove(&name);
         }
 
@@ -178,7 +187,8 @@ mod tests {
     use super::*;
 
     fn object(name: &str, cluster: &str) -> DynamicObject {
-        let metadata = json!({"name": name, "namespace": "shop", "managedFields": [{"manager": "kubectl"}]});
+        let metadata =
+            json!({"name": name, "namespace": "shop", "managedFields": [{"manager": "kubectl"}]});
         serde_json::from_value(json!({"metadata": metadata, "cluster": cluster})).unwrap()
     }
 
@@ -202,7 +212,8 @@ mod tests {
         );
         assert_eq!(cache.listing(&Extent::All), Listing::Pending);
 
-        let changes = vec![Event::InitDone, Event::Apply(object("a", "2")), Event::Delete(object("c", "2"))];
+        let changes =
+            vec![Event::InitDone, Event::Apply(object("a", "2")), Event::Delete(object("c", "2"))];
         assert_eq!(after(changes), ["b", "a"]);
         assert_eq!(after(vec![Event::Init, listed("a", "2")]), ["b", "a"]);
         assert_eq!(after(vec![Event::InitDone]), ["", "a"]);
@@ -223,7 +234,10 @@ mod tests {
 
         let gone: Vec<Name> = cache.deny(&zoo).iter().map(name_of).collect();
         assert_eq!(gone, [("zoo".to_owned(), "b".to_owned())]);
-        assert_eq!([cache.listing(&shop), cache.listing(&zoo)], [Listing::Pending, Listing::Denied]);
+        assert_eq!(
+            [cache.listing(&shop), cache.listing(&zoo)],
+            [Listing::Pending, Listing::Denied]
+        );
         assert_eq!(cache.apply(&shop, &mut Event::InitDone).len(), 1);
     }
 }

@@ -32,9 +32,11 @@ impl Resource {
             Self::Secret => ApiResource::erase::<Secret>(&()),
             Self::Quota => ApiResource::erase::<ResourceQuota>(&()),
             Self::Job => ApiResource::erase::<CronJob>(&()),
-            Self::Certificate => {
-                ApiResource::from_gvk(&GroupVersionKind::gvk("cert-manager.io", "v1", "Certificate"))
-            }
+            Self::Certificate => ApiResource::from_gvk(&GroupVersionKind::gvk(
+                "cert-manager.io",
+                "v1",
+                "Certificate",
+            )),
             Self::Etcd => etcds(),
             Self::Task => ops_tasks(),
         }
@@ -63,7 +65,9 @@ impl Resource {
         let resource = self.api_resource();
         match extent {
             Extent::All => Api::all_with(client.clone(), &resource),
-            Extent::Namespace(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
+            Extent::Namespace(namespace) => {
+                Api::namespaced_with(client.clone(), namespace, &resource)
+            }
         }
     }
 }
@@ -82,7 +86,8 @@ impl Namespaced<'_> {
         resource: Resource,
         name: &str,
     ) -> (Api<DynamicObject>, Target) {
-        let api = Api::namespaced_with(self.client.clone(), self.namespace, &resource.api_resource());
+        let api =
+            Api::namespaced_with(self.client.clone(), self.namespace, &resource.api_resource());
         let target = Target::in_namespace(verb, resource.name(), self.namespace, name);
         (api, target)
     }
@@ -97,14 +102,23 @@ impl Namespaced<'_> {
     }
 
     /// Returns whole objects. Typed objects would lack what a later Kubernetes adds.
-    pub(super) async fn list(self, resource: Resource, labels: &str) -> Result<Vec<Value>, CallError> {
+    pub(super) async fn list(
+        self,
+        resource: Resource,
+        labels: &str,
+    ) -> Result<Vec<Value>, CallError> {
         let (api, target) = self.request("list", resource, "");
-        let listed =
-            Target { name: None, ..target }.call(api.list(&ListParams::default().labels(labels))).await?;
+        let listed = Target { name: None, ..target }
+            .call(api.list(&ListParams::default().labels(labels)))
+            .await?;
         Ok(listed.items.iter().map(|object| json!(object)).collect())
     }
 
-    pub(super) async fn create(self, resource: Resource, object: &Value) -> Result<DynamicObject, CallError> {
+    pub(super) async fn create(
+        self,
+        resource: Resource,
+        object: &Value,
+    ) -> Result<DynamicObject, CallError> {
         self.post(resource, object, PostParams { dry_run: false, field_manager: None }).await
     }
 
@@ -123,13 +137,13 @@ impl Namespaced<'_> {
         params: PostParams,
     ) -> Result<DynamicObject, CallError> {
         let (api, target) = self.request("create", resource, object_name(object));
-        let object =
-            DynamicObject::deserialize(object).map_err(|error| target.clone().odd(error.to_string()))?;
+        let object = DynamicObject::deserialize(object)
+            .map_err(|error| target.clone().odd(error.to_string()))?;
         target.call(api.create(&params, &object)).await
     }
 
-    /// Applies an existing object by its UID, and a new object without force: another owner's object that was created in between
-    /// is a conflict.
+    /// Applies an existing object by its UID, and a new object without force: another owner's
+    /// object that was created in between is a conflict.
     pub(super) async fn apply(
         self,
         resource: Resource,
@@ -144,7 +158,11 @@ impl Namespaced<'_> {
         let mut patch = object.clone();
         json_patch::merge(&mut patch, &json!({"metadata": {"uid": uid}}));
 
-        match target.clone().call(api.patch(object_name(object), &params, &Patch::Apply(patch))).await {
+        match target
+            .clone()
+            .call(api.patch(object_name(object), &params, &Patch::Apply(patch)))
+            .await
+        {
             Err(error) if error.is_not_found() && resource == Resource::Certificate => {
                 Err(target.odd("the resource doesn't exist: install cert-manager"))
             }
@@ -161,8 +179,12 @@ impl Namespaced<'_> {
     ) -> Result<(), CallError> {
         let (api, target) = self.request("patch", resource, &object.name);
         json_patch::merge(&mut patch, &json!({"metadata": version_preconditions(object)}));
-        unless_gone(target.call(api.patch(&object.name, &PatchParams::default(), &Patch::Merge(patch))).await)
-            .map(drop)
+        unless_gone(
+            target
+                .call(api.patch(&object.name, &PatchParams::default(), &Patch::Merge(patch)))
+                .await,
+        )
+        .map(drop)
     }
 
     /// Sends a merge patch for the status, and returns the object as the API server has stored it.
@@ -179,7 +201,8 @@ impl Namespaced<'_> {
         target.call(api.patch_status(name, &PatchParams::default(), &Patch::Merge(patch))).await
     }
 
-    /// Deletes the object with this UID, and with this resource version unless the version is empty.
+    /// Deletes the object with this UID, and with this resource version unless the version is
+    /// empty.
     pub(super) async fn delete(
         self,
         resource: Resource,
@@ -187,8 +210,10 @@ impl Namespaced<'_> {
         params: DeleteParams,
     ) -> Result<(), CallError> {
         let (api, target) = self.request("delete", resource, &object.name);
-        let resource_version = Some(object.resource_version.clone()).filter(|version| !version.is_empty());
-        let params = params.preconditions(Preconditions { uid: Some(object.uid.clone()), resource_version });
+        let resource_version =
+            Some(object.resource_version.clone()).filter(|version| !version.is_empty());
+        let params =
+            params.preconditions(Preconditions { uid: Some(object.uid.clone()), resource_version });
         unless_gone(target.call(api.delete(&object.name, &params)).await).map(drop)
     }
 }

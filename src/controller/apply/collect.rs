@@ -22,7 +22,9 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::replacement::spare_member;
 use crate::controller::observe::source_set::{SourcePod, SourceSet, find_pod, leaving};
-use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, RelatedEtcd, clusters, connected};
+use crate::controller::observe::{
+    Claim, Inputs, LiveObject, Pod, RelatedEtcd, clusters, connected,
+};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
     Frozen, Installation, claim_name, has_local_store, names, selector, verification_name,
@@ -41,8 +43,13 @@ pub(super) struct Collector<'a> {
 }
 
 impl Collector<'_> {
-    pub(super) async fn collect(&self, etcd: Etcd, installation: &Installation) -> Result<Inputs, CallError> {
-        let mut inputs = Inputs { installation: installation.clone(), ..self.collect_own(etcd).await? };
+    pub(super) async fn collect(
+        &self,
+        etcd: Etcd,
+        installation: &Installation,
+    ) -> Result<Inputs, CallError> {
+        let mut inputs =
+            Inputs { installation: installation.clone(), ..self.collect_own(etcd).await? };
         self.collect_other_members(&mut inputs).await?;
         inputs.awaited_source = self.awaited_source(&inputs).await?;
         self.collect_secrets(&mut inputs).await?;
@@ -62,13 +69,15 @@ impl Collector<'_> {
         Ok(inputs)
     }
 
-    /// Reads the `CronJob` that verifies backups, if the Etcd has a verification schedule or has had one.
+    /// Reads the `CronJob` that verifies backups, if the Etcd has a verification schedule or has
+    /// had one.
     async fn collect_verification(&self, inputs: &mut Inputs) {
         let etcd = &inputs.etcd;
         if etcd.spec.backup.verification_schedule.is_some()
             || etcd.status.condition(VERIFICATION_SCHEDULED).is_some()
         {
-            match self.look_up(Resource::Job, &etcd.namespace, verification_name(&etcd.name)).await {
+            match self.look_up(Resource::Job, &etcd.namespace, verification_name(&etcd.name)).await
+            {
                 Ok(job) => inputs.verification = job.map(|job| json!(job)),
                 Err(error) => inputs.verification_fault = Some(error.to_string()),
             }
@@ -100,8 +109,8 @@ impl Collector<'_> {
         Ok(found)
     }
 
-    /// Counts an object in another namespace as unknown if a limited controller has just lost its permissions there. The watches notice
-    /// the loss only minutes later.
+    /// Counts an object in another namespace as unknown if a limited controller has just lost its
+    /// permissions there. The watches notice the loss only minutes later.
     fn unless_denied<T>(
         &self,
         namespace: &str,
@@ -114,7 +123,8 @@ impl Collector<'_> {
         }
     }
 
-    /// Reads the Etcd's objects. The watches don't have objects without the controller's label, which may still be in the way.
+    /// Reads the Etcd's objects. The watches don't have objects without the controller's label,
+    /// which may still be in the way.
     async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         if may_concern(&inputs.etcd) {
             return self.api.read_inventory(inputs, &self.watches.namespaces.extents()).await;
@@ -123,10 +133,15 @@ impl Collector<'_> {
         // What is missing during a change is about to be created, and isn't worth another watch.
         let is_settled = inputs.etcd.has_finalizer() && !inputs.etcd.status.is_true("Reconciling");
         for (kind, name) in names(&inputs.etcd.name) {
-            let cached =
-                if self.is_fresh { None } else { self.watches.object(kind, self.api.namespace, &name) };
+            let cached = if self.is_fresh {
+                None
+            } else {
+                self.watches.object(kind, self.api.namespace, &name)
+            };
             let found = match cached {
-                None if is_settled => self.look_up(Resource::Object(kind), self.api.namespace, name).await?,
+                None if is_settled => {
+                    self.look_up(Resource::Object(kind), self.api.namespace, name).await?
+                }
                 None => self.api.get(Resource::Object(kind), &name).await?,
                 known => known,
             };
@@ -154,7 +169,8 @@ impl Collector<'_> {
         let mut ordinals: BTreeSet<u32> =
             inputs.pods.iter().map(|pod| pod.ordinal).chain(spare_member(etcd)).collect();
         if etcd.is_terminating {
-            ordinals.extend(etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name)));
+            ordinals
+                .extend(etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name)));
         }
 
         for ordinal in ordinals {
@@ -179,11 +195,13 @@ impl Collector<'_> {
 
     fn has_volume(&self, etcd: &Etcd, ordinal: u32) -> bool {
         let name = claim_name(etcd, &etcd.pod_name(ordinal));
-        let claim = self.watches.claims.get(&etcd.namespace, &name).and_then(|claim| Claim::read(&claim));
+        let claim =
+            self.watches.claims.get(&etcd.namespace, &name).and_then(|claim| Claim::read(&claim));
         claim.is_some_and(|claim| claim.capacity.is_some() && !claim.is_deleted)
     }
 
-    /// Reads a pod's PVC. The watch doesn't have a PVC that a person has created, without the controller's label.
+    /// Reads a pod's PVC. The watch doesn't have a PVC that a person has created, without the
+    /// controller's label.
     async fn read_claim(&self, etcd: &Etcd, pod: &str) -> Result<Option<Claim>, CallError> {
         let name = claim_name(etcd, pod);
         if !self.is_fresh
@@ -196,10 +214,13 @@ impl Collector<'_> {
         Ok(found.and_then(|found| Claim::read(&found.try_parse().ok()?)))
     }
 
-    /// Reads what runs the other members of the cluster: `StatefulSets` of the source, and other Etcds.
+    /// Reads what runs the other members of the cluster: `StatefulSets` of the source, and other
+    /// Etcds.
     async fn collect_other_members(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         for member in leaving(&inputs.etcd) {
-            let Some(SourcePod { namespace, set: name, ordinal }) = find_pod(member) else { continue };
+            let Some(SourcePod { namespace, set: name, ordinal }) = find_pod(member) else {
+                continue;
+            };
             if !self.watches.namespaces.contains(&namespace) {
                 continue;
             }
@@ -252,7 +273,8 @@ impl Collector<'_> {
         pods: &[Value],
     ) -> Result<BTreeMap<String, Claim>, CallError> {
         let mut claims = BTreeMap::new();
-        let Some(Ok(etcd)) = self.watches.etcds.get(namespace, name).as_ref().map(Etcd::read) else {
+        let Some(Ok(etcd)) = self.watches.etcds.get(namespace, name).as_ref().map(Etcd::read)
+        else {
             return Ok(claims);
         };
 
@@ -264,7 +286,8 @@ impl Collector<'_> {
         Ok(claims)
     }
 
-    /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the source may need the Etcd's members for a quorum.
+    /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the
+    /// source may need the Etcd's members for a quorum.
     async fn awaited_source(&self, inputs: &Inputs) -> Result<Option<String>, CallError> {
         let etcd = &inputs.etcd;
         let Some(source) = etcd.spec.source() else { return Ok(None) };
@@ -284,7 +307,10 @@ impl Collector<'_> {
         Ok(claim.is_none().then_some(why))
     }
 
-    async fn read_related_objects(&self, (namespace, name): &Name) -> Result<RelatedObjects, CallError> {
+    async fn read_related_objects(
+        &self,
+        (namespace, name): &Name,
+    ) -> Result<RelatedObjects, CallError> {
         let api = Namespaced { client: self.api.client, namespace };
         // In this order, an admitted eviction shows in the budget or in the pods.
         let budget = api.get(Resource::Object(Kind::PodDisruptionBudget), name).await?;
@@ -292,15 +318,20 @@ impl Collector<'_> {
         Ok(RelatedObjects { budget, set, pods: api.list(Resource::Pod, &selector(name)).await? })
     }
 
-    /// Reads the Secrets and cert-manager's Certificates. Without the permission for Secrets, everything else still works.
+    /// Reads the Secrets and cert-manager's Certificates. Without the permission for Secrets,
+    /// everything else still works.
     async fn collect_secrets(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let etcd = &inputs.etcd;
         let set = inputs.stateful_set().map(|set| &set.object);
         let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
-        let present = config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
+        let present =
+            config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
 
         let get = |name| self.look_up(Resource::Secret, &etcd.namespace, name);
-        match tokio::try_join!(read_secrets(etcd, present.as_ref(), get), self.read_certificates(etcd)) {
+        match tokio::try_join!(
+            read_secrets(etcd, present.as_ref(), get),
+            self.read_certificates(etcd)
+        ) {
             Ok((secrets, certificates)) => {
                 inputs.secrets = Some(secrets);
                 inputs.certificates = certificates;
@@ -352,20 +383,31 @@ impl Collector<'_> {
         }
 
         let is_local = has_local_store(etcd);
-        let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
+        let sets = if is_local {
+            self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH)
+        } else {
+            Vec::new()
+        };
         let sets = sets.iter().filter_map(|set| {
-            Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
+            Some((
+                set.metadata.namespace.as_deref()?,
+                set.metadata.name.as_deref()?,
+                set.data.get("spec")?,
+            ))
         });
         inputs.refused_store = platform.allowances.local_stores.why_refused(etcd, sets);
         Ok(())
     }
 
-    /// Whether the namespace is being deleted, so that no pod can be created. If the request fails, the namespace counts as not
-    /// terminating, and the controller waits for the members.
+    /// Whether the namespace is being deleted, so that no pod can be created. If the request fails,
+    /// the namespace counts as not terminating, and the controller waits for the members.
     async fn is_namespace_terminating(&self) -> bool {
         let api: Api<Namespace> = Api::all(self.api.client.clone());
-        match Target::all("get", "namespaces").call(api.get_metadata_opt(self.api.namespace)).await {
-            Ok(found) => found.is_none_or(|namespace| namespace.metadata.deletion_timestamp.is_some()),
+        match Target::all("get", "namespaces").call(api.get_metadata_opt(self.api.namespace)).await
+        {
+            Ok(found) => {
+                found.is_none_or(|namespace| namespace.metadata.deletion_timestamp.is_some())
+            }
             Err(error) => {
                 tracing::warn!(namespace = %self.api.namespace, %error, "can't tell whether the namespace is being deleted");
                 false
@@ -377,24 +419,30 @@ impl Collector<'_> {
     async fn is_crd_terminating(&self) -> Result<bool, CallError> {
         let api: Api<CustomResourceDefinition> = Api::all(self.api.client.clone());
         let target = Target::of_cluster("get", "customresourcedefinitions", DEFINITION);
-        let Some(found) = target.call(api.get_metadata_opt(DEFINITION)).await? else { return Ok(false) };
-        let confirmed = found.annotations().get(ALLOW_DELETION).is_some_and(|value| value == "true");
+        let Some(found) = target.call(api.get_metadata_opt(DEFINITION)).await? else {
+            return Ok(false);
+        };
+        let confirmed =
+            found.annotations().get(ALLOW_DELETION).is_some_and(|value| value == "true");
         Ok(found.metadata.deletion_timestamp.is_some() && !confirmed)
     }
 }
 
-/// Reads a pod, and marks an outdated pod as such. Returns `None` unless the pod is one of the Etcd's members.
+/// Reads a pod, and marks an outdated pod as such. Returns `None` unless the pod is one of the
+/// Etcd's members.
 fn read_member_pod(inputs: &Inputs, whole: Value) -> Option<Pod> {
     let etcd = &inputs.etcd;
     let set_uid = inputs.stateful_set().map(|set| set.uid.as_str());
-    let is_set_foreign = set_uid.is_none() && inputs.object(Kind::StatefulSet, &etcd.name).is_some();
+    let is_set_foreign =
+        set_uid.is_none() && inputs.object(Kind::StatefulSet, &etcd.name).is_some();
     let mut pod = if is_set_foreign || inputs.inventory.is_some() {
         Pod::read(whole, etcd, set_uid.unwrap_or_default())?
     } else {
         Pod::read_labelled(whole, etcd)?
     };
 
-    let is_outdated = set_uid.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
+    let is_outdated =
+        set_uid.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
     // The pods of an Etcd that is being deleted aren't updated.
     pod.outdated = (is_outdated && !etcd.is_terminating).then(|| Value::clone(&pod.whole));
     Some(pod)

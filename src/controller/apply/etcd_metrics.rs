@@ -1,4 +1,5 @@
-//! The gauges that have a series for each Etcd, so that an alert can name the Etcd. A scrape sees one whole sample, and no series of a deleted Etcd.
+//! The gauges that have a series for each Etcd, so that an alert can name the Etcd. A scrape sees
+//! one whole sample, and no series of a deleted Etcd.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -46,13 +47,17 @@ const GAUGES: [EtcdGauge; 3] = [
     },
     EtcdGauge {
         name: "etcd_warden_etcd_problem",
-        help: "Whether an Etcd counts in the metric etcd_warden_etcds_PROBLEM, by the labels namespace, etcd and problem.",
+        help: "Whether an Etcd counts in the metric etcd_warden_etcds_PROBLEM, by the labels \
+               namespace, etcd and problem.",
         series: problem_series,
     },
     EtcdGauge {
         name: "etcd_warden_etcd_backup_timestamp_seconds",
-        help: "Time of the newest backup that the pods of an Etcd with a store report, or 0. They report every five minutes.",
-        series: |sample| Vec::from_iter(sample.newest_backup.map(|value| Series { label: None, value })),
+        help: "Time of the newest backup that the pods of an Etcd with a store report, or 0. They \
+               report every five minutes.",
+        series: |sample| {
+            Vec::from_iter(sample.newest_backup.map(|value| Series { label: None, value }))
+        },
     },
 ];
 
@@ -105,7 +110,11 @@ struct AnnotatedMetadata {
 
 /// Returns the time of the newest backup that a pod of an Etcd reports, or 0.
 pub(super) fn newest_backup(pods: &Cache, etcd: &Name) -> i64 {
-    pods.find(&Key::Etcd(etcd.clone())).iter().filter_map(reported_backup_time).max().unwrap_or_default()
+    pods.find(&Key::Etcd(etcd.clone()))
+        .iter()
+        .filter_map(reported_backup_time)
+        .max()
+        .unwrap_or_default()
 }
 
 fn reported_backup_time(pod: &AnnotatedPod) -> Option<i64> {

@@ -45,7 +45,8 @@ impl Feed {
         steps.flatten().boxed()
     }
 
-    /// A watch that has resumed after a failure shows no event, so it counts as working once it hasn't failed again.
+    /// A watch that has resumed after a failure shows no event, so it counts as working once it
+    /// hasn't failed again.
     async fn next_event(&mut self) -> Result<Event<DynamicObject>, CallError> {
         if let Ok(event) = timeout(RESUME_TIMEOUT, self.watcher.next()).await {
             return event;
@@ -81,8 +82,8 @@ impl Feed {
         {
             tracing::debug!(%error, "a watch is forbidden");
             let fault = format!(
-                "the namespace {namespace} is missing, or the controller lacks permissions there: see etcd-warden explain \
-                 docs/namespaces.md#a-namespace-is-missing"
+                "the namespace {namespace} is missing, or the controller lacks permissions there: \
+                 see etcd-warden explain docs/namespaces.md#a-namespace-is-missing"
             );
             self.health.record_fault(resource, extent, &fault);
 

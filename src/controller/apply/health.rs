@@ -55,9 +55,11 @@ impl Health {
         Self { metrics, faults: Mutex::default() }
     }
 
-    /// Returns why a watch that the controller needs fails. Returns `None` while all such watches work, or another replica leads.
+    /// Returns why a watch that the controller needs fails. Returns `None` while all such watches
+    /// work, or another replica leads.
     pub fn fault(&self) -> Option<String> {
-        // Clusters run without requested snapshots. But a limited controller needs all its permissions in a namespace.
+        // Clusters run without requested snapshots. But a limited controller needs all its
+        // permissions in a namespace.
         let faults = self.faults();
         let faults = faults.iter().filter(|(watch, _)| **watch != (TASKS, Extent::All));
         let mut faults: Vec<String> = faults.map(|(_, fault)| fault.clone()).collect();

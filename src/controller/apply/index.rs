@@ -10,7 +10,8 @@ use crate::etcd::MemberUrl;
 use crate::etcd::raw::{at, items_of};
 use crate::member::{ClusterRecord, MEMBER_REPORT, Report};
 
-/// Returns a key for each peer URL of the source's members. Once the spec has no source, the record of the cluster finds the Etcd.
+/// Returns a key for each peer URL of the source's members. Once the spec has no source, the record
+/// of the cluster finds the Etcd.
 pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
     let members = items_of(at(&etcd.data, "spec.etcd.bootstrapWithExistingCluster.members"));
     let urls = members.iter().flat_map(|member| items_of(at(member, "peerUrls")));

@@ -1,4 +1,5 @@
-//! Lets one Etcd of a cluster at a time take a voter away. Etcds of other clusters don't wait for that Etcd.
+//! Lets one Etcd of a cluster at a time take a voter away. Etcds of other clusters don't wait for
+//! that Etcd.
 
 use std::collections::HashSet;
 
@@ -12,11 +13,14 @@ use crate::controller::observe::{Inputs, clusters};
 /// All that a cluster is known by. Two Etcds may share a cluster if their scopes overlap.
 pub(super) type LockScope = HashSet<Key>;
 
-/// Returns the scope of an Etcd. A join that only begins has no cluster id yet, but names the places of the source's members.
+/// Returns the scope of an Etcd. A join that only begins has no cluster id yet, but names the
+/// places of the source's members.
 pub(super) fn lock_scope(inputs: &Inputs) -> LockScope {
     let mut scope = LockScope::from([Key::Etcd(inputs.etcd.key())]);
     let related = inputs.related_etcds.iter().filter_map(|related| related.etcd.split_once('/'));
-    scope.extend(related.map(|(namespace, name)| Key::Etcd((namespace.to_owned(), name.to_owned()))));
+    scope.extend(
+        related.map(|(namespace, name)| Key::Etcd((namespace.to_owned(), name.to_owned()))),
+    );
 
     let ids = inputs.reports().flat_map(clusters).chain(inputs.recorded_cluster());
     scope.extend(ids.map(|id| Key::Cluster(id.to_string())));

@@ -76,11 +76,14 @@ impl Controller {
 
     /// Sets the administrator's further settings.
     pub(crate) fn with_installation(self, installation: Installation) -> Self {
-        Self { installation: Installation { settings: self.installation.settings, ..installation }, ..self }
+        Self {
+            installation: Installation { settings: self.installation.settings, ..installation },
+            ..self
+        }
     }
 
-    /// Reconciles until `stop`, and abandons what is under way then: every write checks a UID or a version, or is the same
-    /// from any replica.
+    /// Reconciles until `stop`, and abandons what is under way then: every write checks a UID or a
+    /// version, or is the same from any replica.
     pub async fn run(self, stop: CancellationToken) {
         let Self { client, installation, recorder, health } = self;
         let (watches, changes) =

@@ -1,4 +1,5 @@
-//! Keeps `EtcdOpsTasks` up to date: copies the state of each operation into its task, and deletes tasks that have expired.
+//! Keeps `EtcdOpsTasks` up to date: copies the state of each operation into its task, and deletes
+//! tasks that have expired.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -52,7 +53,11 @@ impl Reconciler {
         }
     }
 
-    async fn update_task(&self, object: &DynamicObject, task: &OpsTask) -> Result<(), ReconcileError> {
+    async fn update_task(
+        &self,
+        object: &DynamicObject,
+        task: &OpsTask,
+    ) -> Result<(), ReconcileError> {
         let etcd = if task.is_active() {
             self.watches.etcds.get(&task.namespace, &task.spec.etcd_name)
         } else {
@@ -79,18 +84,28 @@ impl Reconciler {
         match step {
             TaskStep::Report(status) => {
                 let version = json!({"uid": task.uid, "resourceVersion": task.resource_version});
-                api.patch_status(Resource::Task, &task.name, json!({"metadata": version, "status": status}))
-                    .await?;
+                api.patch_status(
+                    Resource::Task,
+                    &task.name,
+                    json!({"metadata": version, "status": status}),
+                )
+                .await?;
                 if let Some(state) = status.state.as_deref().and_then(State::read)
                     && task.state() != Some(state)
                     && let Some(event) = EtcdEvent::of_operation(state, status.message().to_owned())
                 {
-                    self.recorder.publish_about(&object.object_ref(&ops_tasks()), &event, None).await;
+                    self.recorder
+                        .publish_about(&object.object_ref(&ops_tasks()), &event, None)
+                        .await;
                 }
             }
             TaskStep::Delete => {
-                api.delete(Resource::Task, &any_version(&task.name, &task.uid), DeleteParams::default())
-                    .await?;
+                api.delete(
+                    Resource::Task,
+                    &any_version(&task.name, &task.uid),
+                    DeleteParams::default(),
+                )
+                .await?;
             }
         }
 

@@ -1,4 +1,5 @@
-//! Counts the Etcds in each phase, by their status: for alerts about clusters, not only about the controller.
+//! Counts the Etcds in each phase, by their status: for alerts about clusters, not only about the
+//! controller.
 
 use std::time::Duration;
 
@@ -59,29 +60,34 @@ const PROBLEM_METRICS: [ProblemMetric; 8] = [
     },
     ProblemMetric {
         name: "etcd_warden_etcds_backup_not_verified",
-        help: "Etcds whose condition BackupVerified is False: their last verification has failed, or is over eight days old",
+        help: "Etcds whose condition BackupVerified is False: their last verification has failed, \
+               or is over eight days old",
         includes: |etcd| has_condition(etcd, "BackupVerified", "False"),
     },
     ProblemMetric {
         name: "etcd_warden_etcds_autoscaling_limited",
-        help: "Etcds whose condition Autoscaling is False: they need more than autoscaling can give them",
+        help: "Etcds whose condition Autoscaling is False: they need more than autoscaling can \
+               give them",
         includes: |etcd| has_condition(etcd, AUTOSCALING, "False"),
     },
     ProblemMetric {
         name: "etcd_warden_etcds_upgrade_stalled",
-        help: "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which all others wait",
+        help: "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which \
+               all others wait",
         includes: super::upgrades::is_stalled,
     },
     ProblemMetric {
         name: "etcd_warden_etcds_with_deleted_pvc",
-        help: "Etcds with a PVC that is deleted under a running member: its data is lost when the pod ends",
+        help: "Etcds with a PVC that is deleted under a running member: its data is lost when the \
+               pod ends",
         includes: has_deleted_claim,
     },
 ];
 
 /// Returns the sets that an Etcd is counted in.
 pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
-    let counts = PROBLEM_METRICS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
+    let counts =
+        PROBLEM_METRICS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
     let has_store = etcd.data.pointer("/spec/backup/store").map(|_| HAS_STORE);
     counts.chain(has_store).chain([phase(etcd)]).map(Key::Set).collect()
 }
@@ -96,8 +102,11 @@ pub(super) struct PhaseMetrics {
 
 impl Default for PhaseMetrics {
     fn default() -> Self {
-        let metrics =
-            Self { etcds: Family::default(), counts: Default::default(), per_etcd: EtcdMetrics::default() };
+        let metrics = Self {
+            etcds: Family::default(),
+            counts: Default::default(),
+            per_etcd: EtcdMetrics::default(),
+        };
         metrics.forget();
         metrics
     }
@@ -105,7 +114,11 @@ impl Default for PhaseMetrics {
 
 impl PhaseMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register("etcd_warden_etcds", "Etcds in each phase of their status", self.etcds.clone());
+        registry.register(
+            "etcd_warden_etcds",
+            "Etcds in each phase of their status",
+            self.etcds.clone(),
+        );
         for (ProblemMetric { name, help, .. }, count) in PROBLEM_METRICS.iter().zip(&self.counts) {
             registry.register(*name, *help, count.clone());
         }
@@ -129,7 +142,9 @@ impl PhaseMetrics {
 
     fn count(&self, size_of: impl Fn(&Key) -> usize) {
         for name in Phase::VARIANTS.iter().copied().chain([NO_PHASE]) {
-            self.etcds.get_or_create(&PhaseLabels { phase: name }).set(gauge_value(size_of(&Key::Set(name))));
+            self.etcds
+                .get_or_create(&PhaseLabels { phase: name })
+                .set(gauge_value(size_of(&Key::Set(name))));
         }
         for (ProblemMetric { name, .. }, count) in PROBLEM_METRICS.iter().zip(&self.counts) {
             count.set(gauge_value(size_of(&Key::Set(name))));
@@ -148,7 +163,8 @@ fn sample_etcds(etcds: &Cache, pods: &Cache) -> Vec<EtcdSample> {
     for phase in Phase::VARIANTS.iter().copied().chain([NO_PHASE]) {
         samples.extend(etcds.names(&Key::Set(phase)).into_iter().map(|name| EtcdSample {
             phase,
-            problems: problems.iter().map(|(problem, etcds)| (*problem, etcds.contains(&name))).collect(),
+            problems:
+                problems.iter().map(|(problem, etcds)| (*problem, etcds.contains(&name))).collect(),
             newest_backup: with_store.get(&name).map(|name| newest_backup(pods, name)),
             name,
         }));
@@ -171,8 +187,8 @@ fn has_deleted_claim(etcd: &DynamicObject) -> bool {
         .is_some_and(|volumes| volumes.reason == Some("ClaimDeleted"))
 }
 
-/// If all pods of a cluster are gone, no member reports, and the condition is `Unknown`. That is an outage too, unless the
-/// cluster is only being created, hibernated or deleted.
+/// If all pods of a cluster are gone, no member reports, and the condition is `Unknown`. That is an
+/// outage too, unless the cluster is only being created, hibernated or deleted.
 fn is_without_quorum(etcd: &DynamicObject) -> bool {
     let has_cluster = matches!(phase(etcd), "Running" | "Scaling" | "Updating" | "Maintaining");
     let is_silent = has_cluster && has_condition(etcd, "Ready", "Unknown");
@@ -204,13 +220,20 @@ mod tests {
         metrics.register(&mut registry);
         let etcds = Cache::new(keys);
         let pods = Cache::new(|_| vec![Key::Etcd(("shop".to_owned(), "main".to_owned()))]);
-        let status = json!({"phase": "Maintaining", "conditions": [{"type": "Ready", "status": "Unknown"}]});
+        let status =
+            json!({"phase": "Maintaining", "conditions": [{"type": "Ready", "status": "Unknown"}]});
         let mut main = etcd("main", &status).within("shop");
         main.data["spec"] = json!({"backup": {"store": {}}});
         etcds.apply(&Extent::All, &mut Event::Apply(main.clone()));
         for second in [7, 9, 8] {
-            let report = json!({"format": 1, "until": format!("1970-01-01T00:00:0{second}Z")}).to_string();
-            let pod = json!({"metadata": {"name": format!("main-{second}"), "annotations": {crate::member::BACKUP_REPORT: report}}});
+            let report =
+                json!({"format": 1, "until": format!("1970-01-01T00:00:0{second}Z")}).to_string();
+            let pod = json!({
+                "metadata": {
+                    "name": format!("main-{second}"),
+                    "annotations": {crate::member::BACKUP_REPORT: report}
+                }
+            });
             pods.apply(&Extent::All, &mut Event::Apply(serde_json::from_value(pod).unwrap()));
         }
         let scrape = || {
@@ -234,14 +257,24 @@ mod tests {
     #[test]
     fn each_etcd_is_counted_in_its_phase_and_forgotten_with_the_term() {
         let metrics = PhaseMetrics::default();
-        let ready =
-            |status: &str| json!([{"type": "Other", "status": "False"}, {"type": "Ready", "status": status}]);
-        let full = json!([{"type": "Ready", "status": "True"}, {"type": "Writable", "status": "False"}, {"type": "BackupReady", "status": "False"}]);
+        let ready = |status: &str| {
+            json!([
+                {"type": "Other", "status": "False"}, {"type": "Ready", "status": status}
+            ])
+        };
+        let full = json!([
+            {"type": "Ready", "status": "True"},
+            {"type": "Writable", "status": "False"},
+            {"type": "BackupReady", "status": "False"}
+        ]);
         let etcds = [
             etcd("a", &json!({"phase": "Running", "conditions": full})),
             etcd("b", &json!({"phase": "Running", "conditions": ready("False")})),
             etcd("c", &json!({"phase": "Joining", "conditions": ready("Unknown")})),
-            etcd("all pods are gone", &json!({"phase": "Updating", "conditions": ready("Unknown")})),
+            etcd(
+                "all pods are gone",
+                &json!({"phase": "Updating", "conditions": ready("Unknown")}),
+            ),
             etcd("d", &Value::Null),
             etcd("e", &json!({"phase": "another's phase"})),
         ];

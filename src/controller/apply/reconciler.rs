@@ -51,8 +51,8 @@ pub(super) enum ReconcileError {
     Writes(String),
     /// The API server dropped a field of the status that the CRD must have.
     #[error(
-        "status.bootstrapAttempt was not kept, without which no cluster can be formed: install the CRD of this version \
-         (etcd-warden crd)"
+        "status.bootstrapAttempt was not kept, without which no cluster can be formed: install the \
+         CRD of this version (etcd-warden crd)"
     )]
     OldDefinition,
 }
@@ -120,7 +120,11 @@ impl Reconciler {
                 if !time.is_zero() {
                     self.with_memory(&name, |backoff, _| backoff.succeeded());
                 }
-                Ok(Action::requeue(if lookups.must_poll(&name) { time.min(POLL_INTERVAL) } else { time }))
+                Ok(Action::requeue(if lookups.must_poll(&name) {
+                    time.min(POLL_INTERVAL)
+                } else {
+                    time
+                }))
             }
             Again::After(_) | Again::Never => {
                 self.forget(&name);
@@ -161,7 +165,11 @@ impl Reconciler {
         self.watches.related.record(name, &BTreeSet::new());
     }
 
-    fn with_memory<T>(&self, name: &Name, access: impl FnOnce(&mut Backoff, &mut Memory) -> T) -> T {
+    fn with_memory<T>(
+        &self,
+        name: &Name,
+        access: impl FnOnce(&mut Backoff, &mut Memory) -> T,
+    ) -> T {
         let mut all = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || (Backoff::new(Duration::from_secs(1), BACKOFF_MAX), Memory::default());
         let (backoff, memory) = all.entry(name.clone()).or_insert_with(new);
@@ -204,7 +212,9 @@ impl Environment for Session<'_> {
         let Some(object) = found else { return Ok(None) };
         let etcd = match Etcd::read(&object) {
             Ok(etcd) => etcd,
-            Err(error) => return Err(Box::pin(self.reconciler.report_unreadable(&object, error)).await),
+            Err(error) => {
+                return Err(Box::pin(self.reconciler.report_unreadable(&object, error)).await);
+            }
         };
 
         let collector = Collector { api: self.api, watches, etcd: self.name, is_fresh };
@@ -214,7 +224,8 @@ impl Environment for Session<'_> {
 
     fn decide(&mut self, mut inputs: Inputs) -> Outcome {
         let Reconciler { upgrades, watches, installation, .. } = self.reconciler;
-        let is_queued = Turn::from_upgrade(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
+        let is_queued =
+            Turn::from_upgrade(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
         if is_queued && let Some(most) = installation.concurrent_upgrades {
             let refusal = upgrades.take(&watches.etcds, self.name.clone(), most).err();
             inputs.upgrade_waits = refusal.map(|refusal| refusal.to_string());
@@ -222,7 +233,8 @@ impl Environment for Session<'_> {
 
         self.scope.extend(lock_scope(&inputs));
         let outcome = decide(inputs);
-        if matches!(Turn::from_upgrade(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting)) {
+        if matches!(Turn::from_upgrade(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting))
+        {
             upgrades.give_back(self.name);
         }
         outcome
@@ -254,7 +266,8 @@ impl Environment for Session<'_> {
             return Ok(None);
         }
 
-        let message = "status.operations was not kept, without which no operation begins: install the CRD of this version (etcd-warden crd)";
+        let message = "status.operations was not kept, without which no operation begins: install \
+                       the CRD of this version (etcd-warden crd)";
         Ok(Some(Problem::new(ProblemCode::CreateOpsTask, message)))
     }
 
@@ -284,7 +297,8 @@ impl Environment for Session<'_> {
     }
 }
 
-/// Returns the resource of a write that the next reconciliation should see, even before a watch has delivered the change.
+/// Returns the resource of a write that the next reconciliation should see, even before a watch has
+/// delivered the change.
 const fn looked_up_resource(write: &Write) -> Option<Resource> {
     match write {
         Write::PutSecret(_) => Some(Resource::Secret),
@@ -315,15 +329,27 @@ mod tests {
         Reconciler::new(client, Installation::default(), recorder, health, watches::unconnected())
     }
 
-    /// Returns an Etcd with one pod, which may have recorded a cluster and may join the member at a URL.
+    /// Returns an Etcd with one pod, which may have recorded a cluster and may join the member at a
+    /// URL.
     fn inputs(name: &str, cluster: Option<&str>, joins: Option<&str>) -> Inputs {
-        let source =
-            joins.map(|url| json!({"members": [{"name": "s", "peerUrls": [url]}], "clientEndpoints": [url]}));
-        let further =
-            json!([{"memberName": format!("{name}-0"), "urls": [format!("http://{name}.example:2380")]}]);
+        let source = joins.map(
+            |url| json!({"members": [{"name": "s", "peerUrls": [url]}], "clientEndpoints": [url]}),
+        );
+        let further = json!([{
+            "memberName": format!("{name}-0"),
+            "urls": [format!("http://{name}.example:2380")]
+        }]);
         let etcd = json!({
-            "apiVersion": "v", "kind": "Etcd", "metadata": {"name": name, "namespace": "shop", "uid": name},
-            "spec": {"replicas": 1, "etcd": {"bootstrapWithExistingCluster": source, "additionalAdvertisePeerURLs": further}},
+            "apiVersion": "v",
+            "kind": "Etcd",
+            "metadata": {"name": name, "namespace": "shop", "uid": name},
+            "spec": {
+                "replicas": 1,
+                "etcd": {
+                    "bootstrapWithExistingCluster": source,
+                    "additionalAdvertisePeerURLs": further
+                }
+            },
         });
 
         let etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
@@ -335,9 +361,27 @@ mod tests {
         let mut objects = vec![map(Config::name(name), Config::KEY, &config)];
         objects.extend(cluster.map(|id| map(ClusterRecord::name(name), ClusterRecord::KEY, id)));
 
-        let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": "set", "controller": true});
-        let pod = json!({"metadata": {"name": format!("{name}-0"), "uid": "u", "resourceVersion": "1", "ownerReferences": [owner]}});
-        Inputs { pods: vec![Pod::read(pod, &etcd, "set").unwrap()], etcd, objects, ..Inputs::default() }
+        let owner = json!({
+            "apiVersion": "apps/v1",
+            "kind": "StatefulSet",
+            "name": name,
+            "uid": "set",
+            "controller": true
+        });
+        let pod = json!({
+            "metadata": {
+                "name": format!("{name}-0"),
+                "uid": "u",
+                "resourceVersion": "1",
+                "ownerReferences": [owner]
+            }
+        });
+        Inputs {
+            pods: vec![Pod::read(pod, &etcd, "set").unwrap()],
+            etcd,
+            objects,
+            ..Inputs::default()
+        }
     }
 
     /// Whether the second Etcd waits while the first one holds the lock.

@@ -16,8 +16,8 @@ use crate::kubernetes::{Target, causes};
 /// How long repeats of an event are counted. kube's recorder forgets an event after the same time.
 const REPEAT_WINDOW: Duration = Duration::from_mins(6);
 
-/// Records events, with one of kube's recorders for each text. A single recorder counts events that differ in nothing but their
-/// text as one, and keeps the text of the first event.
+/// Records events, with one of kube's recorders for each text. A single recorder counts events that
+/// differ in nothing but their text as one, and keeps the text of the first event.
 #[derive(Clone)]
 pub(super) struct EventRecorder {
     client: Client,
@@ -70,9 +70,13 @@ impl EventRecorder {
             secondary,
         };
 
-        let target =
-            Target { namespace: about.namespace.clone(), ..Target::all("create", "events.events.k8s.io") };
-        if let Err(error) = target.call(self.recorder_for(&event.text).publish(&published, about)).await {
+        let target = Target {
+            namespace: about.namespace.clone(),
+            ..Target::all("create", "events.events.k8s.io")
+        };
+        if let Err(error) =
+            target.call(self.recorder_for(&event.text).publish(&published, about)).await
+        {
             tracing::warn!(error = %causes(&error), "event not written");
         }
     }

@@ -22,8 +22,8 @@ pub(super) struct RelatedObjects {
 }
 
 impl Watches {
-    /// Finds Etcds whose members may share a cluster with the members of `etcd`: by their reports, by the record of their cluster, or by
-    /// the source that they join.
+    /// Finds Etcds whose members may share a cluster with the members of `etcd`: by their reports,
+    /// by the record of their cluster, or by the source that they join.
     pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
         let mut names = BTreeSet::new();
         for key in own.iter().map(|cluster| Key::Cluster(cluster.to_string())) {
@@ -64,8 +64,9 @@ impl Watches {
             pod.set_claim(claims.get(&pod.name).cloned());
         }
 
-        let config =
-            self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| read_config(&map));
+        let config = self
+            .object(Kind::ConfigMap, namespace, &Config::name(name))
+            .and_then(|map| read_config(&map));
         let budget = objects.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
         Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget.as_ref(), set.as_ref()))
     }
@@ -95,11 +96,15 @@ mod tests {
     }
 
     fn etcd(name: &str, source: &str, members: &[&str]) -> DynamicObject {
-        let members: Vec<Value> = members.iter().map(|name| json!({"name": name, "id": "7"})).collect();
+        let members: Vec<Value> =
+            members.iter().map(|name| json!({"name": name, "id": "7"})).collect();
         object(json!({
-            "apiVersion": "v", "kind": "Etcd", "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}")},
+            "apiVersion": "v",
+            "kind": "Etcd",
+            "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}")},
             "spec": {"replicas": 1, "etcd": {"bootstrapWithExistingCluster": {
-                "members": [{"name": "src-0", "peerUrls": [source]}], "clientEndpoints": ["http://src:2379"]}}},
+                "members": [{"name": "src-0", "peerUrls": [source]}],
+                "clientEndpoints": ["http://src:2379"]}}},
             "status": {"members": members},
         }))
     }
@@ -113,18 +118,27 @@ mod tests {
     }
 
     fn record(name: &str, cluster: &str) -> DynamicObject {
-        let metadata =
-            json!({"name": ClusterRecord::name(name), "namespace": "shop", "labels": {PART_OF: name}});
-        object(
-            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {ClusterRecord::KEY: cluster}}),
-        )
+        let metadata = json!({
+            "name": ClusterRecord::name(name),
+            "namespace": "shop",
+            "labels": {PART_OF: name}
+        });
+        object(json!({
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": metadata,
+            "data": {ClusterRecord::KEY: cluster}
+        }))
     }
 
     fn stateful_set(name: &str) -> DynamicObject {
         let metadata = json!({"name": name, "namespace": "shop", "uid": format!("set-{name}")});
-        object(
-            json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": {"replicas": 1}}),
-        )
+        object(json!({
+            "apiVersion": "apps/v1",
+            "kind": "StatefulSet",
+            "metadata": metadata,
+            "spec": {"replicas": 1}
+        }))
     }
 
     fn pod(name: &str, cluster: u64, change: impl Fn(&mut Value)) -> DynamicObject {
@@ -138,8 +152,12 @@ mod tests {
 
         let mut pod = json!({
             "metadata": {
-                "name": format!("{name}-0"), "namespace": "shop", "uid": "u", "resourceVersion": "1",
-                "labels": {PART_OF: name}, "annotations": {MEMBER_REPORT: report.annotation().unwrap()},
+                "name": format!("{name}-0"),
+                "namespace": "shop",
+                "uid": "u",
+                "resourceVersion": "1",
+                "labels": {PART_OF: name},
+                "annotations": {MEMBER_REPORT: report.annotation().unwrap()},
                 "ownerReferences": [{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name,
                     "uid": format!("set-{name}"), "controller": true}],
             },
@@ -154,7 +172,11 @@ mod tests {
     }
 
     /// Returns what `one` finds of `two`.
-    fn seen(two: DynamicObject, pods: &[DynamicObject], maps: &[DynamicObject]) -> Vec<RelatedEtcd> {
+    fn seen(
+        two: DynamicObject,
+        pods: &[DynamicObject],
+        maps: &[DynamicObject],
+    ) -> Vec<RelatedEtcd> {
         let one = etcd("one", "http://src:2380", &[]);
         let watches = watches::unconnected();
         let own = Etcd::read(&one).unwrap();
@@ -172,7 +194,9 @@ mod tests {
         let names = watches.related_names(&own, &BTreeSet::from([ClusterId(9)]));
         names
             .iter()
-            .map(|name| watches.related_etcd(name, watches.related_objects(name), &BTreeMap::new()).unwrap())
+            .map(|name| {
+                watches.related_etcd(name, watches.related_objects(name), &BTreeMap::new()).unwrap()
+            })
             .collect()
     }
 
@@ -182,7 +206,8 @@ mod tests {
         let found = seen(two(), &[pod("two", 9, |_| {})], &[config("two")]);
         let url = "http://two-0.two-peer.shop.svc:2380".to_owned();
         let members = BTreeMap::from([("two-0".to_owned(), vec![url])]);
-        let found: Vec<_> = found.into_iter().map(|two| (two.etcd, two.members, two.absences)).collect();
+        let found: Vec<_> =
+            found.into_iter().map(|two| (two.etcd, two.members, two.absences)).collect();
         assert_eq!(found, [("shop/two".to_owned(), members, Vec::new())]);
         assert!(
             seen(etcd("two", "http://other:2380", &[]), &[pod("two", 8, |_| {})], &[config("two")])
@@ -205,11 +230,13 @@ mod tests {
             ("is not ready", |pod| pod["status"]["conditions"] = json!([])),
             ("is terminating", |pod| pod["metadata"]["deletionTimestamp"] = START.into()),
             ("is leaving", |pod| {
-                pod["metadata"]["annotations"][crate::member::REMOVAL_REQUEST] = r#"{"member":"7"}"#.into();
+                pod["metadata"]["annotations"][crate::member::REMOVAL_REQUEST] =
+                    r#"{"member":"7"}"#.into();
             }),
         ];
         for (said, change) in cases {
-            let found = seen(etcd("two", "http://src:2380", &["two-0"]), &[pod("two", 9, change)], &[]);
+            let found =
+                seen(etcd("two", "http://src:2380", &["two-0"]), &[pod("two", 9, change)], &[]);
             let unhealthy = &found[0].absences[0].why;
             assert!(unhealthy.contains("two-0"), "{said}: {unhealthy}");
             assert!(unhealthy.contains(said), "{said}: {unhealthy}");

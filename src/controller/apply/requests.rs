@@ -27,8 +27,8 @@ use crate::member::{
 };
 use crate::util::renamed::former_annotation;
 
-/// How often, and how far apart, the controller checks whether a StatefulSet has let go of its pods. If that takes longer, a
-/// later reconciliation creates the new StatefulSet.
+/// How often, and how far apart, the controller checks whether a StatefulSet has let go of its
+/// pods. If that takes longer, a later reconciliation creates the new StatefulSet.
 const ORPHAN_CHECKS: u32 = 50;
 const ORPHAN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -40,7 +40,11 @@ fn removal_patch(names: &[&'static str]) -> Value {
 
 impl Namespaced<'_> {
     /// Sends a write. Returns the stored object if the write is an apply.
-    pub(super) async fn write(self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, CallError> {
+    pub(super) async fn write(
+        self,
+        etcd: &Etcd,
+        write: &Write,
+    ) -> Result<Option<Value>, CallError> {
         match write {
             Write::Apply { kind, uid, object, .. } => {
                 return self.apply_object(*kind, object, uid.as_ref()).await.map(Some);
@@ -61,7 +65,8 @@ impl Namespaced<'_> {
                 self.merge(Resource::Etcd, &etcd.into(), patch).await
             }
             Write::Delete { kind, name, uid } => {
-                // A StatefulSet stays until its pods are gone, and so do the objects that the pods need.
+                // A StatefulSet stays until its pods are gone, and so do the objects that the pods
+                // need.
                 let params = if *kind == Kind::StatefulSet {
                     DeleteParams::foreground()
                 } else {
@@ -85,10 +90,17 @@ impl Namespaced<'_> {
             Write::CreateOpsTask(name) => {
                 self.create(Resource::Task, &json!(full_snapshot(etcd, name))).await.map(drop)
             }
-            Write::ReplacePod { pod, .. } => self.delete(Resource::Pod, pod, DeleteParams::default()).await,
+            Write::ReplacePod { pod, .. } => {
+                self.delete(Resource::Pod, pod, DeleteParams::default()).await
+            }
             Write::ResizePod { pod, containers } => self.resize_pod(pod, containers).await,
             Write::MarkRevision(pod, revision) => {
-                self.merge(Resource::Pod, pod, json!({"metadata": {"labels": {REVISION: revision}}})).await
+                self.merge(
+                    Resource::Pod,
+                    pod,
+                    json!({"metadata": {"labels": {REVISION: revision}}}),
+                )
+                .await
             }
             Write::GrowVolume { claim, size, .. } => {
                 let patch = json!({"spec": {"resources": {"requests": {"storage": size}}}});
@@ -98,18 +110,24 @@ impl Namespaced<'_> {
                 self.delete(Resource::Claim, claim, DeleteParams::default()).await?;
                 // Kubernetes keeps a PVC while its pod exists.
                 let Some(pod) = pod else { return Ok(None) };
-                let params =
-                    DeleteParams { grace_period_seconds: by_force.then_some(0), ..DeleteParams::default() };
+                let params = DeleteParams {
+                    grace_period_seconds: by_force.then_some(0),
+                    ..DeleteParams::default()
+                };
                 self.delete(Resource::Pod, pod, params).await
             }
-            Write::OrphanPods { uid, successor } => self.orphan_pods(etcd, uid, successor.as_ref()).await,
+            Write::OrphanPods { uid, successor } => {
+                self.orphan_pods(etcd, uid, successor.as_ref()).await
+            }
             Write::GrantBootstrap(pod, permit) => {
                 self.annotate_pod(pod, json!({BOOTSTRAP_PERMIT: encode(permit)})).await
             }
-            Write::RevokeBootstrap(pod) => self.annotate_pod(pod, removal_patch(&[BOOTSTRAP_PERMIT])).await,
+            Write::RevokeBootstrap(pod) => {
+                self.annotate_pod(pod, removal_patch(&[BOOTSTRAP_PERMIT])).await
+            }
             Write::RequestRemoval(pod, request) => {
-                let former =
-                    former_annotation(REMOVAL_REQUEST).map(|name| (name, json!(request).to_string()));
+                let former = former_annotation(REMOVAL_REQUEST)
+                    .map(|name| (name, json!(request).to_string()));
                 self.annotate_pod(
                     pod,
                     former.into_iter().chain([(REMOVAL_REQUEST, encode(request))]).collect(),
@@ -123,12 +141,16 @@ impl Namespaced<'_> {
                 self.annotate_pod(pod, json!({TASK_REQUEST: encode(request)})).await
             }
             Write::RevokeRequests(pod) => {
-                self.annotate_pod(pod, removal_patch(&[REMOVAL_REQUEST, EVICTION_REQUEST, TASK_REQUEST]))
-                    .await
+                self.annotate_pod(
+                    pod,
+                    removal_patch(&[REMOVAL_REQUEST, EVICTION_REQUEST, TASK_REQUEST]),
+                )
+                .await
             }
             Write::RevokeTask(pod) => self.annotate_pod(pod, removal_patch(&[TASK_REQUEST])).await,
             Write::RequestSnapshot(pod, request) => {
-                self.annotate_pod(pod, json!({SNAPSHOT_REQUEST: request.as_ref().map(encode)})).await
+                self.annotate_pod(pod, json!({SNAPSHOT_REQUEST: request.as_ref().map(encode)}))
+                    .await
             }
             Write::StopSource(_, patch) | Write::HandOver(patch) | Write::Adopt(_, patch) => {
                 Namespaced { client: self.client, namespace: &patch.namespace }
@@ -150,12 +172,16 @@ impl Namespaced<'_> {
         etcd: &Etcd,
         status: &OwnedStatus,
     ) -> Result<DynamicObject, CallError> {
-        let patch = json!({"metadata": version_preconditions(&etcd.into()), "status": changed_fields(&etcd.status, status)});
+        let patch = json!({
+            "metadata": version_preconditions(&etcd.into()),
+            "status": changed_fields(&etcd.status, status)
+        });
         self.patch_status(Resource::Etcd, &etcd.name, patch).await
     }
 
-    /// An apply knows the entries of a list by their keys, such as a port's number and protocol. After a person has edited
-    /// a key, the rendered entry would be a duplicate, so the edited entry is replaced first.
+    /// An apply knows the entries of a list by their keys, such as a port's number and protocol.
+    /// After a person has edited a key, the rendered entry would be a duplicate, so the edited
+    /// entry is replaced first.
     async fn apply_object(
         self,
         kind: Kind,
@@ -166,7 +192,9 @@ impl Namespaced<'_> {
         let wanted = at(object, "spec");
         let applied = self.apply(resource, object, uid).await;
         let has_copy = match &applied {
-            Ok(stored) => without_edited_copies("", wanted, at(stored, "spec")) != *at(stored, "spec"),
+            Ok(stored) => {
+                without_edited_copies("", wanted, at(stored, "spec")) != *at(stored, "spec")
+            }
             Err(error) => error.answer().is_some_and(|rejection| {
                 ["Duplicate value", "may not"].into_iter().any(|words| rejection.contains(words))
             }),
@@ -191,13 +219,15 @@ impl Namespaced<'_> {
     }
 
     async fn set_finalizer(self, etcd: &Etcd, with_ours: bool) -> Result<(), CallError> {
-        // The status may have been written since. The list of finalizers is replaced as a whole, so it must not have changed.
+        // The status may have been written since. The list of finalizers is replaced as a whole, so
+        // it must not have changed.
         let Some(now) = self.get(Resource::Etcd, &etcd.name).await? else { return Ok(()) };
         let current = VersionedRef {
             resource_version: now.metadata.resource_version.unwrap_or_default(),
             ..etcd.into()
         };
-        let finalizers = updated_finalizers(&now.metadata.finalizers.unwrap_or_default(), with_ours);
+        let finalizers =
+            updated_finalizers(&now.metadata.finalizers.unwrap_or_default(), with_ours);
         self.merge(Resource::Etcd, &current, json!({"metadata": {"finalizers": finalizers}})).await
     }
 
@@ -213,7 +243,12 @@ impl Namespaced<'_> {
             .map(drop)
     }
 
-    async fn orphan_pods(self, etcd: &Etcd, uid: &str, successor: Option<&Value>) -> Result<(), CallError> {
+    async fn orphan_pods(
+        self,
+        etcd: &Etcd,
+        uid: &str,
+        successor: Option<&Value>,
+    ) -> Result<(), CallError> {
         let sets = Resource::Object(Kind::StatefulSet);
         self.delete(sets, &any_version(&etcd.name, uid), DeleteParams::orphan()).await?;
         let Some(successor) = successor else { return Ok(()) };
@@ -268,13 +303,22 @@ mod tests {
         };
 
         let after = OwnedStatus { replicas: Some(3), ..OwnedStatus::default() };
-        assert_eq!(Value::Object(changed_fields(&before, &after)), json!({"otherVoters": [], "join": null}));
+        assert_eq!(
+            Value::Object(changed_fields(&before, &after)),
+            json!({"otherVoters": [], "join": null})
+        );
         assert!(changed_fields(&after, &after).is_empty());
 
-        let scaled = |autoscaling| serde_json::from_value(json!({"autoscaling": autoscaling})).unwrap();
-        let patch =
-            changed_fields(&scaled(json!({"cpu": "1", "quota": "1Gi"})), &scaled(json!({"quota": "1Gi"})));
-        assert_eq!(patch["autoscaling"], json!({"cpu": null, "quota": "1Gi", "computeChanges": []}));
+        let scaled =
+            |autoscaling| serde_json::from_value(json!({"autoscaling": autoscaling})).unwrap();
+        let patch = changed_fields(
+            &scaled(json!({"cpu": "1", "quota": "1Gi"})),
+            &scaled(json!({"quota": "1Gi"})),
+        );
+        assert_eq!(
+            patch["autoscaling"],
+            json!({"cpu": null, "quota": "1Gi", "computeChanges": []})
+        );
 
         let all = changed_fields(&after, &before);
         assert_eq!(all.keys().collect::<Vec<_>>(), ["join", "otherVoters"]);

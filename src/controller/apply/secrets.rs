@@ -34,7 +34,9 @@ where
     for found in try_join_all(names.into_iter().map(get)).await?.into_iter().flatten() {
         let target = Target::in_namespace("get", "secrets", &etcd.namespace, &found.name_any());
         // The parser's error could quote a value.
-        secrets.push(convert_secret(found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?));
+        secrets.push(convert_secret(
+            found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?,
+        ));
     }
 
     Ok(secrets)
@@ -42,8 +44,11 @@ where
 
 impl Namespaced<'_> {
     pub(super) async fn put_secret(self, etcd: &Etcd, secret: &Secret) -> Result<(), CallError> {
-        let data: BTreeMap<_, _> =
-            secret.data.iter().map(|(key, value)| (key.clone(), ByteString(value.to_vec()))).collect();
+        let data: BTreeMap<_, _> = secret
+            .data
+            .iter()
+            .map(|(key, value)| (key.clone(), ByteString(value.to_vec())))
+            .collect();
         if let Some(version) = &secret.version {
             let (api, target) = self.request("patch", Resource::Secret, &secret.name);
             let patch = Patch::Strategic(
@@ -52,7 +57,13 @@ impl Namespaced<'_> {
             target.call(api.patch_metadata(&secret.name, &PatchParams::default(), &patch)).await?;
         } else {
             let metadata = json!({"name": secret.name, "labels": common_labels(&etcd.name)});
-            let new = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": secret.kind, "data": data});
+            let new = json!({
+                "apiVersion": "v1",
+                "kind": "Secret",
+                "metadata": metadata,
+                "type": secret.kind,
+                "data": data
+            });
             self.create(Resource::Secret, &new).await?;
         }
 

@@ -47,7 +47,8 @@ pub(crate) async fn preview_takeover(client: &Client, etcd: &Etcd) -> Result<Pre
     let api = Namespaced { client, namespace: &etcd.namespace };
     let get = |name: String| async move { api.get(Resource::Secret, &name).await };
     let secrets = Some(read_secrets(etcd, None, get).await?);
-    let mut inputs = Inputs { etcd: etcd.clone(), secrets, now: Timestamp::now(), ..Inputs::default() };
+    let mut inputs =
+        Inputs { etcd: etcd.clone(), secrets, now: Timestamp::now(), ..Inputs::default() };
     api.read_inventory(&mut inputs, &[Extent::All]).await?;
     Ok(preview(inputs))
 }
@@ -61,11 +62,12 @@ async fn find_druid_pod(client: &Client, extents: &[Extent]) -> Result<Option<St
 
     for extent in extents {
         let api: Api<DynamicObject> = Resource::Pod.api(client, extent);
-        let listed = match Target::list("pods", extent.namespace()).call(api.list_metadata(&params)).await {
-            // A listed namespace may be missing.
-            Err(error) if error.is_forbidden() && *extent != Extent::All => continue,
-            listed => listed?,
-        };
+        let listed =
+            match Target::list("pods", extent.namespace()).call(api.list_metadata(&params)).await {
+                // A listed namespace may be missing.
+                Err(error) if error.is_forbidden() && *extent != Extent::All => continue,
+                listed => listed?,
+            };
 
         if let Some(pod) = listed.items.first() {
             return Ok(Some(format!("{}/{}", pod.namespace().unwrap_or_default(), pod.name_any())));

@@ -1,4 +1,5 @@
-//! Reads the objects of a watch so that no object can end the watch. A list fails as a whole, which would stop the watch for all tenants.
+//! Reads the objects of a watch so that no object can end the watch. A list fails as a whole, which
+//! would stop the watch for all tenants.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -11,8 +12,9 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-/// An object in which a part that can't be parsed is replaced by the error's text. The API server stores more than `serde_json`
-/// reads: deeper nesting, and a key that the crate reserves. An Etcd with such a spec then counts as unreadable.
+/// An object in which a part that can't be parsed is replaced by the error's text. The API server
+/// stores more than `serde_json` reads: deeper nesting, and a key that the crate reserves. An Etcd
+/// with such a spec then counts as unreadable.
 #[derive(Clone, Debug)]
 pub(super) struct Tolerant<const ONLY_METADATA: bool = false>(DynamicObject);
 
@@ -32,7 +34,10 @@ impl<'de, const ONLY_METADATA: bool> Deserialize<'de> for Tolerant<ONLY_METADATA
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let raw = Box::<RawValue>::deserialize(deserializer)?;
         let whole = serde_json::from_str(raw.get());
-        whole.or_else(|_| serde_json::from_value(read_parts(&raw))).map(Self).map_err(D::Error::custom)
+        whole
+            .or_else(|_| serde_json::from_value(read_parts(&raw)))
+            .map(Self)
+            .map_err(D::Error::custom)
     }
 }
 
@@ -104,7 +109,9 @@ mod tests {
 
             assert!(serde_json::from_str::<ObjectList<DynamicObject>>(&list).is_err());
             let items = serde_json::from_str::<ObjectList<Tolerant>>(&list).unwrap().items;
-            assert!(Etcd::read(&items[0].0).unwrap_err().to_string().starts_with("spec can't be read"));
+            assert!(
+                Etcd::read(&items[0].0).unwrap_err().to_string().starts_with("spec can't be read")
+            );
             assert_eq!(items[0].0.metadata.name.as_deref(), Some("odd"));
             assert_eq!(items[0].0.data["status"]["ready"], true);
             assert_eq!(Etcd::read(&items[1].0).unwrap().spec.replicas, 3);

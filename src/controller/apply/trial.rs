@@ -1,4 +1,5 @@
-//! Tries a pod: by a dry run at the API server, and by reading the Secrets and `ConfigMaps` that the pod names.
+//! Tries a pod: by a dry run at the API server, and by reading the Secrets and `ConfigMaps` that
+//! the pod names.
 
 use serde_json::Value;
 
@@ -32,7 +33,8 @@ impl Namespaced<'_> {
                 Ok(Verdict::Unknown)
             }
             Err(error) => {
-                let answer = error.answer().ok_or_else(|| TrialError::RequestFailed(error.to_string()))?;
+                let answer =
+                    error.answer().ok_or_else(|| TrialError::RequestFailed(error.to_string()))?;
                 match Rejection::read(answer) {
                     Some(rejection) => Ok(Verdict::OverQuota(rejection)),
                     None => Err(TrialError::Rejected(answer.to_owned())),

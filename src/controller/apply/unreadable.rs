@@ -1,4 +1,5 @@
-//! Reports a spec that can't be parsed in the Etcd's own status: the spec's author looks there, and not into the controller's log.
+//! Reports a spec that can't be parsed in the Etcd's own status: the spec's author looks there, and
+//! not into the controller's log.
 
 use jiff::Timestamp;
 use kube::core::DynamicObject;
@@ -17,27 +18,35 @@ use crate::text::{escaped, shortened};
 const DESCRIPTION_LENGTH_MAX: usize = 900;
 
 impl Reconciler {
-    /// Writes the error into the Etcd's status and as an event, unless the status has that error already.
+    /// Writes the error into the Etcd's status and as an event, unless the status has that error
+    /// already.
     pub(super) async fn report_unreadable(
         &self,
         object: &DynamicObject,
         error: Unreadable,
     ) -> ReconcileError {
         let message = escaped(&shortened(&error.to_string(), DESCRIPTION_LENGTH_MAX));
-        let is_known =
-            object.data.pointer("/status/lastErrors").is_some_and(|errors| has_error(errors, &message));
+        let is_known = object
+            .data
+            .pointer("/status/lastErrors")
+            .is_some_and(|errors| has_error(errors, &message));
         if !is_known && let Err(failed) = Box::pin(self.write_unreadable(object, &message)).await {
             tracing::warn!(error = %failed, "failed to report an unreadable Etcd in its status");
         }
         error.into()
     }
 
-    async fn write_unreadable(&self, object: &DynamicObject, message: &str) -> Result<(), ReconcileError> {
+    async fn write_unreadable(
+        &self,
+        object: &DynamicObject,
+        message: &str,
+    ) -> Result<(), ReconcileError> {
         let namespace = object.metadata.namespace.clone().unwrap_or_default();
         let name = object.metadata.name.clone().unwrap_or_default();
         let uid = object.metadata.uid.clone().unwrap_or_default();
         let code = ProblemCode::Unreadable.to_string();
-        let error = json!({"code": code, "description": message, "observedAt": time(Timestamp::now())});
+        let error =
+            json!({"code": code, "description": message, "observedAt": time(Timestamp::now())});
         let patch = json!({"metadata": {"uid": uid}, "status": {"lastErrors": [error]}});
         self.health.metrics.writes.inc();
 
@@ -60,8 +69,11 @@ mod tests {
 
     #[test]
     fn a_known_error_is_not_written_again() {
-        let errors =
-            json!([{"code": "ERR_UNREADABLE", "description": "x", "observedAt": "2026-11-29T20:00:00Z"}]);
+        let errors = json!([{
+            "code": "ERR_UNREADABLE",
+            "description": "x",
+            "observedAt": "2026-11-29T20:00:00Z"
+        }]);
         assert!(has_error(&errors, "x"));
         assert!(!has_error(&errors, "y"));
         assert!(!has_error(&json!([]), "x"));

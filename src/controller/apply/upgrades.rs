@@ -43,7 +43,12 @@ pub(super) struct Turns(Mutex<BTreeSet<Name>>);
 
 impl Turns {
     /// Gives an Etcd its turn.
-    pub(super) fn take(&self, etcds: &Cache, etcd: Name, most: NonZeroUsize) -> Result<(), TurnRefused> {
+    pub(super) fn take(
+        &self,
+        etcds: &Cache,
+        etcd: Name,
+        most: NonZeroUsize,
+    ) -> Result<(), TurnRefused> {
         if let Some((namespace, name)) = etcds.names(&STALLED_UPGRADES).pop_first() {
             return Err(TurnRefused::Stalled { namespace, name });
         }

@@ -26,7 +26,12 @@ pub(super) struct Watcher {
 
 impl Watcher {
     /// Watches whole objects.
-    pub(super) fn for_objects(client: &Client, resource: Resource, extent: Extent, config: Config) -> Self {
+    pub(super) fn for_objects(
+        client: &Client,
+        resource: Resource,
+        extent: Extent,
+        config: Config,
+    ) -> Self {
         Self::new::<false>(client, resource, extent, config)
     }
 

@@ -55,8 +55,8 @@ pub(super) struct Watches {
     ready: OnceCell<()>,
 }
 
-/// The related Etcds of each Etcd, as of its last reconciliation. When an Etcd's budget changes, its related Etcds are reconciled too: each waits for
-/// the others to hold evictions back.
+/// The related Etcds of each Etcd, as of its last reconciliation. When an Etcd's budget changes,
+/// its related Etcds are reconciled too: each waits for the others to hold evictions back.
 #[derive(Clone, Default)]
 pub(super) struct RelatedEtcds(Arc<Mutex<HashMap<EtcdRef, Vec<EtcdRef>>>>);
 
@@ -79,19 +79,24 @@ impl RelatedEtcds {
     /// Adds the related Etcds to each Etcd that is to be reconciled.
     fn follow(&self, changes: ReconcileRequests) -> ReconcileRequests {
         let all = Arc::clone(&self.0);
-        let requests =
-            changes.flat_map(move |Ok(change): Result<ReconcileRequest<DynamicObject>, Infallible>| {
-                let related =
-                    all.lock().unwrap_or_else(PoisonError::into_inner).get(&change.obj_ref).cloned();
+        let requests = changes.flat_map(
+            move |Ok(change): Result<ReconcileRequest<DynamicObject>, Infallible>| {
+                let related = all
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .get(&change.obj_ref)
+                    .cloned();
                 let related = related.into_iter().flatten().map(ReconcileRequest::from);
                 iter(std::iter::once(change).chain(related).map(Ok))
-            });
+            },
+        );
         requests.boxed()
     }
 }
 
-/// The last reports of members' pods before they were deleted, which show how far their volumes had come. An agent writes that report as
-/// its last act, and the pod may be gone before its Etcd is reconciled.
+/// The last reports of members' pods before they were deleted, which show how far their volumes had
+/// come. An agent writes that report as its last act, and the pod may be gone before its Etcd is
+/// reconciled.
 #[derive(Clone, Default)]
 pub(super) struct LastReports(Arc<Mutex<StartsByEtcd>>);
 
@@ -103,7 +108,10 @@ impl LastReports {
         let metadata = &pod.metadata;
         let text = crate::util::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?;
         let report = Report::read(text).ok()?;
-        self.all().entry(belongs_to(pod)?).or_default().insert(metadata.name.clone()?, report.seen()?);
+        self.all()
+            .entry(belongs_to(pod)?)
+            .or_default()
+            .insert(metadata.name.clone()?, report.seen()?);
         Some(())
     }
 
@@ -125,7 +133,8 @@ impl LastReports {
 type ReconcileRequests = BoxStream<'static, Result<ReconcileRequest<DynamicObject>, Infallible>>;
 
 impl Watches {
-    /// Waits until each namespace has been listed once or is denied, so that no object counts as missing that isn't known yet.
+    /// Waits until each namespace has been listed once or is denied, so that no object counts as
+    /// missing that isn't known yet.
     pub(super) async fn wait_until_ready(&self) {
         self.ready.get_or_init(|| self.wait_for_first_lists()).await;
     }
@@ -138,7 +147,8 @@ impl Watches {
         }
     }
 
-    /// Whether the caches know a namespace. To the controller, any other namespace is like another Kubernetes cluster.
+    /// Whether the caches know a namespace. To the controller, any other namespace is like another
+    /// Kubernetes cluster.
     pub(super) fn sees(&self, namespace: &str) -> bool {
         self.is_listed(&self.namespaces.extent_of(namespace))
     }
@@ -154,7 +164,9 @@ impl Watches {
     }
 
     fn is_denied(&self, extent: &Extent) -> bool {
-        self.required_caches().chain([&self.ops_tasks]).any(|cache| cache.listing(extent) == Listing::Denied)
+        self.required_caches()
+            .chain([&self.ops_tasks])
+            .any(|cache| cache.listing(extent) == Listing::Denied)
     }
 
     fn required_caches(&self) -> impl Iterator<Item = &Arc<Cache>> {
@@ -177,9 +189,13 @@ pub(super) fn start(
     namespaces: &Namespaces,
 ) -> (Watches, ReconcileRequests) {
     let all = WatchFactory { client, health, namespaces, config: Config::default() };
-    let ours = WatchFactory { config: Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")), ..all };
+    let ours = WatchFactory {
+        config: Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")),
+        ..all
+    };
     let (lookups, woken) = Lookups::start(client.clone(), namespaces.clone());
-    let mut streams: Vec<ReconcileRequests> = vec![woken.map(|etcd| Ok(etcd_ref(&etcd).into())).boxed()];
+    let mut streams: Vec<ReconcileRequests> =
+        vec![woken.map(|etcd| Ok(etcd_ref(&etcd).into())).boxed()];
 
     let mut names = Writer::new(etcds());
     // Each namespace has its own list, so the store only follows single changes.
@@ -198,7 +214,11 @@ pub(super) fn start(
         };
         let (cache, changes) = ours.watch(Resource::Object(kind), keys, belongs_to, ignore);
         objects.insert(kind, cache);
-        streams.push(if kind == Kind::PodDisruptionBudget { related.follow(changes) } else { changes });
+        streams.push(if kind == Kind::PodDisruptionBudget {
+            related.follow(changes)
+        } else {
+            changes
+        });
     }
 
     let last_reports = LastReports::default();
@@ -249,7 +269,10 @@ fn watch_etcds(
 }
 
 /// Watches the pods, and keeps the last report of a deleted pod.
-fn watch_pods(factory: &WatchFactory<'_>, last_reports: LastReports) -> (Arc<Cache>, ReconcileRequests) {
+fn watch_pods(
+    factory: &WatchFactory<'_>,
+    last_reports: LastReports,
+) -> (Arc<Cache>, ReconcileRequests) {
     factory.watch(Resource::Pod, pod_keys, belongs_to, move |change, pod| {
         if change == CacheChange::Deleted {
             // A pod that never reported has nothing to remember.
@@ -277,12 +300,18 @@ fn host_path_keys(set: &DynamicObject) -> Vec<Key> {
 
 /// Finds the Etcd that a task is about. That Etcd may wait for the task's result.
 fn etcd_of_task(task: &DynamicObject) -> Option<Name> {
-    Some((task.metadata.namespace.clone()?, task.data.pointer("/spec/etcdName")?.as_str()?.to_owned()))
+    Some((
+        task.metadata.namespace.clone()?,
+        task.data.pointer("/spec/etcdName")?.as_str()?.to_owned(),
+    ))
 }
 
 /// Finds the Etcd that an object belongs to, by its labels.
 pub(super) fn belongs_to(object: &DynamicObject) -> Option<Name> {
-    Some((object.metadata.namespace.clone()?, object.metadata.labels.as_ref()?.get(PART_OF)?.clone()))
+    Some((
+        object.metadata.namespace.clone()?,
+        object.metadata.labels.as_ref()?.get(PART_OF)?.clone(),
+    ))
 }
 
 const fn ignore(_: CacheChange, _: &DynamicObject) {}
@@ -311,10 +340,11 @@ impl WatchFactory<'_> {
             health: Arc::clone(self.health),
         });
 
-        let touched = select_all(feeds.map(Feed::into_changes)).filter_map(move |(change, object)| {
-            on_change(change, &object);
-            ready(etcd_of(&object).map(|etcd| Ok(etcd_ref(&etcd).into())))
-        });
+        let touched =
+            select_all(feeds.map(Feed::into_changes)).filter_map(move |(change, object)| {
+                on_change(change, &object);
+                ready(etcd_of(&object).map(|etcd| Ok(etcd_ref(&etcd).into())))
+            });
         (cache, touched.boxed())
     }
 }
@@ -322,13 +352,19 @@ impl WatchFactory<'_> {
 /// Returns watches that stay empty until a test fills them.
 #[cfg(test)]
 pub(super) fn unconnected() -> Watches {
-    start(&unconnected_client(), &Arc::new(Health::new(super::Metrics::default())), &Namespaces::default()).0
+    start(
+        &unconnected_client(),
+        &Arc::new(Health::new(super::Metrics::default())),
+        &Namespaces::default(),
+    )
+    .0
 }
 
 #[cfg(test)]
 pub(super) fn unconnected_client() -> Client {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let client = runtime
-        .block_on(async { Client::try_from(kube::Config::new("http://127.0.0.1:1".parse().unwrap())) });
+    let client = runtime.block_on(async {
+        Client::try_from(kube::Config::new("http://127.0.0.1:1".parse().unwrap()))
+    });
     client.unwrap()
 }

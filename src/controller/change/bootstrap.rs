@@ -1,9 +1,11 @@
-//! Grants bootstrap permits. A new permit is granted only while no earlier permit can have led to a cluster. A member that missed
-//! the permit gets it later, unless the member may have started already.
+//! Grants bootstrap permits. A new permit is granted only while no earlier permit can have led to a
+//! cluster. A member that missed the permit gets it later, unless the member may have started
+//! already.
 //!
-//! An attempt is for certain volumes, which the status names by their PVCs' UIDs before any permit is granted. An agent
-//! records a permit on its volume before it uses the permit. So no member was ever started on an empty volume of such a PVC,
-//! whatever became of pods, writes and controllers in between.
+//! An attempt is for certain volumes, which the status names by their PVCs' UIDs before any permit
+//! is granted. An agent records a permit on its volume before it uses the permit. So no member was
+//! ever started on an empty volume of such a PVC, whatever became of pods, writes and controllers
+//! in between.
 
 use jiff::SignedDuration;
 
@@ -33,7 +35,8 @@ enum BootstrapPlan<'a> {
     Granted,
 }
 
-/// Grants permits, and records the cluster. The bootstrap is done once a quorum, or the complete join, is proved.
+/// Grants permits, and records the cluster. The bootstrap is done once a quorum, or the complete
+/// join, is proved.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let message = advance_permits(observed, plan);
     if let Some(write) = record_write(observed)
@@ -61,8 +64,10 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
     const NOT_FORMED: &str = "no cluster is formed yet";
 
     let Some(config) = observed.next_config() else { return NOT_FORMED.to_owned() };
-    // The first start of a member changes the ConfigMap. That change must not delay the other members' permits.
-    let needs = Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
+    // The first start of a member changes the ConfigMap. That change must not delay the other
+    // members' permits.
+    let needs =
+        Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
     if plan.unmet(&needs.collect::<Vec<_>>()).is_some() {
         return NOT_FORMED.to_owned();
     }
@@ -83,7 +88,8 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
             plan.provide(observed, Need::Requests, writes);
         }
         BootstrapPlan::Grant(permit, pods) => {
-            let writes = pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone()));
+            let writes =
+                pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone()));
             plan.provide(observed, Need::Requests, writes);
         }
     }
@@ -92,13 +98,16 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
 }
 
 fn describe_start(observed: &Observed) -> String {
-    let restores =
-        |pod: &&Pod| matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed));
+    let restores = |pod: &&Pod| {
+        matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed))
+    };
     let restoring = observed.pods.iter().find(restores).and_then(Pod::waits_for);
-    restoring.unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned())
+    restoring
+        .unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned())
 }
 
-/// Whether a member is about to start by its permit. Once the cluster is recorded, the member would have to be replaced instead.
+/// Whether a member is about to start by its permit. Once the cluster is recorded, the member would
+/// have to be replaced instead.
 fn awaits_founder(observed: &Observed) -> bool {
     let mut members = observed.etcd.status.members.iter();
     may_bootstrap(observed)
@@ -107,7 +116,8 @@ fn awaits_founder(observed: &Observed) -> bool {
         && !members.any(|member| observed.is_older(&member.last_transition_time, FOLLOWS_WITHIN))
 }
 
-/// Decides the next step. Nothing here depends on the order of anything but the attempts, which only rise.
+/// Decides the next step. Nothing here depends on the order of anything but the attempts, which
+/// only rise.
 fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     if !may_bootstrap(observed) {
         return BootstrapPlan::NotNeeded;
@@ -129,7 +139,8 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         return BootstrapPlan::Waits(waits);
     }
 
-    let mut pods: Vec<&Pod> = observed.pods.iter().filter(|pod| pod.ordinal < observed.target.pods).collect();
+    let mut pods: Vec<&Pod> =
+        observed.pods.iter().filter(|pod| pod.ordinal < observed.target.pods).collect();
     let members = initial_members(config, restore.as_ref());
     pods.truncate(usize::try_from(members).unwrap_or(usize::MAX));
 
@@ -168,12 +179,14 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     }
 }
 
-/// Returns how many members begin the cluster. The first member restores a backup alone, and the others join later.
+/// Returns how many members begin the cluster. The first member restores a backup alone, and the
+/// others join later.
 const fn initial_members(config: &Config, restore: Option<&RestoreRequest>) -> u32 {
     if restore.is_some() { 1 } else { config.replicas }
 }
 
-/// Whether this Etcd may have an own cluster that isn't recorded yet. Once a cluster is recorded, further members join instead.
+/// Whether this Etcd may have an own cluster that isn't recorded yet. Once a cluster is recorded,
+/// further members join instead.
 fn may_bootstrap(observed: &Observed) -> bool {
     let etcd = &observed.etcd;
     let alone = etcd.spec.source().is_none() && !observed.is_joined();
@@ -188,15 +201,17 @@ fn has_begun(observed: &Observed) -> bool {
 
 /// Grants the permit of the running attempt to the members that have missed it.
 fn grant_to_late_members<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
-    let missed: Vec<&'a Pod> = observed.pods.iter().filter(|pod| has_missed(observed, pod)).collect();
+    let missed: Vec<&'a Pod> =
+        observed.pods.iter().filter(|pod| has_missed(observed, pod)).collect();
     match permit_in_use(observed, config) {
         Some(permit) if !missed.is_empty() => BootstrapPlan::Grant(permit, missed),
         _ => BootstrapPlan::NotNeeded,
     }
 }
 
-/// Returns the permit by which members have started: the permit that a pod still holds, or the permit that yields the reported
-/// cluster id. If all members that started are lost, the other members start by the same permit.
+/// Returns the permit by which members have started: the permit that a pod still holds, or the
+/// permit that yields the reported cluster id. If all members that started are lost, the other
+/// members start by the same permit.
 fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
     let token = BootstrapPermit::token(&observed.etcd.uid, observed.etcd.status.bootstrap_attempt?);
     let held = observed.pods.iter().filter_map(valid_permit).find(|permit| permit.token == token);
@@ -211,7 +226,8 @@ fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit
     reported.all(|cluster| Some(cluster) == permit.cluster()).then_some(permit)
 }
 
-/// Whether a member has no permit, and was never started on one of the volumes that the attempt is for.
+/// Whether a member has no permit, and was never started on one of the volumes that the attempt is
+/// for.
 fn has_missed(observed: &Observed, pod: &Pod) -> bool {
     pod.permit.is_none() && is_idle_founder(observed, pod)
 }
@@ -225,8 +241,8 @@ fn has_attempt_volume(observed: &Observed, pod: &Pod) -> bool {
     pod.claim.is_some() && pod.claim_uid() == attempt_volume(observed, pod)
 }
 
-/// Returns the UID of the PVC that the attempt expects in this pod. Another pod's PVC proves nothing: this member may have started
-/// on its own volume before the volumes were swapped.
+/// Returns the UID of the PVC that the attempt expects in this pod. Another pod's PVC proves
+/// nothing: this member may have started on its own volume before the volumes were swapped.
 fn attempt_volume<'f>(observed: &'f Observed, pod: &Pod) -> Option<&'f String> {
     observed.etcd.status.bootstrap_volumes.get(usize::try_from(pod.ordinal).ok()?)
 }
@@ -237,8 +253,8 @@ fn is_idle(report: &Report) -> bool {
     report.volume == Volume::Empty && has_no_id && !report.left && report.waiting.is_some()
 }
 
-/// Says which members aren't ready for a bootstrap. A member is ready if its volume is empty and its agent waits for the
-/// permit: such an agent runs no etcd.
+/// Says which members aren't ready for a bootstrap. A member is ready if its volume is empty and
+/// its agent waits for the permit: such an agent runs no etcd.
 fn explain_unready_members(observed: &Observed) -> Vec<String> {
     observed.waits(|pod| {
         if !awaits_permit(pod) {
@@ -251,15 +267,19 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
     })
 }
 
-/// Explains why a bootstrap can't reach a quorum any more: which PVCs were replaced meanwhile, and what to do. A permit
-/// is valid for one volume only, since a member's votes are lost with the volume.
+/// Explains why a bootstrap can't reach a quorum any more: which PVCs were replaced meanwhile, and
+/// what to do. A permit is valid for one volume only, since a member's votes are lost with the
+/// volume.
 pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
     let etcd = &observed.etcd;
     let volumes = etcd.status.bootstrap_volumes.len();
 
     // Members beyond the recorded volumes join the cluster later.
-    let wanted =
-        if volumes == 0 { usize::try_from(observed.target.pods).unwrap_or(usize::MAX) } else { volumes };
+    let wanted = if volumes == 0 {
+        usize::try_from(observed.target.pods).unwrap_or(usize::MAX)
+    } else {
+        volumes
+    };
 
     let replaced = observed.pods.iter().filter(|pod| has_replaced_volume(observed, pod, wanted));
     let missing: Vec<&str> = replaced.map(|pod| pod.name.as_str()).collect();
@@ -272,9 +292,9 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
     let name = &etcd.name;
     let namespace = &etcd.namespace;
     Some(format!(
-        "the PVCs of {} were replaced while the cluster started, and it has no quorum without them. If nothing was \
-         stored in it yet, start again: kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n \
-         {namespace} -l {}, and create the Etcd again",
+        "the PVCs of {} were replaced while the cluster started, and it has no quorum without \
+         them. If nothing was stored in it yet, start again: kubectl delete etcd {name} -n \
+         {namespace}, then kubectl delete pvc -n {namespace} -l {}, and create the Etcd again",
         missing.join(", "),
         selector(name)
     ))
@@ -287,12 +307,16 @@ fn has_replaced_volume(observed: &Observed, pod: &Pod, initial_members: usize) -
     is_initial && has_other_volume && pod.report().is_some_and(is_idle)
 }
 
-/// Whether a volume may have data that no attempt of this Etcd has created. Such a cluster may have served for years.
+/// Whether a volume may have data that no attempt of this Etcd has created. Such a cluster may have
+/// served for years.
 fn has_earlier_data(observed: &Observed) -> bool {
     let status = &observed.etcd.status;
-    let may_have_data = |pod: &&Pod| pod.report().is_none_or(|report| report.volume != Volume::Empty);
-    let is_of_attempt = |pod: &Pod| pod.claim_uid().is_some_and(|uid| status.bootstrap_volumes.contains(uid));
-    status.bootstrap_attempt.is_none() || !observed.pods.iter().filter(may_have_data).all(is_of_attempt)
+    let may_have_data =
+        |pod: &&Pod| pod.report().is_none_or(|report| report.volume != Volume::Empty);
+    let is_of_attempt =
+        |pod: &Pod| pod.claim_uid().is_some_and(|uid| status.bootstrap_volumes.contains(uid));
+    status.bootstrap_attempt.is_none()
+        || !observed.pods.iter().filter(may_have_data).all(is_of_attempt)
 }
 
 fn awaits_permit(pod: &Pod) -> bool {
@@ -308,7 +332,8 @@ fn awaits_permit(pod: &Pod) -> bool {
         Some(WaitReason::AwaitingBootstrap | WaitReason::Restoring | WaitReason::RestoreFailed)
     );
 
-    // The report that shows a permit as used also ends the wait, so an agent that waits for a permit runs no etcd.
+    // The report that shows a permit as used also ends the wait, so an agent that waits for a
+    // permit runs no etcd.
     report.volume == Volume::Empty && runs_nothing && waits && !report.left
 }
 
@@ -328,10 +353,13 @@ fn valid_permit(pod: &Pod) -> Option<&BootstrapPermit> {
     }
 }
 
-/// Whether a permit is spent: the pod has used the permit's token, or holds the token for another cluster.
+/// Whether a permit is spent: the pod has used the permit's token, or holds the token for another
+/// cluster.
 fn is_spent(pod: &Pod, permit: &BootstrapPermit) -> bool {
-    let is_used = pod.report().is_some_and(|report| report.used_permit.as_ref() == Some(&permit.token));
-    let differs = valid_permit(pod).is_some_and(|held| held.token == permit.token && held != permit);
+    let is_used =
+        pod.report().is_some_and(|report| report.used_permit.as_ref() == Some(&permit.token));
+    let differs =
+        valid_permit(pod).is_some_and(|held| held.token == permit.token && held != permit);
     is_used || differs
 }
 

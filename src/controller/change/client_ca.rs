@@ -1,5 +1,6 @@
-//! Changes the client port over to the CA of another source of certificates. The members first trust both CAs, and keep their
-//! certificates until the clients have had time to trust both CAs too.
+//! Changes the client port over to the CA of another source of certificates. The members first
+//! trust both CAs, and keep their certificates until the clients have had time to trust both CAs
+//! too.
 
 use jiff::Timestamp;
 use serde_json::Value;
@@ -20,7 +21,8 @@ use crate::text::sha256;
 /// The default overlap. Many clients read their CAs only when they start.
 const OVERLAP_SECONDS: u64 = 3600;
 
-/// Moves the client port one step towards the wanted Secrets. Returns `None` if the port can use those Secrets at once.
+/// Moves the client port one step towards the wanted Secrets. Returns `None` if the port can use
+/// those Secrets at once.
 pub(super) fn advance(
     observed: &Derived,
     secrets: Secrets<'_>,
@@ -49,33 +51,44 @@ pub(super) fn advance(
     let place = overlapping_cas(etcd);
     // The record stays during the last rollout, which drops the former CA.
     let overlap = if present.ca == place.secret { side.overlap.clone() } else { None };
-    let needs_overlap = overlap.is_some() || (differs && can_use(secrets, config, &present, &present));
+    let needs_overlap =
+        overlap.is_some() || (differs && can_use(secrets, config, &present, &present));
     if !needs_overlap {
         return None;
     }
 
     let cas = |names: &SecretNames| read_cas(secrets, names);
-    // cert-manager overwrites Secrets, so the members' Certificates keep their issuer for now. The applications' Certificate shows the new CA.
+    // cert-manager overwrites Secrets, so the members' Certificates keep their issuer for now. The
+    // applications' Certificate shows the new CA.
     let mut target = wanted.clone();
     if let Some(issuer) = issuer {
-        target.ca =
-            Issuer::CertManager(issuer).secret(&etcd.name, etcd.desired().bindings().next()?.holder());
+        target.ca = Issuer::CertManager(issuer)
+            .secret(&etcd.name, etcd.desired().bindings().next()?.holder());
         if !observed
             .certificates
             .get(&target.ca)
             .is_some_and(|live| is_from_issuer(live, issuer) && is_issued(live))
         {
             let trusted = format!("{}\n", cas(&present));
-            return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });
+            return Some(Changeover {
+                stage: ChangeoverStage::Trust,
+                keeps_certificates: true,
+                trusted,
+            });
         }
     }
 
     let former = cas(&present);
     let new = cas(&target);
-    let trusted = if former.contains(new) { format!("{former}\n") } else { format!("{former}\n{new}\n") };
+    let trusted =
+        if former.contains(new) { format!("{former}\n") } else { format!("{former}\n{new}\n") };
     let both = SecretNames { ca: place.secret, ca_key: place.key, ..present.clone() };
     if cas(&both) != trusted.trim() {
-        return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });
+        return Some(Changeover {
+            stage: ChangeoverStage::Trust,
+            keeps_certificates: true,
+            trusted,
+        });
     }
 
     let hash = short_hash(new);
@@ -93,7 +106,9 @@ pub(super) fn advance(
     };
 
     let has_new_certificates = || {
-        present == trusting(wanted, &both) && !has_former_issuer && can_use(secrets, config, wanted, &target)
+        present == trusting(wanted, &both)
+            && !has_former_issuer
+            && can_use(secrets, config, wanted, &target)
     };
     let stage = match since.map(|since| end_of_overlap(etcd, since)) {
         // The former certificates have expired, or were deleted.
@@ -104,7 +119,8 @@ pub(super) fn advance(
         Some(_) => ChangeoverStage::Members,
     };
 
-    // If the change is reverted, all clients still trust the wanted certificates, and some clients may trust no others.
+    // If the change is reverted, all clients still trust the wanted certificates, and some clients
+    // may trust no others.
     let keeps_certificates = stage != ChangeoverStage::Members && origin != hash;
     let next = if keeps_certificates { both } else { trusting(wanted, &both) };
     side.revision = secrets.revision_of_authorities(&next).unwrap_or_default();
@@ -137,7 +153,8 @@ fn end_of_overlap(etcd: &Etcd, since: i64) -> Timestamp {
         .unwrap_or_default()
 }
 
-/// Annotation of a Certificate with the requested issuer. A webhook may rewrite the issuer in the Certificate's spec.
+/// Annotation of a Certificate with the requested issuer. A webhook may rewrite the issuer in the
+/// Certificate's spec.
 pub(super) const ISSUER: &str = "etcd-warden.dev/issuer";
 
 /// Returns the value of the annotation [`ISSUER`].
@@ -145,7 +162,8 @@ pub(super) fn issuer_title(issuer: &OwnedIssuerRef) -> String {
     format!("{}/{}/{}", issuer.group, issuer.kind, issuer.name)
 }
 
-/// Whether a Certificate was requested from this issuer, or by a release that didn't record the issuer.
+/// Whether a Certificate was requested from this issuer, or by a release that didn't record the
+/// issuer.
 pub(super) fn is_from_issuer(certificate: &Value, issuer: &OwnedIssuerRef) -> bool {
     annotation(certificate, ISSUER).is_none_or(|title| title == issuer_title(issuer))
 }

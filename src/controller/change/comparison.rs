@@ -1,4 +1,5 @@
-//! Asks an agent to compare the members' keys before source members leave, and says what the source members wait for.
+//! Asks an agent to compare the members' keys before source members leave, and says what the source
+//! members wait for.
 
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
@@ -13,7 +14,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     // Source members that are down leave first, and can't be compared.
     let is_leaving = draft.is_open(Mechanism::SourceStop) || draft.is_open(Mechanism::Departure);
-    let is_wished = observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
+    let is_wished =
+        observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
     let is_needed = !held.is_empty() || difference.is_some() || is_wished;
     if observed.target.pods == 0 || !is_needed {
         return Progress::Done;
@@ -29,7 +31,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     let allows_pause = observed.wished_comparison() == Some(ALLOW_PAUSE);
     let action = if allows_pause { Action::HashMembers } else { Action::CompareMembers };
-    let request = Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Operation);
+    let request =
+        Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Operation);
     let preface = match held.first() {
         Some(next) => format!("{next} is removed once all others are healthy: "),
         None => "the keys are compared again once all members are healthy: ".to_owned(),
@@ -50,7 +53,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
             draft.stalling_verdict = Some(Verdict::NoHash);
             Progress::Stalled(format!(
-                "{message}. {SEE_PAGE}#nothing-was-compared. Or check the data yourself, and let the source leave: {}",
+                "{message}. {SEE_PAGE}#nothing-was-compared. Or check the data yourself, and let \
+                 the source leave: {}",
                 command_to_allow(observed, &held)
             ))
         }
@@ -61,7 +65,9 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         Some(Comparison { message, .. }) => Progress::Waits(format!(
             "{comparing} again: {message}. {SEE_PAGE}, also for {ALLOW_SOURCE_REMOVAL}"
         )),
-        None if observed.upgrade.is_some() => Progress::Waits(format!("{comparing} after its upgrade")),
+        None if observed.upgrade.is_some() => {
+            Progress::Waits(format!("{comparing} after its upgrade"))
+        }
         None => Progress::Working(comparing),
     }
 }
@@ -71,18 +77,21 @@ fn await_down(observed: &Observed, down: &[&str], has_difference: bool) -> Progr
     let command = command_to_allow(observed, down);
     if has_difference {
         return Progress::Stalled(format!(
-            "the members differ, and the right copy may be on {names}, which is down: start it. If you don't need its data: {command}"
+            "the members differ, and the right copy may be on {names}, which is down: start it. If \
+             you don't need its data: {command}"
         ));
     }
 
     Progress::Waits(format!(
-        "{names} can't be compared, and leaves once it has been down for five minutes. To remove it now: {command}"
+        "{names} can't be compared, and leaves once it has been down for five minutes. To remove \
+         it now: {command}"
     ))
 }
 
 fn command_to_allow(observed: &Observed, names: &[&str]) -> String {
     let etcd = &observed.etcd;
-    let names: Vec<&str> = observed.named_sources().into_iter().chain(names.iter().copied()).collect();
+    let names: Vec<&str> =
+        observed.named_sources().into_iter().chain(names.iter().copied()).collect();
     format!(
         "kubectl annotate etcd {} -n {} --overwrite {ALLOW_SOURCE_REMOVAL}={}",
         etcd.name,
@@ -93,7 +102,8 @@ fn command_to_allow(observed: &Observed, names: &[&str]) -> String {
 
 /// Chooses the last free pod, since the first pod gets most other requests.
 fn choose_pod(observed: &Observed) -> Option<&Pod> {
-    let is_free =
-        |pod: &&Pod| pod.proves_quorum() && pod.task_requested.is_none() && !observed.is_to_leave(pod);
+    let is_free = |pod: &&Pod| {
+        pod.proves_quorum() && pod.task_requested.is_none() && !observed.is_to_leave(pod)
+    };
     observed.pods.iter().filter(is_free).max_by_key(|pod| (observed.is_current(pod), pod.ordinal))
 }

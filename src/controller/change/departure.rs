@@ -1,5 +1,6 @@
-//! Removes members from a cluster that goes on: own members that aren't wanted any more, and source members that the spec
-//! no longer lists. They go one at a time: members that are down first, and the leader last.
+//! Removes members from a cluster that goes on: own members that aren't wanted any more, and source
+//! members that the spec no longer lists. They go one at a time: members that are down first, and
+//! the leader last.
 
 use std::cmp::Reverse;
 
@@ -13,15 +14,22 @@ use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Vol
 /// A member that another member has to remove.
 pub(super) struct Eviction {
     pub(super) request: EvictionRequest,
-    /// Whether the member is down, or is a learner. Removing such a member makes the cluster more robust.
+    /// Whether the member is down, or is a learner. Removing such a member makes the cluster more
+    /// robust.
     pub(super) is_down: bool,
 }
 
 /// Proposes that a member leaves. With `gives_up`, the other members needn't be healthy.
-pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool) -> (Proposal, String) {
-    let cost = if has_vote(pod) && !pod.is_unlisted() && !gives_up { Cost::Voter } else { Cost::Nothing };
+pub(super) fn propose_removal(
+    pod: &Pod,
+    request: RemovalRequest,
+    gives_up: bool,
+) -> (Proposal, String) {
+    let cost =
+        if has_vote(pod) && !pod.is_unlisted() && !gives_up { Cost::Voter } else { Cost::Nothing };
     let message = format!("{} ({}) is asked to leave the cluster", pod.name, request.member);
-    let proposal = Proposal::new(Write::RequestRemoval(pod.into(), request), cost, Priority::Departure);
+    let proposal =
+        Proposal::new(Write::RequestRemoval(pod.into(), request), cost, Priority::Departure);
     let preface = "a voter leaves only while all others are healthy: ".to_owned();
     (Proposal { preface, ..proposal }, message)
 }
@@ -41,13 +49,17 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     }
 
     // An agent on a lost node may still add a member, and will never report otherwise.
-    let mut unwanted = observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
+    let mut unwanted =
+        observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
     if let Some(node) = unwanted.find_map(|pod| observed.lost_node(pod)) {
         return Progress::Stalled(how_to_fence([node]));
     }
 
-    let staying: Vec<&Pod> =
-        observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod)).collect();
+    let staying: Vec<&Pod> = observed
+        .pods
+        .iter()
+        .filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod))
+        .collect();
     if staying.is_empty() {
         let is_done = observed.target.members == observed.target.pods;
         return if is_done { Progress::Done } else { Progress::Waits(why_pods_stay(observed)) };
@@ -64,21 +76,24 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
 /// Explains why there are still pods whose members have all left.
 fn why_pods_stay(observed: &Observed) -> String {
-    let mut leaving = observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.is_running);
+    let mut leaving =
+        observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.is_running);
     match leaving.find(|pod| pod.may_join()) {
         Some(pod) => format!("{} has not seen yet that it isn't wanted any more", pod.name),
         None => "the other members are about to see that all have left".to_owned(),
     }
 }
 
-/// Whether the removal of a member is still wanted, or must stay known until the member's pod is gone.
+/// Whether the removal of a member is still wanted, or must stay known until the member's pod is
+/// gone.
 pub(super) fn is_evicting(observed: &Observed, evictions: &[Eviction], member: MemberId) -> bool {
     let mut leaving = observed.target.members..observed.target.pods;
     evictions.iter().any(|eviction| eviction.request.member == member)
         || leaving.any(|ordinal| observed.member_id(ordinal) == Some(member))
 }
 
-/// Lists the members that have to leave and can't remove themselves, members that are down first. `None` if the configuration can't be rendered.
+/// Lists the members that have to leave and can't remove themselves, members that are down first.
+/// `None` if the configuration can't be rendered.
 pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     let config = &observed.next_config()?;
     let own = (observed.target.members..observed.target.pods)
@@ -86,13 +101,18 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     let mut all: Vec<Eviction> = own.chain(retired_sources(observed)).collect();
 
     // A StatefulSet stops its last pod first.
-    let ordinal = |eviction: &Eviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
+    let ordinal =
+        |eviction: &Eviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
     all.sort_by_key(|eviction| (!eviction.is_down, Reverse(ordinal(eviction))));
     Some(all)
 }
 
 /// Returns the eviction of an unwanted member of this Etcd whose pod is missing or not ready.
-pub(super) fn evict_if_unready(observed: &Observed, config: &Config, ordinal: u32) -> Option<Eviction> {
+pub(super) fn evict_if_unready(
+    observed: &Observed,
+    config: &Config,
+    ordinal: u32,
+) -> Option<Eviction> {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {
@@ -104,14 +124,16 @@ pub(super) fn evict_if_unready(observed: &Observed, config: &Config, ordinal: u3
     Some(Eviction { request: EvictionRequest { member, name, peer_urls }, is_down: true })
 }
 
-/// Lists the members of the source cluster that are still in the cluster, that the spec no longer lists, and that wait
-/// for no comparison.
+/// Lists the members of the source cluster that are still in the cluster, that the spec no longer
+/// lists, and that wait for no comparison.
 fn retired_sources(observed: &Observed) -> Vec<Eviction> {
     let listed = listed(observed).unwrap_or_default();
     let held = observed.held_sources();
-    let cleared = leaving(&observed.etcd).into_iter().filter(|source| !held.contains(&source.name.as_str()));
+    let cleared =
+        leaving(&observed.etcd).into_iter().filter(|source| !held.contains(&source.name.as_str()));
     let retired = cleared.filter_map(|source| {
-        let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
+        let entry =
+            listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
         let request = EvictionRequest {
             member: entry.id,
             name: source.name.clone(),
@@ -124,9 +146,12 @@ fn retired_sources(observed: &Observed) -> Vec<Eviction> {
 
 /// Asks a remaining member to carry out the first eviction.
 fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Progress {
-    let able = || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
+    let able =
+        || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
     for Eviction { request, .. } in evictions {
-        let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else { continue };
+        let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else {
+            continue;
+        };
         let why = explain_eviction_wait(pod, request.member)
             .unwrap_or_else(|| format!("{} is being removed", request.name));
         return Progress::Waits(format!("{}: {why}", pod.name));
@@ -151,7 +176,11 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
     let proposal = Proposal {
         excused,
         preface: format!("{} is removed once all others are healthy: ", request.name),
-        ..Proposal::new(Write::RequestEviction(pod.into(), request.clone()), Cost::Voter, Priority::Departure)
+        ..Proposal::new(
+            Write::RequestEviction(pod.into(), request.clone()),
+            Cost::Voter,
+            Priority::Departure,
+        )
     };
     let message = format!("{} is asked to remove {} ({})", pod.name, request.name, request.member);
     draft.propose(Mechanism::Departure, proposal, message)
@@ -171,14 +200,17 @@ pub(super) struct BlockedDeparture<'a> {
     pub(super) pod: Option<&'a Pod>,
 }
 
-/// Chooses the member that is asked to leave next: removed members and learners first, the leader last.
+/// Chooses the member that is asked to leave next: removed members and learners first, the leader
+/// last.
 pub(super) fn next_to_leave<'a>(
     staying: &[&'a Pod],
 ) -> Result<(&'a Pod, RemovalRequest), BlockedDeparture<'a>> {
     if let Some(leaving) = staying.iter().find(|pod| pod.is_leaving()) {
         // A member that leaves stops its etcd.
-        let is_expected =
-            matches!(leaving.wait_reason(), Some(WaitReason::EtcdCrashLooping | WaitReason::Removed));
+        let is_expected = matches!(
+            leaving.wait_reason(),
+            Some(WaitReason::EtcdCrashLooping | WaitReason::Removed)
+        );
         let why = match leaving.waits_for() {
             Some(why) if !is_expected => why,
             _ => format!("{} is leaving", leaving.name),
@@ -196,14 +228,16 @@ pub(super) fn next_to_leave<'a>(
     Ok((pod, RemovalRequest { member }))
 }
 
-/// The highest rank leaves first: members without a vote, then members on deleted PVCs, then followers from the last ordinal.
+/// The highest rank leaves first: members without a vote, then members on deleted PVCs, then
+/// followers from the last ordinal.
 fn rank_for_departure(pod: &Pod) -> impl Ord + use<> {
     let has_no_vote = pod.is_unlisted() || !has_vote(pod);
     let is_follower = pod.role() != Some(Role::Leader);
     (has_no_vote, pod.has_deleted_claim(), is_follower, pod.ordinal)
 }
 
-/// Whether a member may vote. A member that was only added, and for which etcd never wrote a WAL, is a learner.
+/// Whether a member may vote. A member that was only added, and for which etcd never wrote a WAL,
+/// is a learner.
 fn has_vote(pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return true };
     let is_listed_as_learner =

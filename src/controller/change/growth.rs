@@ -1,5 +1,6 @@
-//! Expands volumes: one PVC at a time, and the leader's last, so that a failing driver harms only one member. A volume
-//! grows while its member serves, so the cluster needn't be healthy: a full disk may be the very problem.
+//! Expands volumes: one PVC at a time, and the leader's last, so that a failing driver harms only
+//! one member. A volume grows while its member serves, so the cluster needn't be healthy: a full
+//! disk may be the very problem.
 
 use jiff::SignedDuration;
 
@@ -19,7 +20,8 @@ pub(in crate::controller) struct GrowthPlan<'a> {
     pub(in crate::controller) waits: Option<String>,
     /// The PVC that requests the wanted size next, with its pod.
     pub(in crate::controller) next: Option<(&'a Pod, &'a Claim)>,
-    /// The PVCs whose request the API server has rejected, each with the error. These requests are repeated.
+    /// The PVCs whose request the API server has rejected, each with the error. These requests are
+    /// repeated.
     pub(in crate::controller) rejected: Vec<(&'a Pod, &'a Claim, String)>,
 }
 
@@ -31,27 +33,32 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
 
     // A volume that is large enough is left alone, whatever its PVC requests.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
-    let too_small = staying.filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
-        let claim = pod.claim.as_ref().filter(|claim| !claim.is_deleted)?;
-        (claim.capacity()? < wanted).then_some((pod, claim))
-    });
+    let too_small =
+        staying.filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
+            let claim = pod.claim.as_ref().filter(|claim| !claim.is_deleted)?;
+            (claim.capacity()? < wanted).then_some((pod, claim))
+        });
 
     // A request that was too large for the storage is corrected, too.
     let (requested, wrong): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));
 
-    let waits =
-        requested.iter().find(|(pod, claim)| holds_up_others(observed, pod, claim)).map(|(pod, claim)| {
+    let waits = requested.iter().find(|(pod, claim)| holds_up_others(observed, pod, claim)).map(
+        |(pod, claim)| {
             let why = claim.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
             format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
-        });
+        },
+    );
 
     let rejection = |pod: &Pod| observed.failure(ProblemCode::GrowVolume(pod.ordinal)).cloned();
-    let rank =
-        |pod: &Pod, claim: &Claim| (!claim.is_growing(), pod.role() == Some(Role::Leader), pod.ordinal);
+    let rank = |pod: &Pod, claim: &Claim| {
+        (!claim.is_growing(), pod.role() == Some(Role::Leader), pod.ordinal)
+    };
     let untried = wrong.iter().copied().filter(|(pod, _)| rejection(pod).is_none());
-    let next = if waits.is_none() { untried.min_by_key(|(pod, claim)| rank(pod, claim)) } else { None };
-    let rejected = wrong.iter().filter_map(|(pod, claim)| Some((*pod, *claim, rejection(pod)?))).collect();
+    let next =
+        if waits.is_none() { untried.min_by_key(|(pod, claim)| rank(pod, claim)) } else { None };
+    let rejected =
+        wrong.iter().filter_map(|(pod, claim)| Some((*pod, *claim, rejection(pod)?))).collect();
     GrowthPlan { waits, next, rejected }
 }
 

@@ -1,6 +1,7 @@
-//! Keeps the present image although the spec names another. etcd 3.7 exits at once on a WAL with entries of 3.5, and the
-//! image can't be changed back, so a cluster of one would be lost. Any other minor version waits for a full snapshot, and an
-//! earlier version also waits for etcd's downgrade.
+//! Keeps the present image although the spec names another. etcd 3.7 exits at once on a WAL with
+//! entries of 3.5, and the image can't be changed back, so a cluster of one would be lost. Any
+//! other minor version waits for a full snapshot, and an earlier version also waits for etcd's
+//! downgrade.
 
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
 use crate::controller::observe::{Derived, Observed};
@@ -11,13 +12,16 @@ use crate::etcd::operation::{Stage, State};
 /// The kind of operation.
 pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
 
-/// Returns the earlier minor version that the spec wants, while the pod template has the later version.
+/// Returns the earlier minor version that the spec wants, while the pod template has the later
+/// version.
 pub(in crate::controller) fn downgrade_target(observed: &Derived) -> Option<Minor> {
     let before = Minor::of_image(observed.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // While a voter has the earlier version, so has the cluster: the spec only reverts an update.
-    let is_there = observed.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
-    (observed.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there).then_some(after)
+    let is_there =
+        observed.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
+    (observed.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there)
+        .then_some(after)
 }
 
 pub(super) fn shape(observed: &mut Derived) {
@@ -29,7 +33,8 @@ pub(super) fn next(observed: &Observed) -> Progress {
     why_image_stays(observed).unwrap_or(Progress::Done)
 }
 
-/// Says why the present image stays: until every member reports that the wanted etcd can read its WAL, and a full snapshot is taken.
+/// Says why the present image stays: until every member reports that the wanted etcd can read its
+/// WAL, and a full snapshot is taken.
 fn why_image_stays(observed: &Derived) -> Option<Progress> {
     let current = observed.present_image()?;
     let before = Minor::of_image(current)?;

@@ -1,5 +1,6 @@
-//! The mechanisms that change a cluster, each in a module of its name. A mechanism's `shape` adjusts the target from which the
-//! objects are rendered. Its `next` adds writes and proposals to the plan, and returns its progress. [`Mechanism`] describes each mechanism.
+//! The mechanisms that change a cluster, each in a module of its name. A mechanism's `shape`
+//! adjusts the target from which the objects are rendered. Its `next` adds writes and proposals to
+//! the plan, and returns its progress. [`Mechanism`] describes each mechanism.
 
 pub(super) mod adoption;
 pub(super) mod autoscaling;
@@ -85,7 +86,9 @@ fn decider(mechanism: Mechanism) -> Decider {
         Mechanism::Template => BeforeGate(|observed, draft| template::next(observed, draft)),
         Mechanism::Bootstrap => BeforeGate(|observed, draft| bootstrap::next(observed, draft)),
         Mechanism::Rollout => BeforeGate(rollout::next),
-        Mechanism::SnapshotFirst => BeforeGate(|observed, draft| snapshot_first::next(observed, draft)),
+        Mechanism::SnapshotFirst => {
+            BeforeGate(|observed, draft| snapshot_first::next(observed, draft))
+        }
         Mechanism::Hibernation => BeforeGate(hibernation::next),
         Mechanism::Image => BeforeGate(|observed, _| image::next(observed)),
         Mechanism::Timing => BeforeGate(|observed, _| timing::next(observed)),
@@ -94,7 +97,9 @@ fn decider(mechanism: Mechanism) -> Decider {
         Mechanism::Departure => BeforeGate(departure::next),
         Mechanism::Comparison => BeforeGate(comparison::next),
         Mechanism::Operation => AfterGate(|_, plan| operation::progress(plan)),
-        Mechanism::Replacement => AfterGate(|observed, plan| operation::replacement(observed, plan)),
+        Mechanism::Replacement => {
+            AfterGate(|observed, plan| operation::replacement(observed, plan))
+        }
         Mechanism::Authentication => AfterGate(|observed, _| operation::authentication(observed)),
         Mechanism::Return => AfterGate(|observed, _| returning::next(observed)),
         Mechanism::Growth => AfterGate(growth::next),
@@ -107,7 +112,8 @@ fn decider(mechanism: Mechanism) -> Decider {
 
 /// Lets each mechanism decide what is next, and the gate grant one proposal.
 pub(super) fn plan(observed: &Observed) -> Plan {
-    let acts = |mechanism: &Mechanism| !observed.etcd.is_terminating || acts_during_deletion(*mechanism);
+    let acts =
+        |mechanism: &Mechanism| !observed.etcd.is_terminating || acts_during_deletion(*mechanism);
 
     let mut draft = Draft::new(observed);
     for mechanism in Mechanism::iter().filter(acts) {

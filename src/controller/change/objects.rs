@@ -10,8 +10,8 @@ use crate::controller::observe::{Derived, LiveObject, Observed};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{
-    Hold, POD_HASH, Rendered, Target, annotation, can_restore, members_service, render_for, selector,
-    source_endpoints,
+    Hold, POD_HASH, Rendered, Target, annotation, can_restore, members_service, render_for,
+    selector, source_endpoints,
 };
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::at;
@@ -39,7 +39,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.problems.append(&mut problems);
     let hindering = plan.problems.iter().find(|problem| problem.code.hinders_others());
     let problem = hindering.map(|problem| problem.message.clone());
-    plan.is_applied = writes.is_empty() && problem.is_none() && held.is_none() && observed.refusal.is_none();
+    plan.is_applied =
+        writes.is_empty() && problem.is_none() && held.is_none() && observed.refusal.is_none();
 
     for write in writes {
         match need_of(observed, &write) {
@@ -48,7 +49,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         }
     }
 
-    // A hibernated Etcd has used the permission to lose its quorum. The permission must be gone when the Etcd wakes up.
+    // A hibernated Etcd has used the permission to lose its quorum. The permission must be gone
+    // when the Etcd wakes up.
     let is_hibernated =
         observed.target.pods == 0 && observed.succession().is_none() && observed.pods.is_empty();
     if is_hibernated && observed.etcd.allows_quorum_loss() {
@@ -59,7 +61,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let is_new = observed.etcd.status.observed_generation != Some(observed.etcd.generation);
     match problem.or(held) {
         Some(problem) => Progress::Stalled(problem),
-        None if is_new && !plan.is_applied => Progress::Working("the objects are being applied".to_owned()),
+        None if is_new && !plan.is_applied => {
+            Progress::Working("the objects are being applied".to_owned())
+        }
         None => Progress::Done,
     }
 }
@@ -78,9 +82,9 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
         Kind::ServiceAccount | Kind::Role | Kind::RoleBinding => Need::Access,
     };
 
-    let is_cosmetic = observed
-        .object(*kind, name)
-        .is_some_and(|live| differences(object, &live.object).iter().all(Difference::is_in_metadata));
+    let is_cosmetic = observed.object(*kind, name).is_some_and(|live| {
+        differences(object, &live.object).iter().all(Difference::is_in_metadata)
+    });
     (!is_cosmetic || !Safeguard::NeededWritesOnly.is_on()).then_some(need)
 }
 
@@ -89,13 +93,15 @@ pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, Progress
     if let Some(why) = &observed.refusal {
         return Err(Progress::Waits(why.clone()));
     }
-    let all = render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
+    let all =
+        render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
     all.map(take_set).map_err(|problem| Progress::Waits(problem.message))
 }
 
 /// Renders the StatefulSet without replicas.
 pub(super) fn stopped_set(observed: &Observed) -> Option<Value> {
-    let mut all = render(observed, &Target { members: 0, pods: 0, ..observed.target.clone() }).ok()?;
+    let mut all =
+        render(observed, &Target { members: 0, pods: 0, ..observed.target.clone() }).ok()?;
     if observed.refusal.is_some() {
         keep_template(observed, &mut all, |_, _| {});
     }
@@ -115,7 +121,8 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
         && let Some(account) = &observed.etcd.spec.service_account_name
     {
         let message = format!(
-            "the ServiceAccount {account} doesn't exist: create it, or correct spec.serviceAccountName"
+            "the ServiceAccount {account} doesn't exist: create it, or correct \
+             spec.serviceAccountName"
         );
         return Err(Problem::new(ProblemCode::Render, message));
     }
@@ -127,11 +134,16 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
     let last = observed.last_set();
     let Some(live) = last.as_deref() else { return rendered(target) };
 
-    // Access to the restored backup, and to a source whose members have left, is of no use any more. Removing the access is no
-    // reason to restart the members, so the pods keep it until they change for another reason.
+    // Access to the restored backup, and to a source whose members have left, is of no use any
+    // more. Removing the access is no reason to restart the members, so the pods keep it until they
+    // change for another reason.
     let present = Target {
         restores: target.restores || (can_restore(live) && all_can_restore(observed)),
-        source_endpoints: if target.source_endpoints.is_some() { source_endpoints(live) } else { None },
+        source_endpoints: if target.source_endpoints.is_some() {
+            source_endpoints(live)
+        } else {
+            None
+        },
         ..target.clone()
     };
 
@@ -153,11 +165,13 @@ fn all_can_restore(observed: &Derived) -> bool {
 
 /// Whether the members needn't restart.
 fn has_same_pods(wanted: &Value, live: &Value) -> bool {
-    annotation(at(wanted, "spec.template"), POD_HASH) == annotation(at(live, "spec.template"), POD_HASH)
+    annotation(at(wanted, "spec.template"), POD_HASH)
+        == annotation(at(live, "spec.template"), POD_HASH)
 }
 
-/// Returns a write for each selected object that isn't as rendered. Creates no pods before their Secrets are issued, or while
-/// another owner's object has a name that the members need: that object could misdirect the members.
+/// Returns a write for each selected object that isn't as rendered. Creates no pods before their
+/// Secrets are issued, or while another owner's object has a name that the members need: that
+/// object could misdirect the members.
 pub(super) fn apply(
     observed: &Observed,
     is_selected: impl Fn(&Rendered) -> bool,
@@ -167,7 +181,9 @@ pub(super) fn apply(
     let mut writes = Vec::new();
     for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
         match observed.object(wanted.kind, &wanted.name) {
-            Some(live) if !observed.owns(live) => problems.push(explain_foreign_object(observed, live)),
+            Some(live) if !observed.owns(live) => {
+                problems.push(explain_foreign_object(observed, live))
+            }
             // The PodDisruptionBudget keeps its hold on evictions, which only the gate changes.
             Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
                 let mut budget = wanted.clone();
@@ -178,8 +194,11 @@ pub(super) fn apply(
         }
     }
 
-    if observed.security.is_pending || problems.iter().any(|problem| problem.code.hinders_others()) {
-        writes.retain(|step| !matches!(step, Write::Apply { kind: Kind::StatefulSet, uid: None, .. }));
+    if observed.security.is_pending || problems.iter().any(|problem| problem.code.hinders_others())
+    {
+        writes.retain(|step| {
+            !matches!(step, Write::Apply { kind: Kind::StatefulSet, uid: None, .. })
+        });
     }
     writes
 }
@@ -191,15 +210,19 @@ fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Problem {
     let namespace = &observed.etcd.namespace;
     let remedy = if was_created_for(&live.object, &observed.etcd) {
         format!(
-            "it belongs to an earlier Etcd of this name, which had {}. Delete this Etcd and create it with that, and it goes on \
-             with that cluster. To give that cluster up instead: kubectl delete \
-             statefulsets,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets -l {} -n {namespace}",
+            "it belongs to an earlier Etcd of this name, which had {}. Delete this Etcd and create \
+             it with that, and it goes on with that cluster. To give that cluster up instead: \
+             kubectl delete \
+             statefulsets,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets \
+             -l {} -n {namespace}",
             observed.difference_from_namesake().unwrap_or_default(),
             selector(&observed.etcd.name)
         )
     } else {
         let kind = kind.name().to_lowercase();
-        format!("rename it, or delete it if it can be lost: kubectl delete {kind} {name} -n {namespace}")
+        format!(
+            "rename it, or delete it if it can be lost: kubectl delete {kind} {name} -n {namespace}"
+        )
     };
 
     let text = format!(
@@ -207,6 +230,7 @@ fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Problem {
         kind.name()
     );
     let is_optional = kind == Kind::Service && *name == members_service(&observed.etcd.name);
-    let code = if is_optional { ProblemCode::ForeignOptionalObject } else { ProblemCode::ForeignObject };
+    let code =
+        if is_optional { ProblemCode::ForeignOptionalObject } else { ProblemCode::ForeignObject };
     Problem::new(code, text)
 }

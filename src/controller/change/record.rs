@@ -15,7 +15,8 @@ use crate::etcd::{FormerCluster, OwnedStatus};
 use crate::member::succession::write_former;
 use crate::member::{ClusterId, ClusterRecord, FORMER_CLUSTERS};
 
-/// How many former clusters are remembered after their data was discarded. A volume that wasn't mounted may still have such data.
+/// How many former clusters are remembered after their data was discarded. A volume that wasn't
+/// mounted may still have such data.
 const DISCARDED_MAX: usize = 20;
 
 /// Returns the next write of the record. The record is immutable, so a replacement takes two steps.
@@ -27,7 +28,12 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
     let kind = Kind::ConfigMap;
     let name = ClusterRecord::name(&observed.etcd.name);
     let Some(object) = observed.cluster_record() else {
-        return Some(Write::Apply { kind, name, uid: None, object: record_object(&observed.etcd, new) });
+        return Some(Write::Apply {
+            kind,
+            name,
+            uid: None,
+            object: record_object(&observed.etcd, new),
+        });
     };
 
     // After the deletion, only the status knows the former cluster.
@@ -35,7 +41,10 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
 }
 
 /// Returns the write that brings the record of the status up to date.
-pub(in crate::controller) fn record_status(observed: &Derived, status: &OwnedStatus) -> Option<Write> {
+pub(in crate::controller) fn record_status(
+    observed: &Derived,
+    status: &OwnedStatus,
+) -> Option<Write> {
     let text = observed.next_status_record(status, observed.cluster())?;
     Some(Write::RecordStatus { uid: observed.config_map()?.uid.clone(), text })
 }
@@ -62,19 +71,27 @@ pub(in crate::controller) fn record_object(etcd: &Etcd, cluster: ClusterId) -> V
 }
 
 /// Returns `status.formerClusters`.
-pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedStatus) -> Vec<FormerCluster> {
+pub(in crate::controller) fn former_clusters(
+    observed: &Observed,
+    next: &OwnedStatus,
+) -> Vec<FormerCluster> {
     let status = &observed.etcd.status;
     let mut all = status.former_clusters.clone();
     if let Some(cluster) = observed.cluster() {
-        let ends =
-            !observed.is_new && observed.succession().and_then(Succession::cluster_to_record).is_some();
+        let ends = !observed.is_new
+            && observed.succession().and_then(Succession::cluster_to_record).is_some();
         if !ends {
             // An operation that fails between the two writes leaves this cluster in place.
             all.retain(|former| former.id != cluster.to_string());
         } else if !is_former(&observed.etcd, cluster) {
             let members = u32::try_from(status.members.len()).unwrap_or(u32::MAX);
             let ended_at = format!("{:.0}", observed.now);
-            all.push(FormerCluster { id: cluster.to_string(), members, ended_at, discarded: false });
+            all.push(FormerCluster {
+                id: cluster.to_string(),
+                members,
+                ended_at,
+                discarded: false,
+            });
         }
     }
 
@@ -87,7 +104,8 @@ pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedSt
 }
 
 fn forget_oldest_discarded(all: &mut Vec<FormerCluster>) {
-    let mut surplus = all.iter().filter(|former| former.discarded).count().saturating_sub(DISCARDED_MAX);
+    let mut surplus =
+        all.iter().filter(|former| former.discarded).count().saturating_sub(DISCARDED_MAX);
     all.retain(|former| {
         let is_forgotten = former.discarded && surplus > 0;
         surplus -= usize::from(is_forgotten);
@@ -95,7 +113,8 @@ fn forget_oldest_discarded(all: &mut Vec<FormerCluster>) {
     });
 }
 
-/// Returns the cluster to record, once the reports prove a quorum, a complete join, or a copied volume.
+/// Returns the cluster to record, once the reports prove a quorum, a complete join, or a copied
+/// volume.
 fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     if observed.record.is_some() {
         return None;
@@ -110,7 +129,8 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     }
 
     let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
-    // A deleted record is written again without a quorum, since `restore` and `recover` need the record.
+    // A deleted record is written again without a quorum, since `restore` and `recover` need the
+    // record.
     if let Some(last) = observed.recall_cluster()
         && !is_former(&observed.etcd, last)
         && ids.iter().all(|id| *id == last)
@@ -121,10 +141,13 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     // Only a cluster with quorum returns a linearizable list.
     let has_quorum = observed.pods.iter().any(|pod| {
         pod.is_voter()
-            && pod.report().is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
+            && pod
+                .report()
+                .is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
     });
 
-    // A copied cluster never runs. With a record, the copy can be recovered as a cluster of its own.
+    // A copied cluster never runs. With a record, the copy can be recovered as a cluster of its
+    // own.
     let is_copy = observed.pods.iter().any(|pod| pod.stamp.copied_from.is_some());
     let is_proved = has_quorum || is_copy;
     if is_proved && ids.len() == 1 { ids.first().copied() } else { None }

@@ -1,4 +1,5 @@
-//! Decides which pod restarts next, and what the restart costs the cluster. Rollouts, requested restarts and deletions use this.
+//! Decides which pod restarts next, and what the restart costs the cluster. Rollouts, requested
+//! restarts and deletions use this.
 
 use super::snapshot_first::awaited_snapshot;
 use super::tls::failed_handshake;
@@ -9,7 +10,8 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::Minor;
 use crate::member::{Listed, Role, Volume};
 
-/// Checks that a pod which is deleted now would be created again, and that no other pod is being replaced.
+/// Checks that a pod which is deleted now would be created again, and that no other pod is being
+/// replaced.
 pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
     if observed.namespace_ends {
         return Err(Progress::Waits(
@@ -17,22 +19,28 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
         ));
     }
     if let Some(ordinal) = observed.missing_pod() {
-        return Err(Progress::Waits(format!("{} is being replaced", observed.etcd.pod_name(ordinal))));
+        return Err(Progress::Waits(format!(
+            "{} is being replaced",
+            observed.etcd.pod_name(ordinal)
+        )));
     }
 
     // A pod on a lost node never terminates. The gate counts the pod's member as absent.
-    let will_end = |pod: &&Pod| observed.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
+    let will_end =
+        |pod: &&Pod| observed.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
     if let Some(pod) = observed.pods.iter().filter(will_end).find(|pod| pod.is_terminating) {
         return Err(Progress::Waits(format!("{} is being replaced", pod.name)));
     }
     Ok(())
 }
 
-/// Chooses the pod that restarts next. A pod that is down comes first, since a restart may repair it. The leader comes last.
+/// Chooses the pod that restarts next. A pod that is down comes first, since a restart may repair
+/// it. The leader comes last.
 pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
     // A pod on a lost node would never end.
     let pods = || pods.iter().copied().filter(|pod| observed.lost_node(pod).is_none());
-    if let Some(pod) = pods().find(|pod| is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod))
+    if let Some(pod) =
+        pods().find(|pod| is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod))
     {
         return Ok(pod);
     }
@@ -56,7 +64,9 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
         let is_impaired = pod.failed_handshake().is_some() || is_cut_off(observed, pod);
         (is_impaired, pod.role() != Some(Role::Leader), pod.ordinal)
     });
-    next.ok_or_else(|| Progress::Waits("the remaining pods are on nodes that don't answer".to_owned()))
+    next.ok_or_else(|| {
+        Progress::Waits("the remaining pods are on nodes that don't answer".to_owned())
+    })
 }
 
 /// Proposes to restart or resize a pod. `priority` applies if the pod's member is healthy.
@@ -76,22 +86,27 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
     proposal
 }
 
-/// Whether only the links of this member are broken. A new pod may repair the links, and the other members are a quorum meanwhile.
+/// Whether only the links of this member are broken. A new pod may repair the links, and the other
+/// members are a quorum meanwhile.
 fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
     let links = observed.broken_links();
     let mut unhealthy = report.members.iter().filter(|member| member.unhealthy);
-    let sees_unhealthy_voter = unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
-    let is_isolated =
-        report.members.len() > 2 && !sees_unhealthy_voter && observed.is_in_every_broken_link(&report.name);
+    let sees_unhealthy_voter =
+        unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
+    let is_isolated = report.members.len() > 2
+        && !sees_unhealthy_voter
+        && observed.is_in_every_broken_link(&report.name);
     is_isolated || reaches_no_other(observed, pod)
 }
 
-/// Whether a member serves, but reaches none of several other members that another agent finds healthy. The fault is then in
-/// the member's own pod, so the member's report must not keep the pod from being replaced.
+/// Whether a member serves, but reaches none of several other members that another agent finds
+/// healthy. The fault is then in the member's own pod, so the member's report must not keep the pod
+/// from being replaced.
 fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
-    let others: Vec<&Listed> = report.members.iter().filter(|member| Some(member.id) != report.id).collect();
+    let others: Vec<&Listed> =
+        report.members.iter().filter(|member| Some(member.id) != report.id).collect();
 
     pod.proves_quorum()
         && others.len() > 1
@@ -105,25 +120,28 @@ fn finds_all_healthy(witness: &Pod, members: &[&Listed]) -> bool {
     witness.proves_quorum() && members.iter().all(|member| is_healthy(member.id))
 }
 
-/// Whether a restart costs no vote: the pod doesn't run, or runs no etcd for a fault of its own, or the cluster has no quorum to lose.
+/// Whether a restart costs no vote: the pod doesn't run, or runs no etcd for a fault of its own, or
+/// the cluster has no quorum to lose.
 pub(super) fn can_restart_at_no_cost(observed: &Derived, pod: &Pod) -> bool {
     if !pod.is_running {
         return true;
     }
 
-    let has_own_fault =
-        pod.runs_no_etcd() && !may_spec_be_wrong(observed) && explain_skipped_minor(observed).is_none();
+    let has_own_fault = pod.runs_no_etcd()
+        && !may_spec_be_wrong(observed)
+        && explain_skipped_minor(observed).is_none();
     has_own_fault || may_restore_quorum(observed, pod)
 }
 
-/// Whether a pod of the present template isn't ready, and neither its node nor its volume explains that.
+/// Whether a pod of the present template isn't ready, and neither its node nor its volume explains
+/// that.
 fn may_spec_be_wrong(observed: &Derived) -> bool {
     let mut unready = observed.pods.iter().filter(|pod| observed.is_current(pod) && !pod.is_ready);
     unready.any(|pod| observed.lost_node(pod).is_none() && !pod.has_unusable_volume())
 }
 
-/// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd must start with the template,
-/// and another minor version corrects nothing.
+/// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd
+/// must start with the template, and another minor version corrects nothing.
 fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
@@ -140,7 +158,8 @@ fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
 
     let minor = observed.present_image().and_then(Minor::of_image);
     let keeps_minor = minor.is_none() || minor == pod.minor();
-    let image_fits = keeps_minor || (pod.runs_no_etcd() && explain_skipped_minor(observed).is_none());
+    let image_fits =
+        keeps_minor || (pod.runs_no_etcd() && explain_skipped_minor(observed).is_none());
     image_fits && Safeguard::RepairWithoutQuorum.is_on()
 }
 
@@ -157,7 +176,8 @@ fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
     pod.report().is_some_and(|report| report.id.is_none()) && !observed.lists(pod)
 }
 
-/// Names a member whose etcd is more than one minor version away from the wanted image. etcd doesn't support such a step.
+/// Names a member whose etcd is more than one minor version away from the wanted image. etcd
+/// doesn't support such a step.
 fn explain_skipped_minor(observed: &Derived) -> Option<String> {
     let image = observed.wanted_image()?;
     let wanted = Minor::of_image(image)?;
@@ -170,7 +190,8 @@ fn explain_skipped_minor(observed: &Derived) -> Option<String> {
         }
 
         Some(format!(
-            "{} runs etcd {version}, and {image} is more than one minor away: name an image of the next minor first",
+            "{} runs etcd {version}, and {image} is more than one minor away: name an image of the \
+             next minor first",
             pod.name
         ))
     })

@@ -1,4 +1,5 @@
-//! Waits for the members to return: a change is complete once every member has a pod, and has started in that pod.
+//! Waits for the members to return: a change is complete once every member has a pod, and has
+//! started in that pod.
 
 use super::operation::Remedy;
 use super::size::advise_size;
@@ -18,8 +19,9 @@ pub(super) fn next(observed: &Observed) -> Progress {
         observed.pod(*ordinal).map_or(AbsenceCause::Pod, |pod| AbsenceCause::find(observed, pod))
     });
 
-    let absent =
-        ordinals.into_iter().filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
+    let absent = ordinals
+        .into_iter()
+        .filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
         // The member's own message may advise a step that loses writes.
         Some((ordinal, Progress::Stalled(_))) if let Some(advice) = advise_size(observed) => {
@@ -29,14 +31,20 @@ pub(super) fn next(observed: &Observed) -> Progress {
                 advice.sentence()
             ))
         }
-        Some((ordinal, Progress::Stalled(why))) if let Some(remedy) = find_remedy(observed, ordinal) => {
+        Some((ordinal, Progress::Stalled(why)))
+            if let Some(remedy) = find_remedy(observed, ordinal) =>
+        {
             Progress::Stalled(format!("{}. {remedy}", why.trim_end_matches('.')))
         }
         Some((_, progress)) => progress,
-        None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => match observed.check_nodes() {
-            Ok(()) => Progress::Working(format!("there are {present} pods, of which {wanted} stay")),
-            Err(why) => Progress::stalled(&why),
-        },
+        None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => {
+            match observed.check_nodes() {
+                Ok(()) => {
+                    Progress::Working(format!("there are {present} pods, of which {wanted} stay"))
+                }
+                Err(why) => Progress::stalled(&why),
+            }
+        }
         None => Progress::Done,
     }
 }
@@ -55,7 +63,9 @@ enum AbsenceCause {
 impl AbsenceCause {
     fn find(observed: &Observed, pod: &Pod) -> Self {
         match pod.wait_reason() {
-            Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData) => Self::Data,
+            Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData) => {
+                Self::Data
+            }
             _ if observed.is_stranded(pod) || pod.has_failing_disk() => Self::NodeOrDisk,
             _ if pod.runs_no_etcd() || pod.trouble.is_some() => Self::Pod,
             _ => Self::Others,
@@ -78,12 +88,15 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     let is_lost = |pod: &&Pod| AbsenceCause::find(observed, pod) == AbsenceCause::NodeOrDisk;
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
 
-    // A new volume is no larger, so a replacement only helps if the member's own data takes the space.
+    // A new volume is no larger, so a replacement only helps if the member's own data takes the
+    // space.
     let frees_room = has_data && pod.usage.lacks_room;
     if !is_lost(&pod) && !frees_room {
         return None;
     }
-    if observed.may_only_lack_room(pod) && (has_quorum(observed) || have_others_a_lasting_quorum(observed)) {
+    if observed.may_only_lack_room(pod)
+        && (has_quorum(observed) || have_others_a_lasting_quorum(observed))
+    {
         return Some(CHECK_REQUESTS.to_owned());
     }
 
@@ -92,9 +105,13 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
         return Some(advise(observed, new_volume, Remedy::Replace(&etcd.member(ordinal))));
     }
 
-    // No member of this Etcd can remove the member, so the member replaces itself on an empty volume.
+    // No member of this Etcd can remove the member, so the member replaces itself on an empty
+    // volume.
     if have_others_a_lasting_quorum(observed) {
-        return Some(format!("{new_volume}: {}", command_to_delete(etcd, &pod.name, pod.placement)));
+        return Some(format!(
+            "{new_volume}: {}",
+            command_to_delete(etcd, &pod.name, pod.placement)
+        ));
     }
 
     let members = etcd.status.members.len();
@@ -106,12 +123,21 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     let remedy = if !etcd.status.other_voters.is_empty() {
         "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster".to_owned()
     } else if survivors > 0 {
-        advise(observed, "If the lost volumes won't return, go on from a surviving member", Remedy::Recover)
+        advise(
+            observed,
+            "If the lost volumes won't return, go on from a surviving member",
+            Remedy::Recover,
+        )
     } else {
-        "No other member of this Etcd has the data. If its volume stays unusable, see docs/recover.md"
+        "No other member of this Etcd has the data. If its volume stays unusable, see \
+         docs/recover.md"
             .to_owned()
     };
-    Some(if observed.may_only_lack_room(pod) { format!("{CHECK_REQUESTS}. {remedy}") } else { remedy })
+    Some(if observed.may_only_lack_room(pod) {
+        format!("{CHECK_REQUESTS}. {remedy}")
+    } else {
+        remedy
+    })
 }
 
 fn advise(observed: &Observed, purpose: &str, remedy: Remedy<'_>) -> String {
@@ -125,13 +151,15 @@ fn advise(observed: &Observed, purpose: &str, remedy: Remedy<'_>) -> String {
 fn have_others_a_lasting_quorum(observed: &Observed) -> bool {
     let mut lasting = 0;
     for related in &observed.related_etcds {
-        lasting += related.serving.iter().filter(|member| !related.endangered.contains(member)).count();
+        lasting +=
+            related.serving.iter().filter(|member| !related.endangered.contains(member)).count();
     }
     let status = &observed.etcd.status;
     lasting >= quorum(status.members.len() + status.other_voters.len().max(lasting))
 }
 
-/// Whether the Etcd has a store, and every member of its cluster reports that its volume has become empty.
+/// Whether the Etcd has a store, and every member of its cluster reports that its volume has become
+/// empty.
 fn needs_backup(observed: &Observed) -> bool {
     (0..observed.target.pods).all(|ordinal| observed.pod(ordinal).is_some_and(has_emptied_volume))
         && observed.etcd.status.other_voters.is_empty()

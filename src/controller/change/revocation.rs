@@ -18,12 +18,14 @@ pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
         // Each of the three needs is `None` if the pod has no such request.
         let needs_removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
         let needs_eviction = pod.eviction_requested.map(|id| {
-            can_evict(observed, pod, id) && (stays(id) || may_be_evicting(observed, evictions.as_deref(), id))
+            can_evict(observed, pod, id)
+                && (stays(id) || may_be_evicting(observed, evictions.as_deref(), id))
         });
 
         // A container that starts again would repeat a task that is done.
         let is_open = pod.open_task().is_some_and(|task| is_awaited(status, task));
-        let needs_task = pod.task_requested.as_ref().map(|task| is_open || is_prepared(status, task));
+        let needs_task =
+            pod.task_requested.as_ref().map(|task| is_open || is_prepared(status, task));
         let all = [needs_removal, needs_eviction, needs_task];
         let is_any_needed = all.contains(&Some(true));
         let is_any_obsolete = all.contains(&Some(false));
@@ -42,7 +44,8 @@ fn is_removed_by_operation(status: &OwnedStatus, member: MemberId) -> bool {
     status.active_operations().any(|operation| operation.member_id == Some(member.to_string()))
 }
 
-/// Whether a pod can still remove a member, or has done so. Another pod takes over from a pod that has failed.
+/// Whether a pod can still remove a member, or has done so. Another pod takes over from a pod that
+/// has failed.
 fn can_evict(observed: &Observed, pod: &Pod, member: MemberId) -> bool {
     let is_itself = observed.member_id(pod.ordinal) == Some(member);
     if is_itself && (!pod.is_running || observed.is_stranded(pod)) {
@@ -57,20 +60,26 @@ fn may_be_evicting(observed: &Observed, evictions: Option<&[Eviction]>, member: 
 }
 
 fn has_obsolete_comparison(observed: &Observed, pod: &Pod) -> bool {
-    pod.comparison_requested.is_some() && observed.comparing_pod().is_none_or(|other| other.uid != pod.uid)
+    pod.comparison_requested.is_some()
+        && observed.comparing_pod().is_none_or(|other| other.uid != pod.uid)
 }
 
-/// Revokes the requests for snapshots that have ended: a backup process that restarts would repeat the snapshots.
+/// Revokes the requests for snapshots that have ended: a backup process that restarts would repeat
+/// the snapshots.
 pub(super) fn revoke_snapshot_requests(observed: &Observed, plan: &mut Plan) {
     for pod in &observed.pods {
-        if pod.snapshot_requested.as_ref().is_some_and(|occasion| !is_awaited(&plan.status, occasion)) {
+        if pod
+            .snapshot_requested
+            .as_ref()
+            .is_some_and(|occasion| !is_awaited(&plan.status, occasion))
+        {
             plan.write([Write::RequestSnapshot(pod.into(), None)]);
         }
     }
 }
 
-/// Whether the result of a request with this occasion is still awaited. An earlier release made requests without a record.
-/// Such a request stands while any operation is active.
+/// Whether the result of a request with this occasion is still awaited. An earlier release made
+/// requests without a record. Such a request stands while any operation is active.
 fn is_awaited(status: &OwnedStatus, occasion: &str) -> bool {
     match status.operations.iter().find(|operation| operation.has_requested(occasion)) {
         Some(owner) => owner.is_active(),
@@ -97,7 +106,8 @@ mod tests {
             ended_at,
             ..Operation::default()
         };
-        let operations = vec![operation(2, Some("2026-01-01T00:00:00Z".to_owned())), operation(21, None)];
+        let operations =
+            vec![operation(2, Some("2026-01-01T00:00:00Z".to_owned())), operation(21, None)];
         let status = OwnedStatus { operations, ..OwnedStatus::default() };
         assert!(is_awaited(&status, "downgrade for generation 21, Downgrade"));
         assert!(!is_awaited(&status, "downgrade for generation 2, Downgrade"));

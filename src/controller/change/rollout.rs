@@ -1,4 +1,5 @@
-//! Rolls out changes: one pod at a time, the leader last, and only while the cluster can do without the pod.
+//! Rolls out changes: one pod at a time, the leader last, and only while the cluster can do without
+//! the pod.
 
 use jiff::Timestamp;
 
@@ -10,8 +11,8 @@ use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Propos
 use crate::controller::render::{CONFIG_HASH, POD_HASH, current_revision};
 use crate::member::Role;
 
-/// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a kubelet syncs a pod about
-/// once a minute, and reads the Secret from a cache.
+/// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a
+/// kubelet syncs a pod about once a minute, and reads the Secret from a cache.
 const SECRET_SPREAD_SECONDS: i64 = 180;
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
@@ -47,7 +48,9 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
                 return Ok((Proposal::new(mark, Cost::Nothing, Priority::Repair), resized(pod)));
             }
             Resize::UnderWay(why) if why.is_empty() => return Err(Progress::Waits(resized(pod))),
-            Resize::UnderWay(why) => return Err(Progress::Waits(format!("{}: {why}", resized(pod)))),
+            Resize::UnderWay(why) => {
+                return Err(Progress::Waits(format!("{}: {why}", resized(pod))));
+            }
             Resize::Needed(_) | Resize::Impossible => {}
         }
     }
@@ -62,7 +65,9 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
         Resize::Needed(_) if pod.revision != RESIZING => {
             (Write::MarkRevision(pod.into(), RESIZING.to_owned()), resized(pod))
         }
-        Resize::Needed(containers) => (Write::ResizePod { pod: pod.into(), containers }, resized(pod)),
+        Resize::Needed(containers) => {
+            (Write::ResizePod { pod: pod.into(), containers }, resized(pod))
+        }
         _ => (Write::restart(pod, because), format!("{} is being replaced: {because}", pod.name)),
     };
 
@@ -93,16 +98,19 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
     changed.then_some("its authority has changed, which etcd reads only when it starts")
 }
 
-/// Makes a leader wait that is the first member to see a changed CA, until the other members see the CA too. Otherwise
-/// leadership would go to a member that restarts next.
+/// Makes a leader wait that is the first member to see a changed CA, until the other members see
+/// the CA too. Otherwise leadership would go to a member that restarts next.
 fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
     let [leader] = outdated else { return None };
     if leader.role() != Some(Role::Leader) || !leader.is_ready || leader.revision != revision {
         return None;
     }
 
-    let before =
-        observed.etcd.status.condition("AllMembersUpdated").filter(|before| before.status == "False");
+    let before = observed
+        .etcd
+        .status
+        .condition("AllMembersUpdated")
+        .filter(|before| before.status == "False");
     let began = before.and_then(|before| before.last_transition_time.parse::<Timestamp>().ok());
     let began = began.unwrap_or(observed.now);
 
@@ -113,8 +121,8 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
     }
 
     Some(format!(
-        "{} leads, and its authority has changed: it is replaced after {}, whose node has not brought the changed \
-         Secret yet",
+        "{} leads, and its authority has changed: it is replaced after {}, whose node has not \
+         brought the changed Secret yet",
         leader.name, other.name
     ))
 }

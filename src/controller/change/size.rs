@@ -1,5 +1,5 @@
-//! Decides how many pods an Etcd needs for now. During a scale-in, the unwanted members keep their pods until they have
-//! left the cluster.
+//! Decides how many pods an Etcd needs for now. During a scale-in, the unwanted members keep their
+//! pods until they have left the cluster.
 
 use std::collections::BTreeMap;
 
@@ -18,13 +18,15 @@ pub(super) fn shape(observed: &mut Derived) {
     }
 
     observed.target.others = others(observed);
-    // A pod with the last copy of the data must not be evicted either, even if the pod reports no vote.
-    observed.target.has_voter =
-        observed.etcd.status.members.iter().any(has_vote) || !observed.irreplaceable_pods().is_empty();
+    // A pod with the last copy of the data must not be evicted either, even if the pod reports no
+    // vote.
+    observed.target.has_voter = observed.etcd.status.members.iter().any(has_vote)
+        || !observed.irreplaceable_pods().is_empty();
     observed.target.departed = departed(observed);
 }
 
-/// Returns how many pods there must be: the wanted pods, and every pod up to the last pod whose member hasn't left.
+/// Returns how many pods there must be: the wanted pods, and every pod up to the last pod whose
+/// member hasn't left.
 fn needed_pods(observed: &Derived) -> u32 {
     let wanted = observed.target.members;
     if !has_begun(observed) || are_further_pods_unused(observed, wanted) {
@@ -34,12 +36,14 @@ fn needed_pods(observed: &Derived) -> u32 {
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
     let known = observed.etcd.pods_of_known_members();
     let is_size_announced = is_size_announced(observed, wanted);
-    let last =
-        (wanted..existing.max(known)).rev().find(|ordinal| !is_out(observed, *ordinal, is_size_announced));
+    let last = (wanted..existing.max(known))
+        .rev()
+        .find(|ordinal| !is_out(observed, *ordinal, is_size_announced));
     last.map_or(wanted, |last| last.saturating_add(1))
 }
 
-/// Whether an Etcd was created with more pods than there were volumes, and no member has started since.
+/// Whether an Etcd was created with more pods than there were volumes, and no member has started
+/// since.
 fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
     let fits = |pod: &Pod| pod.stamp.stored_replicas == Some(wanted);
@@ -53,7 +57,8 @@ fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
         && (0..existing.max(observed.etcd.pods_of_known_members())).all(is_unused)
 }
 
-/// Whether a pod runs no member, and has no data other than that of a cluster with `wanted` members.
+/// Whether a pod runs no member, and has no data other than that of a cluster with `wanted`
+/// members.
 fn is_unused(pod: &Pod, wanted: u32) -> bool {
     let Some(report) = pod.report() else { return false };
     let is_empty = report.volume == Volume::Empty;
@@ -63,13 +68,15 @@ fn is_unused(pod: &Pod, wanted: u32) -> bool {
     report.role.is_none() && (is_empty || pod.stamp.stored_replicas == Some(wanted))
 }
 
-/// Returns how many pods the voters need, according to the member lists on the waiting members' volumes.
+/// Returns how many pods the voters need, according to the member lists on the waiting members'
+/// volumes.
 fn stored_replicas(observed: &Derived) -> Option<u32> {
     let waits = |pod: &&Pod| pod.wait_reason().is_some_and(|why| why != WaitReason::ForeignData);
     observed.pods.iter().filter(waits).filter_map(|pod| pod.stamp.stored_replicas).max()
 }
 
-/// Returns how many pods the PVCs of a former Etcd need, if no present pod can read the former member list.
+/// Returns how many pods the PVCs of a former Etcd need, if no present pod can read the former
+/// member list.
 fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
     let reads_data =
         |pod: &Pod| pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
@@ -95,7 +102,10 @@ impl SizeAdvice {
 pub(in crate::controller) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
     let etcd = &observed.etcd;
     let remaining = || observed.pods.iter().filter(|pod| pod.ordinal < etcd.spec.replicas);
-    if etcd.spec.replicas == 0 || observed.succession().is_some() || remaining().any(Pod::proves_quorum) {
+    if etcd.spec.replicas == 0
+        || observed.succession().is_some()
+        || remaining().any(Pod::proves_quorum)
+    {
         return None;
     }
 
@@ -106,11 +116,13 @@ pub(in crate::controller) fn advise_size(observed: &Derived) -> Option<SizeAdvic
     }
 
     let is_stuck = has_lost_quorum(observed)
-        || remaining()
-            .any(|pod| observed.is_broken(pod) || pod.wait_reason() == Some(WaitReason::RolledBack));
+        || remaining().any(|pod| {
+            observed.is_broken(pod) || pod.wait_reason() == Some(WaitReason::RolledBack)
+        });
 
-    let stored = stored_replicas(observed)
-        .filter(|stored| *stored > observed.target.pods || are_further_pods_unused(observed, *stored));
+    let stored = stored_replicas(observed).filter(|stored| {
+        *stored > observed.target.pods || are_further_pods_unused(observed, *stored)
+    });
     let (replicas, evidence) = match stored {
         Some(stored) if stored != etcd.spec.replicas => {
             (stored, "the stored data lists another number of voters")
@@ -126,7 +138,10 @@ pub(in crate::controller) fn advise_size(observed: &Derived) -> Option<SizeAdvic
     Some(SizeAdvice {
         action: format!("first set spec.replicas to {replicas}, which keeps all data"),
         evidence,
-        command: format!("kubectl scale etcd {} -n {} --replicas={replicas}", etcd.name, etcd.namespace),
+        command: format!(
+            "kubectl scale etcd {} -n {} --replicas={replicas}",
+            etcd.name, etcd.namespace
+        ),
     })
 }
 
@@ -144,26 +159,30 @@ fn is_size_announced(observed: &Derived, wanted: u32) -> bool {
     observed.config().is_some_and(|config| !config.wants(wanted))
 }
 
-/// Whether the member with this ordinal is out of the cluster for good, and the other members have seen the departure.
+/// Whether the member with this ordinal is out of the cluster for good, and the other members have
+/// seen the departure.
 fn is_out(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     let id = observed.member_id(ordinal);
 
-    // Without an agent, nothing can add a member. An agent that starts now reads the configuration first.
-    let never_ran =
-        || pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing));
-    let has_left =
-        pod.is_some_and(|pod| observed.is_outside(pod)) || id.is_some_and(|id| observed.is_evicted(id));
+    // Without an agent, nothing can add a member. An agent that starts now reads the configuration
+    // first.
+    let never_ran = || {
+        pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing))
+    };
+    let has_left = pod.is_some_and(|pod| observed.is_outside(pod))
+        || id.is_some_and(|id| observed.is_evicted(id));
     let has_no_member = is_size_announced && id.is_none() && never_ran();
     let may_join = pod.is_some_and(|pod| pod.is_running && pod.may_join());
     (has_left || has_no_member) && !may_join && !is_listed(observed, &name, id)
 }
 
-/// Whether an answering member lists this member, or lists an unstarted member that may be this member. If there is a cluster and
-/// no member answers, the member counts as listed.
+/// Whether an answering member lists this member, or lists an unstarted member that may be this
+/// member. If there is a cluster and no member answers, the member counts as listed.
 fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
-    let has_cluster = observed.cluster_record().is_some() || !observed.etcd.status.members.is_empty();
+    let has_cluster =
+        observed.cluster_record().is_some() || !observed.etcd.status.members.is_empty();
     if has_cluster && seen_in_cluster(observed).next().is_none() {
         return true;
     }
@@ -175,8 +194,9 @@ fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
     })
 }
 
-/// Returns the last id of each member that leaves or has left in a scale-in. A member is entered before it is asked
-/// to leave: the request is deleted with the pod, perhaps before the agent has recorded the result.
+/// Returns the last id of each member that leaves or has left in a scale-in. A member is entered
+/// before it is asked to leave: the request is deleted with the pod, perhaps before the agent has
+/// recorded the result.
 fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
     let target = &observed.target;
     let mut departed =
@@ -198,9 +218,12 @@ fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
 
 /// Whether a member is wanted again and still serves, and no agent is asked to remove the member.
 fn has_stayed(observed: &Derived, member: MemberId) -> bool {
-    let is_asked = |pod: &Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(member));
-    let mut serving =
-        observed.pods.iter().filter(|pod| pod.ordinal < observed.target.members && pod.proves_quorum());
+    let is_asked =
+        |pod: &Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(member));
+    let mut serving = observed
+        .pods
+        .iter()
+        .filter(|pod| pod.ordinal < observed.target.members && pod.proves_quorum());
     let serves = serving.any(|pod| pod.report().is_some_and(|report| report.id == Some(member)));
     serves && !observed.pods.iter().any(is_asked)
 }

@@ -1,5 +1,5 @@
-//! The full snapshot that precedes a hibernation, and a change of etcd's minor version. The change waits for the snapshot for a
-//! limited time, and not at all if no member can take a snapshot.
+//! The full snapshot that precedes a hibernation, and a change of etcd's minor version. The change
+//! waits for the snapshot for a limited time, and not at all if no member can take a snapshot.
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -65,14 +65,16 @@ impl SnapshotFirst {
 
         let is_requested = known.is_some();
         let is_awaited = is_requested || observed.failure(ProblemCode::CreateOpsTask).is_none();
-        let wait = is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {task}"));
+        let wait = is_awaited
+            .then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {task}"));
         Some(Self { task, is_requested, wait })
     }
 }
 
 /// Names the task for a snapshot on an occasion.
 pub(in crate::controller) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
-    // With the generation and the UID, a later hibernation and a later Etcd each get a snapshot of their own.
+    // With the generation and the UID, a later hibernation and a later Etcd each get a snapshot of
+    // their own.
     let uid = etcd.uid.split('-').next().unwrap_or_default();
     // A restore ends the tasks of the former cluster, and the new cluster has other keys.
     let former = etcd.status.former_clusters.last().map(|former| format!("-{:.4}", former.id));
@@ -110,7 +112,8 @@ pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) ->
     }
     if observed.target.pods == 0 {
         return Some(
-            "no member runs that could say whether its log can be read: set spec.replicas to the number of members"
+            "no member runs that could say whether its log can be read: set spec.replicas to the \
+             number of members"
                 .to_owned(),
         );
     }
@@ -119,14 +122,20 @@ pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) ->
         let name = observed.etcd.pod_name(ordinal);
         match observed.pod(ordinal).and_then(Pod::report) {
             // A member that joins again begins with a WAL that the later version can read.
-            Some(report) if report.volume == Volume::Empty || report.holds_v2 == Some(false) => None,
+            Some(report) if report.volume == Volume::Empty || report.holds_v2 == Some(false) => {
+                None
+            }
             Some(report) if report.holds_v2 == Some(true) => Some(format!(
-                "the log of {name} holds what etcd 3.5 wrote, and etcd {} can't read that: the next snapshot takes its \
-                 place, some {} writes (spec.etcd.snapshotCount) after etcd's last start or snapshot",
+                "the log of {name} holds what etcd 3.5 wrote, and etcd {} can't read that: the \
+                 next snapshot takes its place, some {} writes (spec.etcd.snapshotCount) after \
+                 etcd's last start or snapshot",
                 Minor::WITHOUT_V2,
                 observed.etcd.spec.etcd.snapshot_count,
             )),
-            _ => Some(format!("{name} has not reported yet whether etcd {} can read its log", Minor::WITHOUT_V2)),
+            _ => Some(format!(
+                "{name} has not reported yet whether etcd {} can read its log",
+                Minor::WITHOUT_V2
+            )),
         }
     })
 }

@@ -1,4 +1,5 @@
-//! Stops a source member by scaling its StatefulSet down, before the member is removed from the cluster.
+//! Stops a source member by scaling its StatefulSet down, before the member is removed from the
+//! cluster.
 
 use serde_json::json;
 
@@ -7,12 +8,15 @@ use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, find_pod, leaving};
-use crate::controller::plan::{Cost, Draft, Mechanism, MergePatch, Priority, Progress, Proposal, Write};
+use crate::controller::plan::{
+    Cost, Draft, Mechanism, MergePatch, Priority, Progress, Proposal, Write,
+};
 use crate::etcd::OwnedSourceMember;
 use crate::member::Role;
 
-/// A transfer of leadership to this Etcd. Otherwise a stopping leader would hand over just when its clients connect to other
-/// members, and a login that fails at that moment ends the client's watches.
+/// A transfer of leadership to this Etcd. Otherwise a stopping leader would hand over just when its
+/// clients connect to other members, and a login that fails at that moment ends the client's
+/// watches.
 pub(super) struct LeadershipTransfer {
     /// The id of the transfer's operation.
     pub(super) id: String,
@@ -87,7 +91,8 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     Ok(set)
 }
 
-/// Checks that the controller may scale a StatefulSet down. Without permission, the member is removed while it runs, unless it would rejoin.
+/// Checks that the controller may scale a StatefulSet down. Without permission, the member is
+/// removed while it runs, unless it would rejoin.
 fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
     let etcd = &observed.etcd;
     if set.is_replaced_by(etcd) {
@@ -100,13 +105,14 @@ fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress
     let member = &set.member;
     let title = set.title();
     Err(Progress::Stalled(format!(
-        "{member} would add itself again after its removal. Let the controller stop it first: kubectl annotate \
-         statefulset {title} {REPLACED_BY}={}/{}",
+        "{member} would add itself again after its removal. Let the controller stop it first: \
+         kubectl annotate statefulset {title} {REPLACED_BY}={}/{}",
         etcd.namespace, etcd.name
     )))
 }
 
-/// Checks that no member with a higher ordinal has to stay, since a StatefulSet stops its last pod first.
+/// Checks that no member with a higher ordinal has to stay, since a StatefulSet stops its last pod
+/// first.
 fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
     let etcd = &observed.etcd;
     let member = &set.member;
@@ -122,8 +128,10 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
     }
 
     let held = observed.held_sources();
-    let held_later =
-        leaving(etcd).into_iter().filter(is_later).find(|later| held.contains(&later.name.as_str()));
+    let held_later = leaving(etcd)
+        .into_iter()
+        .filter(is_later)
+        .find(|later| held.contains(&later.name.as_str()));
     if let Some(later) = held_later {
         return Err(Progress::Waits(format!(
             "its StatefulSet can't stop {member} before {}, which waits for the members to agree",
@@ -142,10 +150,13 @@ fn has_higher_ordinal(other: &OwnedSourceMember, set: &SourceSet) -> bool {
 
 /// Says how to restart a stopped voter that the quorum needs.
 fn stopped_too_early(observed: &Observed) -> Option<String> {
-    let voters =
-        observed.source_sets.iter().filter(|set| observed.etcd.status.other_voters.contains(&set.member));
-    let set =
-        voters.filter(|set| set.has_dropped() && !has_quorum(observed)).max_by_key(|set| set.ordinal)?;
+    let voters = observed
+        .source_sets
+        .iter()
+        .filter(|set| observed.etcd.status.other_voters.contains(&set.member));
+    let set = voters
+        .filter(|set| set.has_dropped() && !has_quorum(observed))
+        .max_by_key(|set| set.ordinal)?;
 
     Some(format!(
         "{} is stopped, and the quorum needs its vote: kubectl scale statefulset {} --replicas={}",

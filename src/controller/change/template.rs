@@ -1,5 +1,5 @@
-//! The pod template of a cluster changes only if pods can be created from the next template. Otherwise a member that is evicted, or
-//! whose node fails, wouldn't return.
+//! The pod template of a cluster changes only if pods can be created from the next template.
+//! Otherwise a member that is evicted, or whose node fails, wouldn't return.
 
 use serde_json::{Value, json};
 
@@ -25,7 +25,8 @@ pub(super) struct PendingTemplate {
 /// Returns the next template. Keeps the present template if no pod could be created from the next.
 pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<PendingTemplate> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
-    let is_applied = observed.adjustments.is_applied(&wanted.object, &observed.stateful_set()?.object);
+    let is_applied =
+        observed.adjustments.is_applied(&wanted.object, &observed.stateful_set()?.object);
     if !observed.has_members || is_applied {
         return None;
     }
@@ -43,13 +44,16 @@ pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
         return Progress::Stalled(format!("{TEMPLATE_KEPT}: {why}"));
     }
     match plan.unmet(&[Need::Template]) {
-        Some(Progress::Waits(_)) => Progress::Working("the last change is being carried out".to_owned()),
+        Some(Progress::Waits(_)) => {
+            Progress::Working("the last change is being carried out".to_owned())
+        }
         Some(unmet) => unmet,
         None => Progress::Done,
     }
 }
 
-/// Gives the rendered StatefulSet the present template. `update` gets the present and the rendered template, and may copy fields over.
+/// Gives the rendered StatefulSet the present template. `update` gets the present and the rendered
+/// template, and may copy fields over.
 pub(super) fn keep_template(
     observed: &Derived,
     all: &mut Vec<Rendered>,
@@ -57,7 +61,8 @@ pub(super) fn keep_template(
 ) -> Option<()> {
     let live = &observed.stateful_set()?.object;
     let set = &mut all.iter_mut().find(|object| object.kind == Kind::StatefulSet)?.object;
-    let images = [AGENT_IMAGE, ETCD_IMAGE].into_iter().map(|name| (name, json!(annotation(live, name))));
+    let images =
+        [AGENT_IMAGE, ETCD_IMAGE].into_iter().map(|name| (name, json!(annotation(live, name))));
     json_patch::merge(set, &json!({"metadata": {"annotations": images.collect::<Value>()}}));
 
     let template = set.pointer_mut("/spec/template")?;

@@ -1,5 +1,6 @@
-//! The heartbeat interval and the election timeout of the next pods. While members restart one by one, each member's election
-//! timeout must last five heartbeats of every other member, or the member would keep calling elections. So a large change takes two rounds.
+//! The heartbeat interval and the election timeout of the next pods. While members restart one by
+//! one, each member's election timeout must last five heartbeats of every other member, or the
+//! member would keep calling elections. So a large change takes two rounds.
 
 use serde_json::Value;
 
@@ -19,7 +20,8 @@ pub(super) fn next(observed: &Derived) -> Progress {
     Progress::Waits("heartbeat-interval and election-timeout change one after the other".to_owned())
 }
 
-/// Returns the heartbeat interval and the election timeout for the next pod template, if they differ from the spec's.
+/// Returns the heartbeat interval and the election timeout for the next pod template, if they
+/// differ from the spec's.
 fn intermediate_times(observed: &Derived) -> Option<[u64; 2]> {
     if observed.pods.is_empty() {
         return None;
@@ -44,7 +46,11 @@ fn intermediate_times(observed: &Derived) -> Option<[u64; 2]> {
 }
 
 /// Takes over each wanted time that fits the template and all pods.
-fn next_times(template: [u64; 2], wanted: [u64; 2], pods: impl Iterator<Item = [u64; 2]>) -> [u64; 2] {
+fn next_times(
+    template: [u64; 2],
+    wanted: [u64; 2],
+    pods: impl Iterator<Item = [u64; 2]>,
+) -> [u64; 2] {
     let [mut slowest_heartbeat, mut shortest_timeout] = template;
     for [heartbeat, timeout] in pods {
         slowest_heartbeat = slowest_heartbeat.max(heartbeat);
@@ -79,8 +85,14 @@ mod tests {
             // The spec changes again after two restarts.
             for wanted in [second; 2].into_iter().chain([third; 9]) {
                 template = next_times(template, wanted, pods.into_iter());
-                pods.iter_mut().filter(|pod| **pod != template).take(1).for_each(|pod| *pod = template);
-                assert!(pods.iter().all(|one| pods.iter().all(|other| 5 * one[0] <= other[1])), "{pods:?}");
+                pods.iter_mut()
+                    .filter(|pod| **pod != template)
+                    .take(1)
+                    .for_each(|pod| *pod = template);
+                assert!(
+                    pods.iter().all(|one| pods.iter().all(|other| 5 * one[0] <= other[1])),
+                    "{pods:?}"
+                );
             }
             assert_eq!(pods, [third; 3], "{first:?} {second:?}");
         }

@@ -1,5 +1,6 @@
-//! Restarts the members after an upgrade of etcd-warden. The restart waits for the Etcd's turn, and for the maintenance
-//! window. A restart for any other reason doesn't wait, and brings the new agent along.
+//! Restarts the members after an upgrade of etcd-warden. The restart waits for the Etcd's turn, and
+//! for the maintenance window. A restart for any other reason doesn't wait, and brings the new
+//! agent along.
 
 use jiff::SignedDuration;
 use serde_json::Value;
@@ -37,8 +38,8 @@ const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 const KINDS_WITHOUT_RESTART: [&str; 5] =
     ["compact", "defragment", "lead", "onDemandSnapshot", "syncAuthentication"];
 
-/// Returns the next `status.upgrade`. Keeps the former agent in the template until the Etcd has its turn: only CPU and memory
-/// change meanwhile.
+/// Returns the next `status.upgrade`. Keeps the former agent in the template until the Etcd has its
+/// turn: only CPU and memory change meanwhile.
 pub(super) fn shape(observed: &Derived, all: &mut Vec<Rendered>) -> Option<Upgrade> {
     let upgrade = next_upgrade(observed, all);
     if awaits_turn(upgrade.as_ref()) && has_former_agent(observed) {
@@ -60,7 +61,8 @@ fn copy_resources(kept: &mut Value, rendered: &Value) {
 
 /// Whether the members wait for their turn to restart.
 pub(super) fn awaits_turn(upgrade: Option<&Upgrade>) -> bool {
-    Turn::from_upgrade(upgrade) == Some(Turn::Waiting) && upgrade.is_some_and(is_only_reason_to_restart)
+    Turn::from_upgrade(upgrade) == Some(Turn::Waiting)
+        && upgrade.is_some_and(is_only_reason_to_restart)
 }
 
 /// The status has a `revision` only while the restart can wait.
@@ -70,12 +72,14 @@ fn is_only_reason_to_restart(upgrade: &Upgrade) -> bool {
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.status.upgrade.clone_from(&observed.upgrade);
-    let restarts = [Mechanism::Template, Mechanism::Rollout].map(|mechanism| plan.progress(mechanism));
+    let restarts =
+        [Mechanism::Template, Mechanism::Rollout].map(|mechanism| plan.progress(mechanism));
     let stall = restarts.into_iter().find(|progress| progress.is_stalled());
     let stall = stall.and_then(Progress::message).map(str::to_owned);
     let Some(upgrade) = &mut plan.status.upgrade else { return Progress::Done };
 
-    // An Etcd that can't restart a member gives up its turn. Turns are limited, so the Etcd would block other upgrades.
+    // An Etcd that can't restart a member gives up its turn. Turns are limited, so the Etcd would
+    // block other upgrades.
     if let Some(why) = stall
         && Safeguard::ReturnTurn.is_on()
         && Turn::from_upgrade(Some(upgrade)) == Some(Turn::Running)
@@ -99,7 +103,8 @@ fn has_former_agent(observed: &Derived) -> bool {
     present.is_some_and(|image| image != observed.installation.settings.agent_image)
 }
 
-/// Returns the next `status.upgrade`, which has a `revision` while the upgrade is the only reason to restart.
+/// Returns the next `status.upgrade`, which has a `revision` while the upgrade is the only reason
+/// to restart.
 fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     let etcd = &observed.etcd;
     let before = observed.etcd.status.upgrade.as_ref();
@@ -111,7 +116,8 @@ fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
         return None;
     }
 
-    let has_unfinished_member = (0..observed.target.pods).any(|ordinal| !has_returned(observed, ordinal));
+    let has_unfinished_member =
+        (0..observed.target.pods).any(|ordinal| !has_returned(observed, ordinal));
     let is_under_way = has_former_agent(observed) || (before.is_some() && has_unfinished_member);
     if !is_under_way {
         return None;
@@ -119,7 +125,8 @@ fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
 
     let revision = next_revision(observed, at(&wanted.object, "spec.template"));
     let is_urgent = !can_wait(observed, &revision);
-    let has_turn = is_urgent || matches!(Turn::from_upgrade(before), Some(Turn::Running | Turn::Stalled));
+    let has_turn =
+        is_urgent || matches!(Turn::from_upgrade(before), Some(Turn::Running | Turn::Stalled));
     let (turn, message) = next_turn(observed, has_turn);
     let revision = if is_urgent { None } else { Some(revision) };
     Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
@@ -148,13 +155,19 @@ fn restarting_members(observed: &Derived) -> Vec<String> {
 fn next_turn(observed: &Derived, has_turn: bool) -> (Turn, String) {
     let restarting = restarting_members(observed);
     let mut absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
-    if has_turn && let Some(member) = restarting.iter().find(|member| is_overdue(observed, member)) {
-        return (Turn::Stalled, format!("{member} hasn't returned, and no other Etcd begins its upgrade"));
+    if has_turn && let Some(member) = restarting.iter().find(|member| is_overdue(observed, member))
+    {
+        return (
+            Turn::Stalled,
+            format!("{member} hasn't returned, and no other Etcd begins its upgrade"),
+        );
     }
 
-    // An absent member holds up the restarts, so a turn would be wasted. During a turn, short absences are expected.
+    // An absent member holds up the restarts, so a turn would be wasted. During a turn, short
+    // absences are expected.
     if Safeguard::ReturnTurn.is_on()
-        && let Some(obstacle) = absences.find(|absence| !has_turn || is_overdue(observed, &absence.member))
+        && let Some(obstacle) =
+            absences.find(|absence| !has_turn || is_overdue(observed, &absence.member))
     {
         return (Turn::Waiting, obstacle.why);
     }
@@ -177,7 +190,8 @@ fn why_no_turn(observed: &Derived) -> Option<String> {
 
 /// Identifies the agent, and all else in a template that needs a restart.
 fn next_revision(observed: &Derived, template: &Value) -> String {
-    // `POD_HASH` leaves out the fields that can change in a running pod, so that such a change doesn't skip the queue.
+    // `POD_HASH` leaves out the fields that can change in a running pod, so that such a change
+    // doesn't skip the queue.
     let pod_hash = match annotation(template, POD_HASH) {
         Some(lasting) if Safeguard::UpgradeInTurn.is_on() => lasting.to_owned(),
         _ => hash(template),
@@ -191,7 +205,8 @@ fn agent_of(revision: &str) -> &str {
     revision.split('/').next().unwrap_or_default()
 }
 
-/// Whether two revisions show a change of the template. The templates of two agents can't be compared.
+/// Whether two revisions show a change of the template. The templates of two agents can't be
+/// compared.
 fn shows_template_change(before: &str, now: &str) -> bool {
     agent_of(before) == agent_of(now) && before != now
 }
@@ -209,8 +224,8 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
         Some(before) => {
             // A restart that was urgent stays urgent.
             let Some(recorded) = &before.revision else { return false };
-            let is_correction =
-                Turn::from_upgrade(Some(before)) == Some(Turn::Stalled) && has_former_agent(observed);
+            let is_correction = Turn::from_upgrade(Some(before)) == Some(Turn::Stalled)
+                && has_former_agent(observed);
             before.generation == etcd.generation
                 && !shows_template_change(recorded, revision)
                 && !is_correction
@@ -228,11 +243,18 @@ fn needs_restart(observed: &Derived) -> bool {
 /// Whether a pod has to be replaced for a changed CA, or to grow its file system.
 fn needs_new_pod(observed: &Derived, pod: &Pod) -> bool {
     pod.report().is_some_and(|report| report.ca_changed)
-        || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
+        || pod
+            .claim
+            .as_ref()
+            .is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
 }
 
 fn is_overdue(observed: &Derived, member: &str) -> bool {
-    let down =
-        observed.etcd.status.members.iter().find(|known| known.name == member && known.status != "Ready");
+    let down = observed
+        .etcd
+        .status
+        .members
+        .iter()
+        .find(|known| known.name == member && known.status != "Ready");
     down.is_some_and(|down| observed.is_older(&down.last_transition_time, RETURNS_WITHIN))
 }

@@ -21,8 +21,10 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let name = verification_name(&observed.etcd.name);
     let own = own_job(observed);
     let uid = own.and_then(|job| at(job, "metadata.uid").as_str()).map(str::to_owned);
-    let pending =
-        observed.verification_fault.clone().unwrap_or_else(|| format!("the CronJob {name} is being written"));
+    let pending = observed
+        .verification_fault
+        .clone()
+        .unwrap_or_else(|| format!("the CronJob {name} is being written"));
     let wanted = match verification(&observed.installation, &observed.etcd, &observed.target) {
         Some(Ok(wanted)) => wanted,
         Some(Err(why)) => {
@@ -60,6 +62,7 @@ pub(in crate::controller) fn is_verifying(inputs: &Inputs) -> bool {
 pub(in crate::controller) fn failed_verification(inputs: &Inputs) -> Option<Timestamp> {
     let time = |field: &str| at(own_job(inputs)?, field).as_str()?.parse::<Timestamp>().ok();
     let began = time("status.lastScheduleTime")?;
-    let has_succeeded = time("status.lastSuccessfulTime").is_some_and(|succeeded| succeeded >= began);
+    let has_succeeded =
+        time("status.lastSuccessfulTime").is_some_and(|succeeded| succeeded >= began);
     if is_verifying(inputs) || has_succeeded { None } else { Some(began) }
 }

@@ -25,11 +25,11 @@ pub struct Facts<'a> {
     pub pods: &'a [Pod],
     /// The last reports of pods that are gone, by pod.
     pub last_reports: &'a [(String, SeenStarts)],
-    /// Whether the namespace is being deleted, so that no pod can be created. Looked up for a deletion, and before
-    /// an irreversible step.
+    /// Whether the namespace is being deleted, so that no pod can be created. Looked up for a
+    /// deletion, and before an irreversible step.
     pub namespace_ends: bool,
-    /// Whether the CRD is being deleted, which deletes every Etcd, and nobody has confirmed the deletion. Looked up
-    /// for a deletion.
+    /// Whether the CRD is being deleted, which deletes every Etcd, and nobody has confirmed the
+    /// deletion. Looked up for a deletion.
     pub definition_ends: bool,
     /// The `EtcdOpsTasks` about this Etcd, by name. `None` if their CRD isn't installed.
     pub ops_tasks: Option<&'a BTreeMap<String, KnownTask>>,
@@ -78,7 +78,8 @@ impl<'a> Facts<'a> {
         self.objects.iter().find(|object| object.kind == kind && object.name == name)
     }
 
-    /// Returns the members' present configuration. `None` if the ConfigMap is missing or can't be parsed.
+    /// Returns the members' present configuration. `None` if the ConfigMap is missing or can't be
+    /// parsed.
     pub fn config(&self) -> Option<Config> {
         self.observed().config()
     }
@@ -113,8 +114,9 @@ impl<'a> Facts<'a> {
         self.observed().is_evicted(member)
     }
 
-    /// Lists who waits for what: each wanted member without a pod, and each for whose pod `reason` returns something. Adds
-    /// the command that shows more where a pod is missing or hasn't reported.
+    /// Lists who waits for what: each wanted member without a pod, and each for whose pod `reason`
+    /// returns something. Adds the command that shows more where a pod is missing or hasn't
+    /// reported.
     pub fn waits(&self, reason: impl Fn(&Pod) -> Option<String>) -> Vec<String> {
         self.observed().waits(|pod| reason(self.pod(pod.ordinal)?))
     }
@@ -138,12 +140,16 @@ impl<'a> Facts<'a> {
             let security = more.security.get(&pod.name).cloned().unwrap_or_default();
             observe::Pod { security, ..pod.to_own() }
         };
-        let task =
-            |(name, known): (&String, &KnownTask)| OpsTask::named(name, known.created, known.has_ended);
+        let task = |(name, known): (&String, &KnownTask)| {
+            OpsTask::named(name, known.created, known.has_ended)
+        };
 
         Inputs {
             etcd: self.etcd.clone(),
-            installation: Installation { settings: self.settings.clone(), ..Installation::default() },
+            installation: Installation {
+                settings: self.settings.clone(),
+                ..Installation::default()
+            },
             objects: self.objects.to_vec(),
             pods: self.pods.iter().map(pod).collect(),
             claims: more.claims.into_iter().map(|(pod, claim)| (pod, claim.into_own())).collect(),

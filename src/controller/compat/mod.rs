@@ -23,7 +23,8 @@ pub use step::{PodRequest, Step, VolumeWrite};
 /// What the controller writes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decision {
-    /// The status, which is written before the steps are taken, since the status records an attempt to bootstrap.
+    /// The status, which is written before the steps are taken, since the status records an attempt
+    /// to bootstrap.
     pub status: OwnedStatus,
     /// The writes, in the order in which they are sent.
     pub steps: Vec<Step>,
@@ -32,8 +33,8 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// Whether the decision has a part that can't be undone, such as a new attempt to bootstrap. The decision is then repeated
-    /// after a fresh read of everything.
+    /// Whether the decision has a part that can't be undone, such as a new attempt to bootstrap.
+    /// The decision is then repeated after a fresh read of everything.
     pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
         moves_on(before, &self.status) || self.steps.iter().any(Step::is_irreversible)
     }
@@ -51,13 +52,15 @@ pub struct Reconciliation {
     pub volumes: Vec<VolumeWrite>,
     /// Whether time alone can change the decision soon.
     pub has_deadline: bool,
-    /// The Secrets that are written before the steps, in this order. After a failure, no further Secret is written.
+    /// The Secrets that are written before the steps, in this order. After a failure, no further
+    /// Secret is written.
     pub secrets: Vec<Secret>,
     risk: Risk,
 }
 
 impl Reconciliation {
-    /// Whether no other disruptive reconciliation may run, in any Etcd, from this reconciliation's fresh read to its last write.
+    /// Whether no other disruptive reconciliation may run, in any Etcd, from this reconciliation's
+    /// fresh read to its last write.
     pub fn is_disruptive(&self) -> bool {
         self.risk == Risk::Disruptive
     }
@@ -75,12 +78,14 @@ pub fn decide(facts: &Facts<'_>) -> Decision {
 
 /// Decides what is to be done about an Etcd.
 pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
-    let Outcome { status, writes, events, risk, .. } = super::decide::decide(facts.with(more.clone()));
+    let Outcome { status, writes, events, risk, .. } =
+        super::decide::decide(facts.with(more.clone()));
     let budget = writes.iter().rev().find_map(|write| match write {
         Write::Apply { kind: Kind::PodDisruptionBudget, object, .. } => Some(object),
         _ => None,
     });
-    let budget = budget.or_else(|| Some(&facts.object(Kind::PodDisruptionBudget, &facts.etcd.name)?.object));
+    let budget =
+        budget.or_else(|| Some(&facts.object(Kind::PodDisruptionBudget, &facts.etcd.name)?.object));
     let has_deadline = budget.is_some_and(|budget| Hold::from_budget(budget) != Hold::None)
         || status.active_operations().next().is_some();
     let mut all = Reconciliation {
@@ -100,7 +105,8 @@ pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
 
 impl Reconciliation {
     fn push(&mut self, write: Write) {
-        let mut request = |pod, annotation, value| self.requests.push(PodRequest { pod, annotation, value });
+        let mut request =
+            |pod, annotation, value| self.requests.push(PodRequest { pod, annotation, value });
         self.decision.steps.push(match write {
             Write::AddFinalizer => Step::AddFinalizer,
             Write::RemoveFinalizer => Step::RemoveFinalizer,
@@ -124,7 +130,9 @@ impl Reconciliation {
             Write::RequestTask(pod, ActionRequest { occasion, task: Action::Task(task) }) => {
                 Step::RequestTask(pod, TaskRequest { occasion, task })
             }
-            Write::RequestTask(pod, task) => return request(pod, TASK_REQUEST, Some(encode(&task))),
+            Write::RequestTask(pod, task) => {
+                return request(pod, TASK_REQUEST, Some(encode(&task)));
+            }
             Write::RevokeTask(pod) => return request(pod, TASK_REQUEST, None),
             Write::RequestSnapshot(pod, snapshot) => {
                 return request(pod, SNAPSHOT_REQUEST, snapshot.as_ref().map(encode));

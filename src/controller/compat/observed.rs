@@ -1,4 +1,5 @@
-//! The released types of pods, claims, tasks and other Etcds. The controller's own types have more fields.
+//! The released types of pods, claims, tasks and other Etcds. The controller's own types have more
+//! fields.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ use crate::controller::plan::VersionedRef;
 use crate::etcd::checks::Quantity;
 use crate::member::{BackupReport, Config, MemberId, Report, Role, TaskResult, WaitReason};
 
-/// Converts in both directions between a released struct and the controller's own, which has at least these fields.
+/// Converts in both directions between a released struct and the controller's own, which has at
+/// least these fields.
 macro_rules! convert {
     ($name:ident: $($field:ident),+ $(; $nested:ident)?) => {
         impl $name {
@@ -92,8 +94,10 @@ pub struct Pod {
 }
 
 convert! {
-    Pod: name, uid, resource_version, ordinal, is_terminating, is_ready, is_running, trouble, revision, outdated,
-    permit, removal_requested, eviction_requested, task_requested, snapshot_requested, created, report_state,
+    Pod: name, uid, resource_version, ordinal, is_terminating, is_ready, is_running, trouble,
+    revision, outdated,
+    permit, removal_requested, eviction_requested, task_requested, snapshot_requested, created,
+    report_state,
     backup; claim
 }
 
@@ -127,9 +131,11 @@ impl Pod {
         fn role(&self) -> Option<Role>;
         /// Whether the member reports that it votes.
         fn is_voter(&self) -> bool;
-        /// Whether the member answers linearizable reads, according to both the readiness probe and the report.
+        /// Whether the member answers linearizable reads, according to both the readiness probe and
+        /// the report.
         fn proves_quorum(&self) -> bool;
-        /// Whether the backup process can take a snapshot with everything that was written until now.
+        /// Whether the backup process can take a snapshot with everything that was written until
+        /// now.
         fn can_take_snapshot(&self) -> bool;
         /// Whether the container, the agent or etcd isn't up yet, without any sign of trouble.
         fn is_starting(&self) -> bool;
@@ -139,17 +145,21 @@ impl Pod {
         fn has_left(&self) -> bool;
         /// Whether the agent has removed `member` at the controller's request.
         fn has_evicted(&self, member: MemberId) -> bool;
-        /// Whether the agent reports that etcd can't run in the pod. A restart then costs the cluster nothing.
+        /// Whether the agent reports that etcd can't run in the pod. A restart then costs the
+        /// cluster nothing.
         fn runs_no_etcd(&self) -> bool;
-        /// Whether the pod has no member in any cluster, and never will. `id` is the last known member id.
+        /// Whether the pod has no member in any cluster, and never will. `id` is the last known
+        /// member id.
         fn is_outside(&self, id: Option<MemberId>) -> bool;
-        /// Whether the member has been removed from the cluster, and the agent only has to record the removal.
+        /// Whether the member has been removed from the cluster, and the agent only has to record
+        /// the removal.
         fn is_unlisted(&self) -> bool;
         /// Returns the reason for which the agent reports to wait.
         fn wait_reason(&self) -> Option<WaitReason>;
         /// Whether the pod has no member, and the agent has seen that no member may join any more.
         fn gave_up_joining(&self) -> bool;
-        /// Whether the agent may be about to add a member: the volume has no data, and the agent hasn't seen yet that the member isn't wanted.
+        /// Whether the agent may be about to add a member: the volume has no data, and the agent
+        /// hasn't seen yet that the member isn't wanted.
         fn may_join(&self) -> bool;
         /// Whether nothing shows yet why the pod makes no progress.
         fn is_silent(&self) -> bool;
@@ -197,7 +207,8 @@ impl Claim {
         fn capacity(&self) -> Option<Quantity>;
         /// Whether the volume is smaller than requested.
         fn is_growing(&self) -> bool;
-        /// Whether the volume has to be mounted again to grow, by a pod that is newer than `created`.
+        /// Whether the volume has to be mounted again to grow, by a pod that is newer than
+        /// `created`.
         fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool;
     }
 }
@@ -255,7 +266,8 @@ impl RelatedEtcd {
     }
 
     pub(super) fn to_own(&self, neighbours: &[Neighbour]) -> observe::RelatedEtcd {
-        let absences = self.unhealthy.iter().map(|why| Absence::new(String::new(), Cause::Pod, why.clone()));
+        let absences =
+            self.unhealthy.iter().map(|why| Absence::new(String::new(), Cause::Pod, why.clone()));
         let more = match neighbours.iter().find(|neighbour| neighbour.own.etcd == self.etcd) {
             Some(neighbour) => neighbour.own.clone(),
             None => observe::RelatedEtcd { absences: absences.collect(), ..Default::default() },
@@ -271,7 +283,8 @@ pub struct Neighbour {
 }
 
 impl Neighbour {
-    /// Derives the facts from the Etcd's pods and its `PodDisruptionBudget`, which must have been read before the pods.
+    /// Derives the facts from the Etcd's pods and its `PodDisruptionBudget`, which must have been
+    /// read before the pods.
     pub fn new(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Self {
         let pods = pods.iter().map(Pod::to_own).collect::<Vec<_>>();
         Self { own: observe::RelatedEtcd::new(etcd, None, &pods, budget, None) }

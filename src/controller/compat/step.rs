@@ -68,7 +68,8 @@ pub enum Step {
     RequestEviction(VersionedRef, EvictionRequest),
     /// Create the `EtcdOpsTask` with this name, for a full snapshot.
     CreateOpsTask(String),
-    /// Revoke a pod's requests for a removal, an eviction and a task: they were carried out, or the members are wanted again.
+    /// Revoke a pod's requests for a removal, an eviction and a task: they were carried out, or the
+    /// members are wanted again.
     RevokeRequests(VersionedRef),
     /// Ask a member to do something once.
     RequestTask(VersionedRef, TaskRequest),
@@ -91,8 +92,8 @@ impl Step {
             )
     }
 
-    /// Whether the step takes a voter away, for a while or for good, or may let an eviction do so. Only one such step is taken at a
-    /// time.
+    /// Whether the step takes a voter away, for a while or for good, or may let an eviction do so.
+    /// Only one such step is taken at a time.
     pub const fn is_disruptive(&self) -> bool {
         matches!(
             self,
@@ -122,7 +123,8 @@ pub struct PodRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum VolumeWrite {
-    /// Delete the StatefulSet without its pods, and recreate the StatefulSet with another PVC template.
+    /// Delete the StatefulSet without its pods, and recreate the StatefulSet with another PVC
+    /// template.
     RenewStatefulSet {
         /// The UID of the existing StatefulSet.
         uid: String,

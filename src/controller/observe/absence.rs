@@ -1,4 +1,5 @@
-//! Finds the members that are unavailable, or may be at any moment. A member counts as absent from a request until the request's result.
+//! Finds the members that are unavailable, or may be at any moment. A member counts as absent from
+//! a request until the request's result.
 
 use serde_json::Value;
 
@@ -32,7 +33,8 @@ impl Absence {
     }
 }
 
-/// Lists the absent members of another Etcd in the same cluster, whose StatefulSet keeps `kept` pods.
+/// Lists the absent members of another Etcd in the same cluster, whose StatefulSet keeps `kept`
+/// pods.
 pub(super) fn absences_of_other_etcd(
     etcd: &Etcd,
     pods: &[Pod],
@@ -41,9 +43,12 @@ pub(super) fn absences_of_other_etcd(
 ) -> Vec<Absence> {
     let title = format!("the Etcd {}/{}, of the same cluster", etcd.namespace, etcd.name);
     let wanted = if etcd.is_terminating { 0 } else { etcd.spec.replicas };
-    let mut all = requested_members(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
+    let mut all =
+        requested_members(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
     all.extend(evicted_members(etcd, pods, budget));
-    all.extend(pods.iter().filter(|pod| pod.proves_quorum()).flat_map(|pod| unreached_by(etcd, pod)));
+    all.extend(
+        pods.iter().filter(|pod| pod.proves_quorum()).flat_map(|pod| unreached_by(etcd, pod)),
+    );
 
     for absence in &mut all {
         absence.why = format!("in {title}, {}", absence.why);
@@ -75,14 +80,19 @@ fn unreached_by(etcd: &Etcd, pod: &Pod) -> Vec<Absence> {
     for other in report.members.iter().filter(|member| Some(member.id) != report.id) {
         if other.unhealthy || pod.stamp.unreached_since.contains_key(&other.id) {
             let why = format!("{} can't reach {}", pod.name, other.name);
-            all.push(Absence::new(other.name.clone(), Cause::SeenBy(etcd.member(pod.ordinal)), why));
+            all.push(Absence::new(
+                other.name.clone(),
+                Cause::SeenBy(etcd.member(pod.ordinal)),
+                why,
+            ));
         }
     }
 
     all
 }
 
-/// Lists the members with an open request. A request to remove a wanted member is open until the member has another id.
+/// Lists the members with an open request. A request to remove a wanted member is open until the
+/// member has another id.
 pub(super) fn requested_members(
     etcd: &Etcd,
     pods: &[Pod],
@@ -91,9 +101,11 @@ pub(super) fn requested_members(
 ) -> Vec<Absence> {
     let mut all = Vec::new();
     for pod in pods {
-        // An unresponsive member is absent anyway, and its request must not keep the member from being replaced.
+        // An unresponsive member is absent anyway, and its request must not keep the member from
+        // being replaced.
         let cause = if pod.is_unresponsive() { Cause::Pod } else { Cause::Request };
-        let mut note = |member: String, why: String| all.push(Absence::new(member, cause.clone(), why));
+        let mut note =
+            |member: String, why: String| all.push(Absence::new(member, cause.clone(), why));
 
         // A task doesn't count either if the container or etcd doesn't run.
         if pod.open_task().is_some() && pod.is_running && !pod.runs_no_etcd() {
@@ -104,9 +116,12 @@ pub(super) fn requested_members(
         }
 
         let Some(id) = pod.eviction_requested else { continue };
-        let has_evicted_id = |other: &&Pod| other.report().is_some_and(|report| report.id == Some(id));
+        let has_evicted_id =
+            |other: &&Pod| other.report().is_some_and(|report| report.id == Some(id));
         match pods.iter().filter(|other| other.ordinal < wanted).find(has_evicted_id) {
-            Some(other) => note(etcd.member(other.ordinal), format!("{} is being replaced", other.name)),
+            Some(other) => {
+                note(etcd.member(other.ordinal), format!("{} is being replaced", other.name))
+            }
             None if pod.has_evicted(id) => {}
             None => note(String::new(), format!("{} is removing member {id}", pod.name)),
         }
@@ -115,10 +130,13 @@ pub(super) fn requested_members(
     all
 }
 
-/// Lists the members whose eviction the API server has admitted, and whose pods it is about to delete.
+/// Lists the members whose eviction the API server has admitted, and whose pods it is about to
+/// delete.
 pub(super) fn evicted_members(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Vec<Absence> {
     let admitted = budget.and_then(|budget| budget.pointer("/status/disruptedPods"));
-    let pods = pods.iter().filter(|pod| admitted.is_some_and(|admitted| admitted.get(&pod.name).is_some()));
+    let pods = pods
+        .iter()
+        .filter(|pod| admitted.is_some_and(|admitted| admitted.get(&pod.name).is_some()));
     let mut all = Vec::new();
     for pod in pods {
         all.push(Absence::new(

@@ -1,4 +1,5 @@
-//! Derives from the agents' reports whether the members have the same keys, and so which source members may leave.
+//! Derives from the agents' reports whether the members have the same keys, and so which source
+//! members may leave.
 
 use super::derived::Derived;
 use super::membership::{is_dead, is_down, is_own, listed};
@@ -32,11 +33,13 @@ impl Derived {
     }
 
     fn remaining_voters(&self) -> Vec<MemberId> {
-        let remaining = self.listed_members().filter(|member| !member.learner && !self.is_retired(member));
+        let remaining =
+            self.listed_members().filter(|member| !member.learner && !self.is_retired(member));
         remaining.map(|member| member.id).collect()
     }
 
-    /// Returns the occasion of the comparison that is needed now. A known difference is checked again until the members agree.
+    /// Returns the occasion of the comparison that is needed now. A known difference is checked
+    /// again until the members agree.
     pub(in crate::controller) fn comparison_occasion(&self) -> Option<String> {
         let had_difference = self.is_joined() && self.recorded_difference().is_some();
         let is_needed = had_difference
@@ -63,20 +66,28 @@ impl Derived {
     pub(in crate::controller) fn comparing_pod(&self) -> Option<&Pod> {
         let occasion = self.comparison_occasion()?;
         // A comparison can make the comparing member unready for a moment.
-        let mut able =
-            self.pods.iter().filter(|pod| pod.is_voter() && !pod.is_terminating && !pod.is_unresponsive());
+        let mut able = self
+            .pods
+            .iter()
+            .filter(|pod| pod.is_voter() && !pod.is_terminating && !pod.is_unresponsive());
         able.find(|pod| pod.comparison_requested.as_ref() == Some(&occasion))
     }
 
     pub(in crate::controller) fn requested_comparison(&self) -> Option<&Comparison> {
         let pod = self.comparing_pod()?;
-        pod.stamp.comparison.as_ref().filter(|comparison| comparison.occasion == pod.comparison_requested)
+        pod.stamp
+            .comparison
+            .as_ref()
+            .filter(|comparison| comparison.occasion == pod.comparison_requested)
     }
 
-    /// Returns the comparison that a pod reports for the present members. During a join, a learner has made the comparison. Later, the controller has requested it.
+    /// Returns the comparison that a pod reports for the present members. During a join, a learner
+    /// has made the comparison. Later, the controller has requested it.
     pub(in crate::controller) fn latest_comparison(&self) -> Option<&Comparison> {
         if !self.is_joining() {
-            return self.requested_comparison().filter(|comparison| comparison.verdict != Verdict::Undecided);
+            return self
+                .requested_comparison()
+                .filter(|comparison| comparison.verdict != Verdict::Undecided);
         }
 
         let reporting = self.pods.iter().filter(|pod| pod.report().is_some());
@@ -88,12 +99,14 @@ impl Derived {
 
         let own = self.listed_members().filter(|member| is_own(self, member));
         let own: Vec<MemberId> = own.map(|member| member.id).collect();
-        let equal = reported
-            .filter(|comparison| comparison.verdict == Verdict::Equal && comparison.group_of(&own).is_some());
+        let equal = reported.filter(|comparison| {
+            comparison.verdict == Verdict::Equal && comparison.group_of(&own).is_some()
+        });
         equal.max_by_key(|comparison| comparison.groups.first().map(Vec::len))
     }
 
-    /// Says which members differ. A difference in the status stands until a comparison finds the members equal.
+    /// Says which members differ. A difference in the status stands until a comparison finds the
+    /// members equal.
     pub(in crate::controller) fn difference(&self) -> Option<String> {
         if let Some(reported) = self.reported_difference() {
             return Some(reported);
@@ -118,11 +131,13 @@ impl Derived {
             String::new()
         };
         Some(format!(
-            "{message}.{check} A source member leaves only if {ALLOW_SOURCE_REMOVAL} names it. {SEE_PAGE}"
+            "{message}.{check} A source member leaves only if {ALLOW_SOURCE_REMOVAL} names it. \
+             {SEE_PAGE}"
         ))
     }
 
-    /// Whether a comparison finds all voters equal. A learner compares only the healthy voters, and the voter that differs may be down.
+    /// Whether a comparison finds all voters equal. A learner compares only the healthy voters, and
+    /// the voter that differs may be down.
     fn ends_difference(&self, comparison: &Comparison) -> bool {
         let voters = self.listed_members().filter(|member| !member.learner);
         let voters: Vec<MemberId> = voters.map(|voter| voter.id).collect();
@@ -143,8 +158,9 @@ impl Derived {
 
     /// Whether the known difference may be invisible in the present keys.
     pub(in crate::controller) fn has_difference_in_hashes(&self) -> bool {
-        let is_reported =
-            self.requested_difference().is_some_and(|comparison| comparison.scope == Some(Scope::History));
+        let is_reported = self
+            .requested_difference()
+            .is_some_and(|comparison| comparison.scope == Some(Scope::History));
         let recorded = self.etcd.status.condition(MEMBERS_AGREE);
         is_reported || recorded.is_some_and(|condition| condition.reason == "HashesDiffer")
     }
@@ -173,27 +189,33 @@ impl Derived {
         retired.filter(move |source| self.clearance(source) == clearance)
     }
 
-    /// Names the source members that would leave, if their data were known to be on the other members.
+    /// Names the source members that would leave, if their data were known to be on the other
+    /// members.
     pub(in crate::controller) fn held_sources(&self) -> Vec<&str> {
         self.retired_voters_with(None).map(|source| source.name.as_str()).collect()
     }
 
     /// Names the held source members that are down, and so can't be compared.
     pub(in crate::controller) fn held_and_down_sources(&self) -> Vec<&str> {
-        let down =
-            self.retired_voters_with(None).filter(|source| source.unhealthy && is_down(self, source.id));
+        let down = self
+            .retired_voters_with(None)
+            .filter(|source| source.unhealthy && is_down(self, source.id));
         down.map(|source| source.name.as_str()).collect()
     }
 
-    /// Whether a source member that the spec no longer lists is down, even if the member may not leave yet.
+    /// Whether a source member that the spec no longer lists is down, even if the member may not
+    /// leave yet.
     pub(in crate::controller) fn is_retired_and_down(&self, name: &str) -> bool {
-        self.listed_members()
-            .any(|member| member.name == name && self.is_retired(member) && is_down(self, member.id))
+        self.listed_members().any(|member| {
+            member.name == name && self.is_retired(member) && is_down(self, member.id)
+        })
     }
 
     /// Names the source members that leave by a person's annotation.
     pub(in crate::controller) fn named_sources(&self) -> Vec<&str> {
-        self.retired_voters_with(Some(Clearance::Named)).map(|source| source.name.as_str()).collect()
+        self.retired_voters_with(Some(Clearance::Named))
+            .map(|source| source.name.as_str())
+            .collect()
     }
 
     /// Names the source members that leave without a comparison, and without a person's consent.
@@ -203,22 +225,31 @@ impl Derived {
 
     /// Whether the cluster is known to have every source member of the join still.
     pub(in crate::controller) fn has_all_sources(&self) -> bool {
-        let mut joined =
-            self.etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|joined| &joined.members);
-        joined
-            .all(|source| self.listed_members().any(|member| member.name == source.name && !member.unhealthy))
+        let mut joined = self
+            .etcd
+            .status
+            .bootstrap_with_existing_cluster
+            .iter()
+            .flat_map(|joined| &joined.members);
+        joined.all(|source| {
+            self.listed_members().any(|member| member.name == source.name && !member.unhealthy)
+        })
     }
 
-    /// Whether the annotation names a source member. Messages show a member's name in etcd, so that name counts too, unless several members may have it.
+    /// Whether the annotation names a source member. Messages show a member's name in etcd, so that
+    /// name counts too, unless several members may have it.
     fn is_allowed_by_name(&self, source: &Listed) -> bool {
         let Some(allowed) = self.etcd.annotations.get(ALLOW_SOURCE_REMOVAL) else { return false };
-        let real = self.pods.iter().find_map(|pod| pod.real_names.get(&source.id)).map(String::as_str);
+        let real =
+            self.pods.iter().find_map(|pod| pod.real_names.get(&source.id)).map(String::as_str);
         let unique = real.filter(|name| *name != "default");
         member_names(allowed).any(|name| name == source.name || Some(name) == unique)
     }
 
     fn is_found_equal(&self, source: &Listed) -> bool {
         let Some(comparison) = self.requested_comparison() else { return false };
-        comparison.group_of(&self.remaining_voters()).is_some_and(|group| group.contains(&source.id))
+        comparison
+            .group_of(&self.remaining_voters())
+            .is_some_and(|group| group.contains(&source.id))
     }
 }

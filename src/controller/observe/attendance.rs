@@ -1,4 +1,5 @@
-//! Lists the absent members of an Etcd's cluster, according to the Etcd's own objects and the objects of related Etcds.
+//! Lists the absent members of an Etcd's cluster, according to the Etcd's own objects and the
+//! objects of related Etcds.
 
 use super::absence::{Absence, Cause, evicted_members, requested_members};
 use super::derived::Derived;
@@ -34,8 +35,8 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
     all
 }
 
-/// Whether a member that is to leave has left, or never will by itself. A member on a lost node never answers the request to
-/// leave, so another member has to remove it.
+/// Whether a member that is to leave has left, or never will by itself. A member on a lost node
+/// never answers the request to leave, so another member has to remove it.
 fn has_departed(observed: &Derived, pod: &Pod) -> bool {
     observed.is_to_leave(pod) && (observed.is_outside(pod) || observed.lost_node(pod).is_some())
 }
@@ -62,16 +63,20 @@ fn unready_voters(observed: &Derived) -> Vec<Absence> {
 }
 
 /// Lists the absent members of the other Etcds in the cluster.
-pub(in crate::controller) fn absences_elsewhere(observed: &Derived) -> impl Iterator<Item = Absence> {
+pub(in crate::controller) fn absences_elsewhere(
+    observed: &Derived,
+) -> impl Iterator<Item = Absence> {
     observed.related_etcds.iter().flat_map(|related| related.absences.clone())
 }
 
-/// Counts all voters, and the voters of other owners that are known to be present. Each pod of this Etcd counts as a voter, since a joining
-/// member may get its vote at any moment. Returns `None` unless the cluster has both own and other voters.
+/// Counts all voters, and the voters of other owners that are known to be present. Each pod of this
+/// Etcd counts as a voter, since a joining member may get its vote at any moment. Returns `None`
+/// unless the cluster has both own and other voters.
 pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Voters> {
     let mut others = other_voters(observed);
     if others.is_empty() && observed.is_joining() {
-        others.extend(observed.etcd.spec.source()?.members.iter().map(|member| member.name.clone()));
+        others
+            .extend(observed.etcd.spec.source()?.members.iter().map(|member| member.name.clone()));
     }
 
     let own = count_own_voters(observed);
@@ -79,7 +84,8 @@ pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Vo
         return None;
     }
 
-    let absences: Vec<Absence> = absences(observed).into_iter().chain(absences_elsewhere(observed)).collect();
+    let absences: Vec<Absence> =
+        absences(observed).into_iter().chain(absences_elsewhere(observed)).collect();
     let available = others.iter().filter(|name| is_present(observed, &absences, name)).count();
     Some(Voters { available, all: own + others.len() })
 }
@@ -90,13 +96,15 @@ fn is_present(observed: &Derived, absences: &[Absence], name: &String) -> bool {
         || observed.related_etcds.iter().any(|related| related.serving.contains(name))
         || !Safeguard::ProvePresence.is_on();
     // A member that has just been removed is still in some lists.
-    let is_listed = seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == *name));
+    let is_listed =
+        seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == *name));
     is_proved && is_listed && absences.iter().all(|absence| absence.member != *name)
 }
 
 fn count_own_voters(observed: &Derived) -> usize {
-    let is_out =
-        |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.is_out() || observed.is_outside(pod));
+    let is_out = |ordinal: &u32| {
+        observed.pod(*ordinal).is_some_and(|pod| pod.is_out() || observed.is_outside(pod))
+    };
     // A deletion creates no further pod, whatever the spec says.
     let pods = observed.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
     let is_member = |ordinal: &u32| *ordinal < pods || observed.member_id(*ordinal).is_some();
@@ -111,7 +119,8 @@ fn votes(observed: &Derived, pod: &Pod) -> bool {
     pod.is_ready && (pod.is_voter() || runs_for_druid)
 }
 
-/// Lists the source members that their StatefulSet is about to stop. Once such a member is down, the other members report it.
+/// Lists the source members that their StatefulSet is about to stop. Once such a member is down,
+/// the other members report it.
 fn stopping(observed: &Derived) -> Vec<Absence> {
     let mut all = Vec::new();
     for member in listed(observed).unwrap_or_default() {
@@ -131,13 +140,16 @@ fn stopping(observed: &Derived) -> Vec<Absence> {
 fn without_pod(observed: &Derived) -> Vec<Absence> {
     let ordinals = (0..observed.target.pods).filter(|ordinal| lacks_pod(observed, *ordinal));
     let missing = ordinals.map(|ordinal| observed.etcd.member(ordinal));
-    missing.map(|name| Absence::new(name.clone(), Cause::Pod, format!("{name} has no pod"))).collect()
+    missing
+        .map(|name| Absence::new(name.clone(), Cause::Pod, format!("{name} has no pod")))
+        .collect()
 }
 
 fn lacks_pod(observed: &Derived, ordinal: u32) -> bool {
     let name = observed.etcd.member(ordinal);
     let is_wanted = ordinal < observed.target.members;
-    let is_removed = !is_wanted && observed.member_id(ordinal).is_some_and(|id| observed.is_evicted(id));
+    let is_removed =
+        !is_wanted && observed.member_id(ordinal).is_some_and(|id| observed.is_evicted(id));
     let is_known = observed.etcd.status.members.iter().any(|member| member.name == name);
 
     // The status forgets a member that is being replaced.
@@ -145,15 +157,18 @@ fn lacks_pod(observed: &Derived, ordinal: u32) -> bool {
     observed.pod(ordinal).is_none() && (is_known || is_expected) && !is_removed
 }
 
-/// Whether the cluster may count on the member of a pod. A pod that is to leave doesn't join any more. If such a pod has no member,
-/// it keeps no other member from leaving.
+/// Whether the cluster may count on the member of a pod. A pod that is to leave doesn't join any
+/// more. If such a pod has no member, it keeps no other member from leaving.
 fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
-    let is_outside =
-        observed.is_outside(pod) || pod.gave_up_joining() || pod.is_unlisted() || !is_known(observed, pod);
+    let is_outside = observed.is_outside(pod)
+        || pod.gave_up_joining()
+        || pod.is_unlisted()
+        || !is_known(observed, pod);
     !(observed.is_to_leave(pod) && is_outside)
 }
 
-/// Whether the pod itself, the status, or a list of the cluster's members shows a member in this pod.
+/// Whether the pod itself, the status, or a list of the cluster's members shows a member in this
+/// pod.
 fn is_known(observed: &Derived, pod: &Pod) -> bool {
     let name = observed.etcd.member(pod.ordinal);
     let mut listed = observed.reports().flat_map(|report| &report.members);
@@ -168,10 +183,14 @@ fn learners_and_unhealthy(observed: &Derived) -> Vec<Absence> {
     for pod in &observed.pods {
         let Some(report) = pod.report() else { continue };
         for member in &report.members {
-            // The readiness probe shows a member's own health. A member that lists itself as unhealthy may only lack credentials.
+            // The readiness probe shows a member's own health. A member that lists itself as
+            // unhealthy may only lack credentials.
             let is_other = report.id != Some(member.id);
             let why = if member.learner {
-                format!("a membership change is under way: {} ({}) is a learner", member.id, member.name)
+                format!(
+                    "a membership change is under way: {} ({}) is a learner",
+                    member.id, member.name
+                )
             } else if member.unhealthy && is_other {
                 format!("{} ({}) is not healthy, as another member sees it", member.name, member.id)
             } else {

@@ -24,8 +24,8 @@ impl Pod {
             self.report().is_some_and(|report| matches!(report.volume, Volume::Unreadable(_)));
         let is_locked_out = is_unreadable && self.wait_reason() == Some(WaitReason::Configuration);
         let cannot_start = !self.is_running && self.trouble.is_some();
-        let is_silent =
-            self.placement == Placement::Lost || matches!(self.report_state, ReportState::Invalid(_));
+        let is_silent = self.placement == Placement::Lost
+            || matches!(self.report_state, ReportState::Invalid(_));
         (is_silent || cannot_start || is_locked_out || self.has_unusable_volume())
             && Safeguard::SkipUnresponsive.is_on()
     }

@@ -7,7 +7,8 @@ use kube::ResourceExt as _;
 use crate::controller::render::{MANAGED_BY, MANAGER};
 use crate::etcd::checks::Quantity;
 
-/// How long a kubelet may take to grow a mounted volume. A driver that needs longer grows the volume only at the next mount.
+/// How long a kubelet may take to grow a mounted volume. A driver that needs longer grows the
+/// volume only at the next mount.
 const ONLINE_EXPANSION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 /// Conditions in which Kubernetes tells why a volume doesn't grow.
@@ -23,11 +24,14 @@ pub(crate) struct Claim {
     pub(crate) uid: String,
     pub(crate) resource_version: String,
     pub(crate) created: Option<Timestamp>,
-    /// Whether the PVC is being deleted, or its `PersistentVolume` was deleted. No later pod gets the volume.
+    /// Whether the PVC is being deleted, or its `PersistentVolume` was deleted. No later pod gets
+    /// the volume.
     pub(crate) is_deleted: bool,
-    /// Whether Kubernetes deletes the PVC together with a StatefulSet or a pod, because of a retention policy.
+    /// Whether Kubernetes deletes the PVC together with a StatefulSet or a pod, because of a
+    /// retention policy.
     pub(crate) has_owner: bool,
-    /// Whether the PVC lacks the controller's label, for example because a person has created the PVC.
+    /// Whether the PVC lacks the controller's label, for example because a person has created the
+    /// PVC.
     pub(crate) is_unlabelled: bool,
     pub(crate) class: Option<String>,
     /// The requested size, in the API server's notation.
@@ -49,12 +53,14 @@ impl Claim {
     /// Reads a claim.
     pub(crate) fn read(claim: &PersistentVolumeClaim) -> Option<Self> {
         let metadata = &claim.metadata;
-        let requests = claim.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.requests.as_ref());
+        let requests =
+            claim.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.requests.as_ref());
         let status = claim.status.as_ref();
         let capacity = status.and_then(|status| status.capacity.as_ref());
         let conditions = status.and_then(|status| status.conditions.as_deref()).unwrap_or_default();
         let holding = || conditions.iter().filter(|condition| condition.status == "True");
-        let fault = holding().find(|condition| FAULT_CONDITIONS.contains(&condition.type_.as_str()));
+        let fault =
+            holding().find(|condition| FAULT_CONDITIONS.contains(&condition.type_.as_str()));
         let awaits_node = holding().find(|condition| condition.type_ == AWAITS_NODE);
         let is_lost = status.is_some_and(|status| status.phase.as_deref() == Some("Lost"));
         let mut owners = metadata.owner_references.iter().flatten();
@@ -68,10 +74,13 @@ impl Claim {
             has_owner: owners.any(|owner| ["StatefulSet", "Pod"].contains(&owner.kind.as_str())),
             is_unlabelled: claim.labels().get(MANAGED_BY).is_none_or(|manager| manager != MANAGER),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
-            requested: requests.and_then(|sizes| Some(sizes.get("storage")?.0.clone())).unwrap_or_default(),
+            requested: requests
+                .and_then(|sizes| Some(sizes.get("storage")?.0.clone()))
+                .unwrap_or_default(),
             capacity: capacity.and_then(|sizes| Some(sizes.get("storage")?.0.clone())),
             fault: fault.map(|fault| fault.message.clone().unwrap_or_else(|| fault.type_.clone())),
-            awaits_node: awaits_node.and_then(|condition| Some(condition.last_transition_time.as_ref()?.0)),
+            awaits_node: awaits_node
+                .and_then(|condition| Some(condition.last_transition_time.as_ref()?.0)),
         })
     }
 
@@ -115,7 +124,12 @@ mod tests {
             "metadata": {"name": "main-main-0", "uid": "u", "resourceVersion": "1"},
             "spec": {"resources": {"requests": {"storage": requested}}},
             "status": {"capacity": {"storage": capacity}, "conditions": [
-                {"type": condition, "status": "True", "message": "no room", "lastTransitionTime": "2026-12-20T10:00:00Z"}]},
+                {
+                    "type": condition,
+                    "status": "True",
+                    "message": "no room",
+                    "lastTransitionTime": "2026-12-20T10:00:00Z"
+                }]},
         });
         Claim::read(&serde_json::from_value(claim).unwrap()).unwrap()
     }
@@ -138,13 +152,19 @@ mod tests {
         let time = |text: &str| text.parse::<Timestamp>().unwrap();
         let (pending, later) = (claim("2Gi", "1Gi", AWAITS_NODE), time("2026-12-20T10:05:01Z"));
         assert!(pending.needs_another_pod(Some(time("2026-12-20T09:00:00Z")), later));
-        assert!(!pending.needs_another_pod(Some(time("2026-12-20T09:00:00Z")), time("2026-12-20T10:04:00Z")));
+        assert!(
+            !pending.needs_another_pod(
+                Some(time("2026-12-20T09:00:00Z")),
+                time("2026-12-20T10:04:00Z")
+            )
+        );
         assert!(
             !pending.needs_another_pod(Some(time("2026-12-20T10:01:00Z")), later),
             "it has mounted it since"
         );
         assert!(
-            !claim("2Gi", "1Gi", "Resizing").needs_another_pod(Some(time("2026-12-20T09:00:00Z")), later)
+            !claim("2Gi", "1Gi", "Resizing")
+                .needs_another_pod(Some(time("2026-12-20T09:00:00Z")), later)
         );
     }
 }

@@ -19,7 +19,8 @@ pub(in crate::controller) struct Condition<'a> {
 impl<'a> Condition<'a> {
     /// Finds the condition of a type.
     pub(in crate::controller) fn find(object: &'a Value, kind: &str) -> Option<Self> {
-        let found = items_of(at(object, "status.conditions")).iter().find(|found| found["type"] == kind)?;
+        let found =
+            items_of(at(object, "status.conditions")).iter().find(|found| found["type"] == kind)?;
         Self::deserialize(found).ok()
     }
 

@@ -1,5 +1,5 @@
-//! Decides whether another Etcd is in the same cluster. Only member lists can prove that: anybody can name the same source, and equal URLs give
-//! equal cluster ids.
+//! Decides whether another Etcd is in the same cluster. Only member lists can prove that: anybody
+//! can name the same source, and equal URLs give equal cluster ids.
 
 use std::collections::BTreeSet;
 
@@ -23,10 +23,13 @@ pub(in crate::controller) struct MemberIds {
 
 impl MemberIds {
     pub(in crate::controller) fn new(etcd: &Etcd, pods: &[Pod]) -> Self {
-        let is_inside = |pod: &&Pod| !pod.is_out() && pod.wait_reason() != Some(WaitReason::ForeignData);
+        let is_inside =
+            |pod: &&Pod| !pod.is_out() && pod.wait_reason() != Some(WaitReason::ForeignData);
         let inside = || pods.iter().filter(is_inside);
-        let known = etcd.status.members.iter().filter_map(|member| member.id.as_ref()?.parse().ok());
-        let own: BTreeSet<MemberId> = inside().filter_map(|pod| pod.report()?.id).chain(known).collect();
+        let known =
+            etcd.status.members.iter().filter_map(|member| member.id.as_ref()?.parse().ok());
+        let own: BTreeSet<MemberId> =
+            inside().filter_map(|pod| pod.report()?.id).chain(known).collect();
 
         let is_other = |id: &MemberId| !own.contains(id);
         Self {
@@ -60,13 +63,15 @@ impl MemberIds {
         !self.own.is_disjoint(&other.listed)
     }
 
-    /// Whether no member of this Etcd answers, and the other Etcd's current list has no member of this Etcd.
+    /// Whether no member of this Etcd answers, and the other Etcd's current list has no member of
+    /// this Etcd.
     pub(super) fn is_removed_from(&self, other: &Self) -> bool {
         !self.is_current && other.is_current && other.listed.is_disjoint(&self.own)
     }
 
-    /// Whether this Etcd's lists have a member that the other Etcd reports as its own. A tenant controls the reports of the tenant's pods,
-    /// so the other Etcd's lists count only while this Etcd has no current list to disprove them.
+    /// Whether this Etcd's lists have a member that the other Etcd reports as its own. A tenant
+    /// controls the reports of the tenant's pods, so the other Etcd's lists count only while this
+    /// Etcd has no current list to disprove them.
     pub(super) fn is_connected_to(&self, other: &Self) -> bool {
         let lists_other = !self.listed.is_disjoint(&other.own);
         let is_listed_by_other = !self.own.is_disjoint(&other.joined);

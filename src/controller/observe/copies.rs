@@ -1,4 +1,5 @@
-//! Finds the lasting copies of a cluster's data. The volume of a deleted PVC lasts only until its pod terminates, perhaps weeks later.
+//! Finds the lasting copies of a cluster's data. The volume of a deleted PVC lasts only until its
+//! pod terminates, perhaps weeks later.
 
 use super::derived::Derived;
 use super::membership::{has_quorum, is_own, listed};
@@ -26,17 +27,20 @@ pub(in crate::controller) enum Loss<'a> {
 #[derive(Debug, thiserror::Error)]
 pub(in crate::controller) enum DataRisk {
     #[error(
-        "the StatefulSet {set} would delete the PVCs by its {RETENTION}: exempt it from whatever sets that field"
+        "the StatefulSet {set} would delete the PVCs by its {RETENTION}: exempt it from whatever \
+         sets that field"
     )]
     RetentionPolicy { set: String },
     #[error(
-        "the PVC {claim} would be deleted with its owner: kubectl patch pvc {claim} -n {namespace} -p '{REMOVE_OWNERS}'"
+        "the PVC {claim} would be deleted with its owner: kubectl patch pvc {claim} -n {namespace} \
+         -p '{REMOVE_OWNERS}'"
     )]
     OwnedClaim { claim: String, namespace: String },
     /// PVCs of this Etcd are deleted. The text is that of [`Derived::explain_deleted_claims`].
     #[error("{0}")]
     DeletedClaims(String),
-    #[error("the Etcd {etcd}, of the same cluster, has deleted PVCs under {}: see its condition DataVolumesReady", .members.join(", "))]
+    #[error("the Etcd {etcd}, of the same cluster, has deleted PVCs under {}: see its condition \
+             DataVolumesReady", .members.join(", "))]
     DeletedClaimsOfOthers { etcd: String, members: Vec<String> },
 }
 
@@ -44,7 +48,8 @@ pub(in crate::controller) enum DataRisk {
 const REMOVE_OWNERS: &str = r#"{"metadata":{"ownerReferences":null}}"#;
 
 impl Derived {
-    /// Checks that the data outlasts a step. The error names the endangered volumes, and how to save the data.
+    /// Checks that the data outlasts a step. The error names the endangered volumes, and how to
+    /// save the data.
     pub(in crate::controller) fn check_copies(&self, loss: Loss<'_>) -> Result<(), DataRisk> {
         if matches!(loss, Loss::AllPods | Loss::Cluster) {
             self.check_retention()?;
@@ -62,7 +67,8 @@ impl Derived {
             return Ok(());
         }
 
-        // Without a deleted PVC, a voter that is down still has its data. The gate decides by votes then.
+        // Without a deleted PVC, a voter that is down still has its data. The gate decides by votes
+        // then.
         if let Some(why) = self.explain_deleted_claims() {
             return Err(DataRisk::DeletedClaims(why));
         }
@@ -81,29 +87,38 @@ impl Derived {
         Err(DataRisk::RetentionPolicy { set: set.name.clone() })
     }
 
-    /// Checks that no PVC has an owner. Kubernetes removes the owner references of an earlier retention policy only from PVCs that have a pod.
+    /// Checks that no PVC has an owner. Kubernetes removes the owner references of an earlier
+    /// retention policy only from PVCs that have a pod.
     fn check_owners(&self) -> Result<(), DataRisk> {
         let Some(claim) = self.claims.values().find(|claim| claim.has_owner) else { return Ok(()) };
-        Err(DataRisk::OwnedClaim { claim: claim.name.clone(), namespace: self.etcd.namespace.clone() })
+        Err(DataRisk::OwnedClaim {
+            claim: claim.name.clone(),
+            namespace: self.etcd.namespace.clone(),
+        })
     }
 
     /// Lists the pods that alone keep a deleted PVC with a member's data.
     pub(in crate::controller) fn on_deleted_claims(&self) -> impl Iterator<Item = &Pod> {
-        self.pods.iter().filter(|pod| self.has_members && pod.keeps_deleted_claim() && !self.is_outside(pod))
+        self.pods
+            .iter()
+            .filter(|pod| self.has_members && pod.keeps_deleted_claim() && !self.is_outside(pod))
     }
 
-    /// Lists the pods on deleted PVCs that must not terminate, because the voters on other volumes are no quorum.
+    /// Lists the pods on deleted PVCs that must not terminate, because the voters on other volumes
+    /// are no quorum.
     pub(in crate::controller) fn irreplaceable_pods(&self) -> Vec<&Pod> {
         let pods: Vec<&Pod> = self.on_deleted_claims().collect();
         if pods.is_empty() || self.has_lasting_quorum(None) { Vec::new() } else { pods }
     }
 
-    /// Whether a member adds nothing to the lasting copies, or the other voters have enough lasting copies.
+    /// Whether a member adds nothing to the lasting copies, or the other voters have enough lasting
+    /// copies.
     fn can_spare_copy(&self, leaves: impl Fn(&Listed) -> bool) -> bool {
         let Some(members) = listed(self) else { return false };
         let Some(member) = members.iter().find(|member| leaves(member)) else { return true };
 
-        // A voter that is down may return with its data. But no rescue can begin until a lost voter is replaced.
+        // A voter that is down may return with its data. But no rescue can begin until a lost voter
+        // is replaced.
         let is_replaced = self.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
         let is_lost = member.unhealthy && is_replaced;
         let has_no_lasting_copy = member.learner || is_lost || self.is_endangered(&member.name);
@@ -132,18 +147,25 @@ impl Derived {
     /// Whether a member of any Etcd loses its data with its pod.
     fn is_endangered(&self, member: &str) -> bool {
         let mut elsewhere = self.related_etcds.iter().flat_map(|related| &related.endangered);
-        self.pod_of(member).is_some_and(Pod::has_deleted_claim) || elsewhere.any(|name| name == member)
+        self.pod_of(member).is_some_and(Pod::has_deleted_claim)
+            || elsewhere.any(|name| name == member)
     }
 
-    /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is deleted.
+    /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is
+    /// deleted.
     pub(in crate::controller) fn explain_deleted_claims(&self) -> Option<String> {
         let claims: Vec<String> =
             self.on_deleted_claims().map(|pod| claim_name(&self.etcd, &pod.name)).collect();
         let fact = match &claims[..] {
             [] => return None,
-            [claim] => format!("the PVC {claim} is deleted, and its data is lost when its pod ends"),
+            [claim] => {
+                format!("the PVC {claim} is deleted, and its data is lost when its pod ends")
+            }
             all => {
-                format!("the PVCs {} are deleted, and their data is lost when their pods end", all.join(", "))
+                format!(
+                    "the PVCs {} are deleted, and their data is lost when their pods end",
+                    all.join(", ")
+                )
             }
         };
 
@@ -157,12 +179,14 @@ impl Derived {
         let name = &self.etcd.name;
         let step = if !has_quorum(self) {
             format!(
-                "Without a quorum, no member can copy it: see docs/deleted-pvc.md. Save it now: etcd-warden backup save {name} {name}.db"
+                "Without a quorum, no member can copy it: see docs/deleted-pvc.md. Save it now: \
+                 etcd-warden backup save {name} {name}.db"
             )
         } else if self.etcd.spec.replicas == 0 {
             let pods = self.target.pods;
             format!(
-                "Set spec.replicas to {pods}, and move it to new volumes: etcd-warden rescue-volumes {name}"
+                "Set spec.replicas to {pods}, and move it to new volumes: etcd-warden \
+                 rescue-volumes {name}"
             )
         } else {
             format!("Move it to new volumes: etcd-warden rescue-volumes {name}")
@@ -171,7 +195,9 @@ impl Derived {
     }
 
     fn check_claims_of_others(&self) -> Result<(), DataRisk> {
-        let Some(related) = self.related_etcds.iter().find(|related| !related.endangered.is_empty()) else {
+        let Some(related) =
+            self.related_etcds.iter().find(|related| !related.endangered.is_empty())
+        else {
             return Ok(());
         };
         Err(DataRisk::DeletedClaimsOfOthers {

@@ -1,13 +1,16 @@
-//! How long an Etcd has waited without progress. Each kind of wait has a deadline, after which the Etcd is stalled.
+//! How long an Etcd has waited without progress. Each kind of wait has a deadline, after which the
+//! Etcd is stalled.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-/// How many milestones are remembered. A member that keeps failing returns to earlier milestones, which is no progress.
+/// How many milestones are remembered. A member that keeps failing returns to earlier milestones,
+/// which is no progress.
 const MILESTONES_MAX: usize = 32;
-/// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image, passes sooner.
+/// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image,
+/// passes sooner.
 pub(in crate::controller) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
 /// What an Etcd waits for.
@@ -50,7 +53,12 @@ struct Failures {
 
 impl Waits {
     /// Returns the next times, given the open waits and the present milestone.
-    pub(in crate::controller) fn next(&self, open: &[Wait], milestone: u64, now: Timestamp) -> Self {
+    pub(in crate::controller) fn next(
+        &self,
+        open: &[Wait],
+        milestone: u64,
+        now: Timestamp,
+    ) -> Self {
         let mut next = if open.is_empty() { Self::default() } else { self.clone() };
         if !next.milestones.contains(&milestone) {
             next.since.clear();
@@ -66,7 +74,8 @@ impl Waits {
         next
     }
 
-    /// Notes whether a member fails now. Earlier failures count until an attempt has lasted for [`PATIENCE`].
+    /// Notes whether a member fails now. Earlier failures count until an attempt has lasted for
+    /// [`PATIENCE`].
     pub(in crate::controller) fn note_attempt(&mut self, fails: bool, now: Timestamp) {
         self.failures.take_if(|failures| now.duration_since(failures.last) > PATIENCE);
         if fails {
@@ -76,7 +85,8 @@ impl Waits {
 
     /// Whether one attempt after another has failed for [`PATIENCE`].
     pub(in crate::controller) fn keeps_failing(&self) -> bool {
-        self.failures.is_some_and(|failures| failures.last.duration_since(failures.first) >= PATIENCE)
+        self.failures
+            .is_some_and(|failures| failures.last.duration_since(failures.first) >= PATIENCE)
     }
 
     pub(in crate::controller) fn expire_shortest(&mut self) {
@@ -90,7 +100,8 @@ impl Waits {
     }
 
     pub(in crate::controller) fn time_to_deadline(&self, now: Timestamp) -> Option<Duration> {
-        let left = self.since.iter().map(|(wait, since)| wait.deadline() - now.duration_since(*since));
+        let left =
+            self.since.iter().map(|(wait, since)| wait.deadline() - now.duration_since(*since));
         left.filter_map(|left| left.try_into().ok()).min()
     }
 }

@@ -1,4 +1,5 @@
-//! The inputs of a decision, with the facts that follow from the inputs before anything is rendered.
+//! The inputs of a decision, with the facts that follow from the inputs before anything is
+//! rendered.
 
 use std::ops::Deref;
 
@@ -13,25 +14,29 @@ use super::succession::Succession;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::render::{
-    Frozen, Target, current_revision, is_spread, role_name, source_endpoints, storage, storage_class,
+    Frozen, Target, current_revision, is_spread, role_name, source_endpoints, storage,
+    storage_class,
 };
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, SOURCES_LEFT};
 use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts, Volume};
 
-/// The inputs, the facts that are derived from them, and the target that the mechanisms shape. Dereferences to [`Inputs`].
+/// The inputs, the facts that are derived from them, and the target that the mechanisms shape.
+/// Dereferences to [`Inputs`].
 #[derive(Clone, Debug)]
 pub(in crate::controller) struct Derived {
     inputs: Inputs,
-    /// The recorded cluster. `None` before a cluster is recorded, and an error if the record can't be read.
+    /// The recorded cluster. `None` before a cluster is recorded, and an error if the record can't
+    /// be read.
     pub(in crate::controller) record: Option<Result<ClusterRecord, RecordError>>,
-    /// Whether a succeeding cluster has just been recorded, so that all knowledge about members is obsolete.
+    /// Whether a succeeding cluster has just been recorded, so that all knowledge about members is
+    /// obsolete.
     pub(in crate::controller) is_new: bool,
     /// Whether there are, or were, members of this Etcd.
     pub(in crate::controller) has_members: bool,
-    /// Why the members' present configuration can't be read. Rendering without that configuration could change the peer URLs of
-    /// running members.
+    /// Why the members' present configuration can't be read. Rendering without that configuration
+    /// could change the peer URLs of running members.
     pub(in crate::controller) unreadable_config: Option<UnreadableConfig>,
     pub(in crate::controller) target: Target,
 }
@@ -41,7 +46,9 @@ pub(in crate::controller) struct Derived {
 pub(in crate::controller) enum RecordError {
     #[error("it isn't this Etcd's; it is that of an earlier Etcd of this name")]
     Namesake,
-    #[error("it isn't this Etcd's; if it can be lost: kubectl delete configmap {name} -n {namespace}")]
+    #[error(
+        "it isn't this Etcd's; if it can be lost: kubectl delete configmap {name} -n {namespace}"
+    )]
     Foreign { name: String, namespace: String },
     #[error("{0}")]
     Invalid(String),
@@ -50,7 +57,8 @@ pub(in crate::controller) enum RecordError {
 /// The members' ConfigMap can't be parsed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
-    "ConfigMap {name} can't be read ({cause}), and it says how the members are registered: no object is changed. If a later release wrote it, use that one"
+    "ConfigMap {name} can't be read ({cause}), and it says how the members are registered: no \
+     object is changed. If a later release wrote it, use that one"
 )]
 pub(in crate::controller) struct UnreadableConfig {
     name: String,
@@ -87,8 +95,10 @@ impl Derived {
         };
 
         let starts = if is_new { Starts::default() } else { merge_starts(&inputs) };
-        let has_members =
-            record.is_some() || inputs.succession().is_some() || starts.has_any() || shows_members(&inputs);
+        let has_members = record.is_some()
+            || inputs.succession().is_some()
+            || starts.has_any()
+            || shows_members(&inputs);
 
         // A permit registers members with their peer URLs, before any member has reported an id.
         let are_registered = has_members || inputs.etcd.status.bootstrap_attempt.is_some();
@@ -100,8 +110,12 @@ impl Derived {
             None => None,
         };
 
-        let target =
-            Target { starts, members_uid, frozen: registered, ..initial_target(&inputs, has_members) };
+        let target = Target {
+            starts,
+            members_uid,
+            frozen: registered,
+            ..initial_target(&inputs, has_members)
+        };
         Self { inputs, target, record, is_new, has_members, unreadable_config: frozen.err() }
     }
 
@@ -129,12 +143,17 @@ impl Derived {
         self.etcd.spec.source().is_some() && !self.is_joined()
     }
 
-    /// Lists who waits for what: each wanted member without a pod, and each member for whose pod `reason` returns a message. If a pod is
-    /// missing or hasn't reported, adds the command that shows more.
-    pub(in crate::controller) fn waits(&self, reason: impl Fn(&Pod) -> Option<String>) -> Vec<String> {
+    /// Lists who waits for what: each wanted member without a pod, and each member for whose pod
+    /// `reason` returns a message. If a pod is missing or hasn't reported, adds the command that
+    /// shows more.
+    pub(in crate::controller) fn waits(
+        &self,
+        reason: impl Fn(&Pod) -> Option<String>,
+    ) -> Vec<String> {
         let Etcd { namespace, name, .. } = &self.etcd;
         let wait_of = |ordinal| {
-            self.pod(ordinal).map_or_else(|| Some(format!("{name}-{ordinal} has no pod yet")), &reason)
+            self.pod(ordinal)
+                .map_or_else(|| Some(format!("{name}-{ordinal} has no pod yet")), &reason)
         };
         let is_silent = |ordinal| self.pod(ordinal).is_none_or(Pod::is_silent);
 
@@ -145,12 +164,16 @@ impl Derived {
         waits
     }
 
-    /// Returns the id under which the cluster lists a member whose pod reports no id: the pod may have just got another
-    /// volume. The id is the last id that any pod of this name reported.
+    /// Returns the id under which the cluster lists a member whose pod reports no id: the pod may
+    /// have just got another volume. The id is the last id that any pod of this name reported.
     pub(in crate::controller) fn listed_id(&self, ordinal: u32) -> Option<MemberId> {
         let name = self.etcd.member(ordinal);
         let pod = self.etcd.pod_name(ordinal);
-        if self.pod(ordinal).and_then(Pod::report).is_some_and(|report| report.id.is_some() || report.left) {
+        if self
+            .pod(ordinal)
+            .and_then(Pod::report)
+            .is_some_and(|report| report.id.is_some() || report.left)
+        {
             return None;
         }
 
@@ -168,7 +191,8 @@ impl Derived {
 
     /// Whether the member of a pod has to leave its cluster.
     pub(in crate::controller) fn is_to_leave(&self, pod: &Pod) -> bool {
-        let is_too_many = self.target.members < self.target.pods && pod.ordinal >= self.target.members;
+        let is_too_many =
+            self.target.members < self.target.pods && pod.ordinal >= self.target.members;
         self.etcd.is_terminating || is_too_many
     }
 }
@@ -178,13 +202,18 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
     let set = inputs.stateful_set().map(|set| &set.object);
     let pods = inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
     let template = set.and_then(|set| set.pointer("/spec/template"));
-    let mut names: Vec<&Value> = pods.chain(template).map(|pod| at(pod, "spec.serviceAccountName")).collect();
+    let mut names: Vec<&Value> =
+        pods.chain(template).map(|pod| at(pod, "spec.serviceAccountName")).collect();
 
     // Until the StatefulSet's controller has seen a change, no pod is known to be outdated.
     let is_unseen = set.is_some_and(|set| current_revision(set).is_none());
-    if is_unseen && let Some(binding) = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name)) {
+    if is_unseen
+        && let Some(binding) = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name))
+    {
         for subject in items_of(at(&binding.object, "subjects")) {
-            if at(subject, "kind") == "ServiceAccount" && *at(subject, "namespace") == inputs.etcd.namespace {
+            if at(subject, "kind") == "ServiceAccount"
+                && *at(subject, "namespace") == inputs.etcd.namespace
+            {
                 names.push(at(subject, "name"));
             }
         }
@@ -206,7 +235,8 @@ fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, RecordError>> {
         }));
     }
 
-    let data = record.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
+    let data =
+        record.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
     Some(ClusterRecord::read(data.as_ref()).map_err(RecordError::Invalid))
 }
 
@@ -217,7 +247,8 @@ fn shows_members(inputs: &Inputs) -> bool {
     !inputs.etcd.status.members.is_empty() || inputs.pods.iter().any(has_data)
 }
 
-/// Reads the settings with which the members are registered, from the members' present configuration.
+/// Reads the settings with which the members are registered, from the members' present
+/// configuration.
 fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
     let name = Config::name(&inputs.etcd.name);
     let set = inputs.stateful_set().map(|set| &set.object);
@@ -269,7 +300,11 @@ fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
         } else {
             None
         },
-        related_members: inputs.related_etcds.iter().flat_map(|related| related.members.clone()).collect(),
+        related_members: inputs
+            .related_etcds
+            .iter()
+            .flat_map(|related| related.members.clone())
+            .collect(),
         restores: !has_members && etcd.annotations.contains_key(RESTORE),
         // A running cluster isn't restarted for a new default.
         spreads: match pod {

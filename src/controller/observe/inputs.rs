@@ -28,11 +28,12 @@ use crate::etcd::BOOTSTRAPPED;
 use crate::etcd::raw::at;
 use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Report, SeenStarts};
 
-/// Begins the hint to `etcd-warden status` in a condition's message. The output of that command omits the hint.
+/// Begins the hint to `etcd-warden status` in a condition's message. The output of that command
+/// omits the hint.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
 
-/// All that a decision depends on: what the API server has about an Etcd, what the administrator has set, and what became of the
-/// last writes.
+/// All that a decision depends on: what the API server has about an Etcd, what the administrator
+/// has set, and what became of the last writes.
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(in crate::controller) struct Inputs {
@@ -41,13 +42,15 @@ pub(in crate::controller) struct Inputs {
     /// Every object that has a name of one of the Etcd's objects.
     pub(in crate::controller) objects: Vec<LiveObject>,
     pub(in crate::controller) pods: Vec<Pod>,
-    /// The PVCs, by pod. The PVC of a spare member, and during a deletion every member's PVC, is listed even without a pod.
+    /// The PVCs, by pod. The PVC of a spare member, and during a deletion every member's PVC, is
+    /// listed even without a pod.
     pub(in crate::controller) claims: BTreeMap<String, Claim>,
     /// The highest ordinal with a bound PVC. Looked up until the cluster is recorded.
     pub(in crate::controller) last_claimed_ordinal: Option<u32>,
     /// The last reports of pods that are gone, by pod.
     pub(in crate::controller) last_reports: Vec<(String, SeenStarts)>,
-    /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible write.
+    /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible
+    /// write.
     pub(in crate::controller) namespace_ends: bool,
     /// Whether the CRD is being deleted without a confirmation. Looked up for a deletion.
     pub(in crate::controller) definition_ends: bool,
@@ -55,7 +58,8 @@ pub(in crate::controller) struct Inputs {
     pub(in crate::controller) tasks: Option<Vec<OpsTask>>,
     /// Whether only the tasks' names and ends are known, as for callers of the released `decide`.
     pub(in crate::controller) tasks_lack_specs: bool,
-    /// Whether the pods come from the released `decide`, whose types have no place for a comparison.
+    /// Whether the pods come from the released `decide`, whose types have no place for a
+    /// comparison.
     pub(in crate::controller) pods_lack_comparisons: bool,
     /// Etcds with members in the same cluster, or that join the same cluster.
     pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
@@ -118,7 +122,8 @@ impl Inputs {
         Some(at(&self.stateful_set()?.object, "spec.template"))
     }
 
-    /// Returns the StatefulSet. While the StatefulSet is missing, returns a substitute with the first pod as the template.
+    /// Returns the StatefulSet. While the StatefulSet is missing, returns a substitute with the
+    /// first pod as the template.
     pub(in crate::controller) fn last_set(&self) -> Option<Cow<'_, Value>> {
         if let Some(set) = self.stateful_set() {
             return Some(Cow::Borrowed(&set.object));
@@ -127,7 +132,8 @@ impl Inputs {
         Some(Cow::Owned(json!({"spec": {"template": pod}})))
     }
 
-    /// Returns the revision of the pod template, once the StatefulSet's controller has seen the template.
+    /// Returns the revision of the pod template, once the StatefulSet's controller has seen the
+    /// template.
     pub(in crate::controller) fn revision(&self) -> Option<&str> {
         current_revision(&self.stateful_set()?.object)
     }
@@ -137,7 +143,8 @@ impl Inputs {
         Some(pod.revision.as_str()) == self.revision()
     }
 
-    /// Returns the StatefulSet's present image of etcd. If the StatefulSet was deleted, returns the image that the ConfigMap records.
+    /// Returns the StatefulSet's present image of etcd. If the StatefulSet was deleted, returns the
+    /// image that the ConfigMap records.
     pub(in crate::controller) fn present_image(&self) -> Option<&str> {
         if let Some(set) = self.stateful_set() {
             return image(&set.object);
@@ -160,7 +167,8 @@ impl Inputs {
         if pod.placement.is_lost(self.now) { pod.node.as_deref() } else { None }
     }
 
-    /// Checks that all pods can terminate. A pod on a lost node never terminates, and its etcd could still run.
+    /// Checks that all pods can terminate. A pod on a lost node never terminates, and its etcd
+    /// could still run.
     pub(in crate::controller) fn check_nodes(&self) -> Result<(), LostNodes> {
         let nodes: BTreeSet<String> =
             self.pods.iter().filter_map(|pod| self.lost_node(pod)).map(str::to_owned).collect();
@@ -176,7 +184,8 @@ impl Inputs {
         self.lost_node(pod).is_some() || finds_no_node
     }
 
-    /// Whether a stranded pod may only request too many resources. No advice may delete the volume of such a pod.
+    /// Whether a stranded pod may only request too many resources. No advice may delete the volume
+    /// of such a pod.
     pub(in crate::controller) fn may_only_lack_room(&self, pod: &Pod) -> bool {
         self.is_stranded(pod)
             && pod.placement == Placement::Unschedulable
@@ -193,7 +202,8 @@ impl Inputs {
         time.parse().is_ok_and(|time| self.now.duration_since(time) >= span)
     }
 
-    /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a finished migration doesn't count.
+    /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a
+    /// finished migration doesn't count.
     pub(in crate::controller) fn sharing_etcd(&self) -> Option<&RelatedEtcd> {
         self.related_etcds.iter().find(|related| !related.is_out)
     }
@@ -237,7 +247,8 @@ impl Inputs {
         self.object(kind, name).filter(|object| self.owns(object))
     }
 
-    /// Returns the members' present configuration. `None` if the ConfigMap is missing or can't be parsed.
+    /// Returns the members' present configuration. `None` if the ConfigMap is missing or can't be
+    /// parsed.
     pub(in crate::controller) fn config(&self) -> Option<Config> {
         let found = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
         Config::read(found.object.get("data")?.get(Config::KEY)?.as_str()?).ok()
@@ -268,7 +279,8 @@ impl Inputs {
         self.own_object(Kind::StatefulSet, &self.etcd.name)
     }
 
-    /// Returns how many pods are kept although `spec.replicas` is 0, unless an operation needs the pods.
+    /// Returns how many pods are kept although `spec.replicas` is 0, unless an operation needs the
+    /// pods.
     pub(in crate::controller) fn pods_to_stop(&self) -> Option<u32> {
         if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
             return None;
@@ -277,7 +289,12 @@ impl Inputs {
         let pods = match self.stateful_set() {
             Some(set) => set.kept_pods(),
             // While the StatefulSet is recreated, the pods run without an owner.
-            None => self.pods.iter().filter(|pod| !pod.is_terminating).map(|pod| pod.ordinal + 1).max()?,
+            None => self
+                .pods
+                .iter()
+                .filter(|pod| !pod.is_terminating)
+                .map(|pod| pod.ordinal + 1)
+                .max()?,
         };
         (pods > 0).then_some(pods)
     }

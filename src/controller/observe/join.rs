@@ -10,7 +10,8 @@ use crate::member::{ClusterId, Report, Volume};
 /// How far a join is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) enum Join {
-    /// Every member is a started voter of the source's cluster, and the cluster still lists every source member.
+    /// Every member is a started voter of the source's cluster, and the cluster still lists every
+    /// source member.
     Complete(ClusterId),
     /// The join isn't complete yet.
     Waits {
@@ -38,7 +39,8 @@ impl Derived {
         let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| self.pod(ordinal)).collect();
         let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
         let mut why = self.waits(why_not_joined);
-        let reports: Option<Vec<&Report>> = pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
+        let reports: Option<Vec<&Report>> =
+            pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
 
         if wanted == 0 {
             why.push("spec.replicas is 0: nothing joins yet".to_owned());
@@ -66,10 +68,14 @@ fn why_not_joined(pod: &Pod) -> Option<String> {
     Some(pod.waits_for().unwrap_or_else(|| format!("{} is being joined", pod.name)))
 }
 
-/// Returns the cluster if every report names the same cluster, and one member list has all own members as voters and all source
-/// members.
-fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<ClusterId, IncompleteJoin> {
-    let clusters: BTreeSet<ClusterId> = reports.iter().flat_map(|report| clusters(report)).collect();
+/// Returns the cluster if every report names the same cluster, and one member list has all own
+/// members as voters and all source members.
+fn joined_cluster(
+    reports: &[&Report],
+    source: &OwnedBootstrap,
+) -> Result<ClusterId, IncompleteJoin> {
+    let clusters: BTreeSet<ClusterId> =
+        reports.iter().flat_map(|report| clusters(report)).collect();
     let [cluster] = Vec::from_iter(clusters)[..] else {
         return Err(IncompleteJoin::NoCommonCluster);
     };
@@ -84,7 +90,8 @@ fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<Cluste
     Err(IncompleteJoin::UnlistedMembers { missing })
 }
 
-/// Lists the clusters that a report names: the running etcd's and the volume's, which are normally equal.
+/// Lists the clusters that a report names: the running etcd's and the volume's, which are normally
+/// equal.
 pub fn clusters(report: &Report) -> impl Iterator<Item = ClusterId> {
     let data = match report.volume {
         Volume::Data { cluster, .. } => Some(cluster),

@@ -1,4 +1,5 @@
-//! The links between members. Two followers that can't reach each other both serve, but can't elect a leader together.
+//! The links between members. Two followers that can't reach each other both serve, but can't elect
+//! a leader together.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -45,7 +46,11 @@ impl Inputs {
         let target = self.pod_of(&to.name);
         let unreached = from.stamp.unreached_since.get(&to.id);
         let since = match target {
-            Some(pod) if !pod.proves_quorum() || pod.is_terminating || pod.report()?.id != Some(to.id) => {
+            Some(pod)
+                if !pod.proves_quorum()
+                    || pod.is_terminating
+                    || pod.report()?.id != Some(to.id) =>
+            {
                 return None;
             }
             Some(_) => unreached.or_else(|| from.stamp.unhealthy_since.get(&to.id))?,
@@ -54,7 +59,8 @@ impl Inputs {
         };
 
         let is_recent = |time: Timestamp| self.now.duration_since(time) < FOUND_WITHIN;
-        let has_new_end = target.into_iter().chain([from]).filter_map(|pod| pod.ready_since).any(is_recent);
+        let has_new_end =
+            target.into_iter().chain([from]).filter_map(|pod| pod.ready_since).any(is_recent);
         Some(BrokenLink {
             from: self.etcd.member(from.ordinal),
             to: to.name.clone(),
@@ -72,15 +78,19 @@ impl Inputs {
         }
 
         Some(format!(
-            "{}: repair the network between them. Until then, evictions wait, since the loss of another member could stop the cluster",
+            "{}: repair the network between them. Until then, evictions wait, since the loss of \
+             another member could stop the cluster",
             confirmed.join(", ")
         ))
     }
 
-    /// Whether a member is at one end of each broken link, so that all other members reach each other.
+    /// Whether a member is at one end of each broken link, so that all other members reach each
+    /// other.
     pub(in crate::controller) fn is_in_every_broken_link(&self, member: &str) -> bool {
         let links = self.broken_links();
         !links.is_empty()
-            && links.iter().all(|link| link.is_confirmed && (link.from == member || link.to == member))
+            && links
+                .iter()
+                .all(|link| link.is_confirmed && (link.from == member || link.to == member))
     }
 }

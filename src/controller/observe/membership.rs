@@ -1,4 +1,5 @@
-//! Derives the cluster's membership from the reports: the voters of this Etcd and of other owners, and whether the voters are a quorum.
+//! Derives the cluster's membership from the reports: the voters of this Etcd and of other owners,
+//! and whether the voters are a quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,19 +37,22 @@ pub(in crate::controller) fn new_members(observed: &Derived) -> impl Iterator<It
     })
 }
 
-/// Whether a member in the status has a vote, according to its role or else to the cluster's member list.
+/// Whether a member in the status has a vote, according to its role or else to the cluster's member
+/// list.
 fn counts_as_voter(member: &OwnedMemberStatus, listed: Option<&[Listed]>) -> bool {
     if member.role.is_some() {
         return has_vote(member);
     }
 
-    // The member isn't seen, or has just started. Without a member list, it counts as a member that had a vote before.
+    // The member isn't seen, or has just started. Without a member list, it counts as a member that
+    // had a vote before.
     let Some(listed) = listed else { return true };
     let mut voters = listed.iter().filter(|other| !other.learner);
     voters.any(|voter| member.id.as_ref() == Some(&voter.id.to_string()))
 }
 
-/// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no voter reports a member list.
+/// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no
+/// voter reports a member list.
 pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
     if has_left_completely(observed) {
         return Vec::new();
@@ -57,46 +61,59 @@ pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
 
     let others = listed.iter().filter(|member| !member.learner && !is_own(observed, member));
     let others: BTreeSet<String> = others
-        .map(|member| if member.name.is_empty() { member.id.to_string() } else { member.name.clone() })
+        .map(
+            |member| {
+                if member.name.is_empty() { member.id.to_string() } else { member.name.clone() }
+            },
+        )
         .collect();
     others.into_iter().collect()
 }
 
-/// Counts the cluster's voters that don't belong to this Etcd, and how many of these voters are unhealthy.
+/// Counts the cluster's voters that don't belong to this Etcd, and how many of these voters are
+/// unhealthy.
 pub(in crate::controller) fn others(observed: &Derived) -> Others {
     let all = match listed(observed) {
-        Some(listed) => listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count(),
+        Some(listed) => {
+            listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count()
+        }
         None => observed.etcd.status.other_voters.len(),
     };
     Others { all: all.max(observed.etcd.sources()), dead: unhealthy_others(observed).len() }
 }
 
-/// Returns the names, by id, of the voters of other owners that any voter of this Etcd finds unhealthy.
+/// Returns the names, by id, of the voters of other owners that any voter of this Etcd finds
+/// unhealthy.
 pub(in crate::controller) fn unhealthy_others(observed: &Derived) -> BTreeMap<MemberId, String> {
     let unhealthy = lists(observed).flatten().filter(|member| member.unhealthy && !member.learner);
     let others = unhealthy.filter(|member| !is_own(observed, member));
     others.map(|member| (member.id, member.name.clone())).collect()
 }
 
-/// Whether a member is down: at least one member of this Etcd has a quorum, and no such observer finds the member healthy.
-/// A member that is only busy still answers at its peer port.
+/// Whether a member is down: at least one member of this Etcd has a quorum, and no such observer
+/// finds the member healthy. A member that is only busy still answers at its peer port.
 pub(in crate::controller) fn is_down(observed: &Derived, id: MemberId) -> bool {
     seen_in_cluster(observed).next().is_some()
         && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
 }
 
-/// Whether a member is dead: every observer has found the member down for longer than a machine needs to restart.
+/// Whether a member is dead: every observer has found the member down for longer than a machine
+/// needs to restart.
 pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
-    // An observer that has seen the member's removal no longer reports since when the member is unhealthy.
-    let lists_member =
-        |pod: &&Pod| pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id));
+    // An observer that has seen the member's removal no longer reports since when the member is
+    // unhealthy.
+    let lists_member = |pod: &&Pod| {
+        pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id))
+    };
     let observers = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_member);
     let times: Vec<_> = observers.map(|pod| pod.stamp.unhealthy_since.get(&id)).collect();
     is_down(observed, id)
         && !times.is_empty()
-        && times.iter().all(|since| since.is_some_and(|since| observed.is_older(since, RESTARTS_WITHIN)))
+        && times
+            .iter()
+            .all(|since| since.is_some_and(|since| observed.is_older(since, RESTARTS_WITHIN)))
 }
 
 /// Whether no member of this Etcd is in the cluster any more: each left, or was removed.
@@ -104,7 +121,8 @@ fn has_left_completely(observed: &Derived) -> bool {
     !observed.pods.is_empty() && observed.pods.iter().all(Pod::is_out)
 }
 
-/// Whether at least one voter of this Etcd reports a member list, and all such lists have only members of this Etcd.
+/// Whether at least one voter of this Etcd reports a member list, and all such lists have only
+/// members of this Etcd.
 pub(in crate::controller) fn has_only_own_members(observed: &Derived) -> bool {
     listed(observed).is_some() && lists(observed).flatten().all(|member| is_own(observed, member))
 }
@@ -116,7 +134,9 @@ fn lists(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
 }
 
 /// Returns the member lists of the members that answer linearizable reads.
-pub(in crate::controller) fn seen_in_cluster(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
+pub(in crate::controller) fn seen_in_cluster(
+    observed: &Derived,
+) -> impl Iterator<Item = &[Listed]> {
     let answering = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
     answering.map(|report| report.members.as_slice())
 }
@@ -126,13 +146,17 @@ pub(in crate::controller) fn listed(observed: &Derived) -> Option<&[Listed]> {
     lists(observed).next()
 }
 
-/// Counts all voters, and the available voters apart from `without`. An own voter counts by its pod, since the other members take a
-/// while to notice that a pod is gone.
-pub(in crate::controller) fn count_voters(observed: &Derived, without: Option<&str>) -> Option<Voters> {
+/// Counts all voters, and the available voters apart from `without`. An own voter counts by its
+/// pod, since the other members take a while to notice that a pod is gone.
+pub(in crate::controller) fn count_voters(
+    observed: &Derived,
+    without: Option<&str>,
+) -> Option<Voters> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
     let runs = |name: &str| observed.pod_of(name).is_some_and(|pod| pod.is_running);
-    let is_there =
-        |voter: &&Listed| if is_own(observed, voter) { runs(&voter.name) } else { !voter.unhealthy };
+    let is_there = |voter: &&Listed| {
+        if is_own(observed, voter) { runs(&voter.name) } else { !voter.unhealthy }
+    };
     let remaining = voters.clone().filter(|voter| Some(voter.name.as_str()) != without);
     Some(Voters { available: remaining.filter(is_there).count(), all: voters.count() })
 }

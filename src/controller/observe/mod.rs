@@ -1,6 +1,7 @@
 //! The inputs of a decision, and the facts that follow from the inputs.
 //!
-//! [`Inputs`] has what was read. [`Derived`] adds the derived facts and the target, and [`Observed`] adds the rendered objects.
+//! [`Inputs`] has what was read. [`Derived`] adds the derived facts and the target, and
+//! [`Observed`] adds the rendered objects.
 
 pub(super) mod absence;
 pub(super) mod agreement;

@@ -1,4 +1,5 @@
-//! The objects of an earlier Etcd of the same name. A backup tool has restored these objects, or they have outlived their Etcd.
+//! The objects of an earlier Etcd of the same name. A backup tool has restored these objects, or
+//! they have outlived their Etcd.
 
 use serde_json::Value;
 
@@ -6,7 +7,9 @@ use super::inputs::Inputs;
 use super::object::LiveObject;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::render::{BELONGS_TO, MANAGED_BY, MANAGER, PART_OF, annotation, claim_template};
+use crate::controller::render::{
+    BELONGS_TO, MANAGED_BY, MANAGER, PART_OF, annotation, claim_template,
+};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::{at, items_of};
 
@@ -31,8 +34,8 @@ impl Inputs {
             && Safeguard::Adopt.is_on()
     }
 
-    /// Names an immutable field in which the earlier Etcd differed. With this spec, the earlier members would get other
-    /// names, or other volumes.
+    /// Names an immutable field in which the earlier Etcd differed. With this spec, the earlier
+    /// members would get other names, or other volumes.
     pub(in crate::controller) fn difference_from_namesake(&self) -> Option<String> {
         if let Some(config) = self.config()
             && config.owner.member_name_prefix != self.etcd.spec.member_name_prefix
@@ -46,6 +49,7 @@ impl Inputs {
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
         let templates = items_of(at(&set.object, "spec.volumeClaimTemplates"));
         let template = at(templates.first()?, "metadata.name").as_str()?;
-        (template != claim_template(&self.etcd)).then(|| format!("spec.volumeClaimTemplate {template:?}"))
+        (template != claim_template(&self.etcd))
+            .then(|| format!("spec.volumeClaimTemplate {template:?}"))
     }
 }

@@ -1,4 +1,5 @@
-//! Decides whether the node of a pod is lost. The pod's status shows a lost node, so the controller needs no permission for nodes.
+//! Decides whether the node of a pod is lost. The pod's status shows a lost node, so the controller
+//! needs no permission for nodes.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +26,8 @@ pub(in crate::controller) enum Placement {
 
 impl Placement {
     pub(super) fn from_pod(pod: &KubernetesPod) -> Self {
-        // The node controller takes `Ready` away, and leaves what the kubelet has said about the containers.
+        // The node controller takes `Ready` away, and leaves what the kubelet has said about the
+        // containers.
         let is_marked = condition(pod, "Ready", "False")
             .is_some_and(|ready| ready.reason.as_deref() != Some("ReadinessGatesNotReady"));
         if is_marked && condition(pod, "ContainersReady", "True").is_some() {
@@ -40,18 +42,23 @@ impl Placement {
     }
 
     pub(super) fn is_lost(self, now: Timestamp) -> bool {
-        self == Self::Lost || matches!(self, Self::Ends(end) if now.duration_since(end) > REMOVED_WITHIN)
+        self == Self::Lost
+            || matches!(self, Self::Ends(end) if now.duration_since(end) > REMOVED_WITHIN)
     }
 }
 
 /// Finds a pod's condition with this type and status.
-pub(super) fn condition<'p>(pod: &'p KubernetesPod, kind: &str, status: &str) -> Option<&'p PodCondition> {
+pub(super) fn condition<'p>(
+    pod: &'p KubernetesPod,
+    kind: &str,
+    status: &str,
+) -> Option<&'p PodCondition> {
     let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
     conditions.find(|condition| condition.type_ == kind && condition.status == status)
 }
 
-/// What the scheduler's message blames. The message counts the nodes for each reason, and doesn't say which
-/// node has the pod's volume.
+/// What the scheduler's message blames. The message counts the nodes for each reason, and doesn't
+/// say which node has the pod's volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Blame {
     /// The pod's constraints or requests. A new volume wouldn't help.
@@ -66,7 +73,8 @@ impl Blame {
     pub(super) fn from_message(message: &str) -> Self {
         let has_any = |words: &[&str]| words.iter().any(|word| message.contains(word));
         let lacks_room = has_any(&["Insufficient", "Too many pods", "exceed max volume count"]);
-        let is_constrained = has_any(&["node affinity/selector", "affinity rules", "topology spread"]);
+        let is_constrained =
+            has_any(&["node affinity/selector", "affinity rules", "topology spread"]);
         let names_lost_node = has_any(&["node.kubernetes.io/"]);
 
         // Newer schedulers don't name a taint.
@@ -82,8 +90,9 @@ impl Blame {
 }
 
 /// The advice for a pod that may be unschedulable only because of its spec.
-pub(in crate::controller) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the memory or CPU request in \
-    spec.etcd.resources, or check spec.schedulingConstraints. If its node is lost, see docs/lost-nodes.md";
+pub(in crate::controller) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the \
+    memory or CPU request in spec.etcd.resources, or check spec.schedulingConstraints. If its node \
+    is lost, see docs/lost-nodes.md";
 
 /// Nodes that don't answer, and whose pods can't end until a person fences the nodes.
 #[derive(Debug, thiserror::Error)]
@@ -96,18 +105,26 @@ pub(in crate::controller) struct LostNodes {
 pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> String {
     let nodes = nodes.into_iter().collect::<Vec<_>>().join(" ");
     format!(
-        "the pods on the lost node {nodes} must end first. Make sure that the machine is off, then: kubectl taint \
-         node {nodes} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+        "the pods on the lost node {nodes} must end first. Make sure that the machine is off, \
+         then: kubectl taint node {nodes} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
     )
 }
 
 /// Returns the command that gives a member a new volume.
 pub(in crate::controller) fn command_to_replace(etcd: &Etcd, member: &str) -> String {
-    format!("etcd-warden replace-member {} {member} -n {} --delete-volume", etcd.name, etcd.namespace)
+    format!(
+        "etcd-warden replace-member {} {member} -n {} --delete-volume",
+        etcd.name, etcd.namespace
+    )
 }
 
-/// Returns the command that deletes a member's PVC and its pod. A pod on a lost node ends only by force.
-pub(in crate::controller) fn command_to_delete(etcd: &Etcd, pod: &str, placement: Placement) -> String {
+/// Returns the command that deletes a member's PVC and its pod. A pod on a lost node ends only by
+/// force.
+pub(in crate::controller) fn command_to_delete(
+    etcd: &Etcd,
+    pod: &str,
+    placement: Placement,
+) -> String {
     let force = if placement == Placement::Lost { " --force" } else { "" };
     format!("kubectl delete pvc/{} pod/{pod} -n {}{force}", claim_name(etcd, pod), etcd.namespace)
 }

@@ -26,7 +26,8 @@ pub struct LiveObject {
 impl LiveObject {
     pub(in crate::controller) fn read(kind: Kind, object: DynamicObject) -> Self {
         // The objects in a list don't name their kind.
-        let types = TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
+        let types =
+            TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
         let object = DynamicObject { types: Some(types), ..object };
         Self {
             kind,
@@ -44,7 +45,8 @@ impl LiveObject {
         ScaleSpec::deserialize(self.object.get("spec")?).ok()?.replicas?.try_into().ok()
     }
 
-    /// Returns how many pods a StatefulSet keeps. The StatefulSet is about to delete any further pods.
+    /// Returns how many pods a StatefulSet keeps. The StatefulSet is about to delete any further
+    /// pods.
     pub(in crate::controller) fn kept_pods(&self) -> u32 {
         if self.is_terminating { 0 } else { self.replicas().unwrap_or_default() }
     }

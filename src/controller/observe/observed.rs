@@ -1,4 +1,5 @@
-//! All facts by which the mechanisms decide. The facts are complete only once the target is shaped and rendered.
+//! All facts by which the mechanisms decide. The facts are complete only once the target is shaped
+//! and rendered.
 
 use std::ops::Deref;
 

@@ -1,4 +1,5 @@
-//! A member's pod, and what the agent's report says about the member. The module `read_pod` parses both.
+//! A member's pod, and what the agent's report says about the member. The module `read_pod` parses
+//! both.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,8 +12,8 @@ use crate::controller::observe::claim::Claim;
 use crate::controller::safeguard::Safeguard;
 use crate::member::stamp::Stamp;
 use crate::member::{
-    BackupReport, BootstrapPermit, MemberId, Report, Role, SecurityReport, TaskResult, Usage, Volume,
-    WaitReason,
+    BackupReport, BootstrapPermit, MemberId, Report, Role, SecurityReport, TaskResult, Usage,
+    Volume, WaitReason,
 };
 
 /// Label with the revision of a StatefulSet that a pod is of.
@@ -51,7 +52,8 @@ pub(crate) struct Pod {
     pub(crate) eviction_requested: Option<MemberId>,
     /// The occasion of the last task that the agent was given.
     pub(crate) task_requested: Option<String>,
-    /// The occasion on which the agent is to compare the members. Unlike a task, a comparison keeps nothing else waiting.
+    /// The occasion on which the agent is to compare the members. Unlike a task, a comparison keeps
+    /// nothing else waiting.
     pub(in crate::controller) comparison_requested: Option<String>,
     /// The occasion of the last snapshot that was requested of the backup process.
     pub(crate) snapshot_requested: Option<String>,
@@ -100,15 +102,18 @@ pub enum ReportState {
 }
 
 impl Pod {
-    /// Whether the pod is ready, and its report is invalid. The cluster may well have a quorum then.
+    /// Whether the pod is ready, and its report is invalid. The cluster may well have a quorum
+    /// then.
     pub(in crate::controller) const fn serves_without_report(&self) -> bool {
         self.is_ready && matches!(self.report_state, ReportState::Invalid(_))
     }
 
-    /// Returns the role to show to a person. A member doesn't lead any more if another leader has a later term, or finds the member unhealthy.
+    /// Returns the role to show to a person. A member doesn't lead any more if another leader has a
+    /// later term, or finds the member unhealthy.
     pub(crate) fn role_among(&self, pods: &[Self]) -> Option<Role> {
         let role = self.role()?;
-        let mut leaders = pods.iter().filter(|pod| pod.uid != self.uid && pod.role() == Some(Role::Leader));
+        let mut leaders =
+            pods.iter().filter(|pod| pod.uid != self.uid && pod.role() == Some(Role::Leader));
         if role == Role::Leader && leaders.any(|leader| self.is_deposed_by(leader)) {
             return Some(Role::Voter);
         }
@@ -139,8 +144,9 @@ impl Pod {
     /// Whether a member's data exists only as long as this pod does.
     pub(in crate::controller) fn keeps_deleted_claim(&self) -> bool {
         let stays = !self.is_terminating && self.placement != Placement::Unschedulable;
-        let is_empty =
-            self.report().is_some_and(|report| report.volume == Volume::Empty && report.role.is_none());
+        let is_empty = self
+            .report()
+            .is_some_and(|report| report.volume == Volume::Empty && report.role.is_none());
         self.has_deleted_claim() && stays && !is_empty && !self.is_out()
     }
 
@@ -193,15 +199,17 @@ impl Pod {
         self.has_left() || self.wait_reason() == Some(WaitReason::Removed)
     }
 
-    /// Whether the member answers linearizable reads, according to both the readiness probe and the report.
+    /// Whether the member answers linearizable reads, according to both the readiness probe and the
+    /// report.
     pub(crate) fn proves_quorum(&self) -> bool {
         self.is_ready && self.is_voter() && self.wait_reason() != Some(WaitReason::Unhealthy)
     }
 
-    /// Whether the backup process can take a snapshot with everything that was written until now. A member without a quorum may
-    /// lack the latest writes.
+    /// Whether the backup process can take a snapshot with everything that was written until now. A
+    /// member without a quorum may lack the latest writes.
     pub(crate) fn can_take_snapshot(&self) -> bool {
-        self.proves_quorum() && self.backup.as_ref().is_some_and(|backup| backup.failure().is_none())
+        self.proves_quorum()
+            && self.backup.as_ref().is_some_and(|backup| backup.failure().is_none())
     }
 
     /// Whether the container, the agent or etcd isn't up yet, without any sign of trouble.
@@ -210,13 +218,15 @@ impl Pod {
             ReportState::Missing | ReportState::Stale => true,
             ReportState::Invalid(_) => false,
             ReportState::Current(report) => {
-                report.role.is_none() && matches!(self.wait_reason(), None | Some(WaitReason::CatchingUp))
+                report.role.is_none()
+                    && matches!(self.wait_reason(), None | Some(WaitReason::CatchingUp))
             }
         };
         !self.is_ready && (!self.is_running || is_new)
     }
 
-    /// Whether the removal of the pod's present member was requested. The member may have joined again under another id meanwhile.
+    /// Whether the removal of the pod's present member was requested. The member may have joined
+    /// again under another id meanwhile.
     pub(crate) fn is_leaving(&self) -> bool {
         let id = self.report().and_then(|report| report.id);
         self.removal_requested.is_some_and(|member| id.is_none_or(|id| id == member))
@@ -237,9 +247,11 @@ impl Pod {
         self.task_requested.as_deref().filter(|occasion| self.result_of(occasion).is_none())
     }
 
-    /// Whether the pod runs no etcd because an alarm, or the size of the database, keeps the member from joining.
+    /// Whether the pod runs no etcd because an alarm, or the size of the database, keeps the member
+    /// from joining.
     pub(in crate::controller) fn awaits_alarm(&self) -> bool {
-        let is_blocked = matches!(self.wait_reason(), Some(WaitReason::Unhealthy | WaitReason::Space));
+        let is_blocked =
+            matches!(self.wait_reason(), Some(WaitReason::Unhealthy | WaitReason::Space));
         !self.is_ready && self.role().is_none() && is_blocked
     }
 
@@ -249,16 +261,20 @@ impl Pod {
         eviction.is_some_and(|eviction| eviction.member == member && eviction.waiting.is_none())
     }
 
-    /// Whether the agent reports that etcd can't run in the pod. A restart then costs the cluster nothing.
+    /// Whether the agent reports that etcd can't run in the pod. A restart then costs the cluster
+    /// nothing.
     pub(crate) fn runs_no_etcd(&self) -> bool {
-        !self.is_ready && self.role().is_none() && self.wait_reason().is_some_and(WaitReason::prevents_etcd)
+        !self.is_ready
+            && self.role().is_none()
+            && self.wait_reason().is_some_and(WaitReason::prevents_etcd)
     }
 
-    /// Whether the pod has no member in any cluster, and never will. Either the member has left, or the agent had no id, saw a member
-    /// list without its member, and gave up joining. A member with an id must report its own departure, so that the next pod on the volume knows.
+    /// Whether the pod has no member in any cluster, and never will. Either the member has left, or
+    /// the agent had no id, saw a member list without its member, and gave up joining. A member
+    /// with an id must report its own departure, so that the next pod on the volume knows.
     ///
-    /// `id` is the last known member id. Without an id the name decides, although an Etcd of that name in another Kubernetes cluster may
-    /// have joined.
+    /// `id` is the last known member id. Without an id the name decides, although an Etcd of that
+    /// name in another Kubernetes cluster may have joined.
     pub(crate) fn is_outside(&self, id: Option<MemberId>) -> bool {
         let Some(report) = self.report() else { return false };
         if report.left {
@@ -273,7 +289,8 @@ impl Pod {
         report.id.is_none() && is_unlisted && self.gave_up_joining()
     }
 
-    /// Whether the member has been removed from the cluster, and the agent only has to record the removal.
+    /// Whether the member has been removed from the cluster, and the agent only has to record the
+    /// removal.
     pub(crate) fn is_unlisted(&self) -> bool {
         let has_id = self.report().is_some_and(|report| report.id.is_some());
         has_id && (self.gave_up_joining() || self.wait_reason() == Some(WaitReason::Removed))
@@ -284,8 +301,8 @@ impl Pod {
         Some(self.report()?.waiting.as_ref()?.why)
     }
 
-    /// Whether the pod has no member, and the agent has seen that no member may join any more. If the member list lacks the reported id,
-    /// the agent has given that id up to join again.
+    /// Whether the pod has no member, and the agent has seen that no member may join any more. If
+    /// the member list lacks the reported id, the agent has given that id up to join again.
     pub(crate) fn gave_up_joining(&self) -> bool {
         let Some(report) = self.report() else { return false };
         if self.wait_reason() != Some(WaitReason::Terminating) {
@@ -295,8 +312,9 @@ impl Pod {
         !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id)
     }
 
-    /// Whether the agent may be about to add a member: the volume has no data, and the agent hasn't seen yet that the member isn't
-    /// wanted. An agent that has lost data, or can't use its volume, waits for a person and adds no member.
+    /// Whether the agent may be about to add a member: the volume has no data, and the agent hasn't
+    /// seen yet that the member isn't wanted. An agent that has lost data, or can't use its volume,
+    /// waits for a person and adds no member.
     pub(crate) fn may_join(&self) -> bool {
         let Some(report) = self.report() else { return true };
         let may_add = match (&report.volume, self.wait_reason()) {

@@ -1,5 +1,5 @@
-//! Counts what a pod takes of a `ResourceQuota`, in the way that Kubernetes does. A dry run can't tell whether a successor fits, since the
-//! replaced pod still counts.
+//! Counts what a pod takes of a `ResourceQuota`, in the way that Kubernetes does. A dry run can't
+//! tell whether a successor fits, since the replaced pod still counts.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,10 @@ fn amount(text: &str) -> u64 {
 }
 
 fn entries(list: &Value) -> impl Iterator<Item = (&str, &str)> {
-    list.as_object().into_iter().flatten().filter_map(|(name, size)| Some((name.as_str(), size.as_str()?)))
+    list.as_object()
+        .into_iter()
+        .flatten()
+        .filter_map(|(name, size)| Some((name.as_str(), size.as_str()?)))
 }
 
 impl Demand {
@@ -41,7 +44,8 @@ impl Demand {
         let mut running = Self::from_iter([("pods", "1")]);
         let mut peak = Self::default();
         for container in items_of(at(pod, "spec.initContainers")) {
-            let with_container = running.clone().merge(&Self::from_container(container), u64::saturating_add);
+            let with_container =
+                running.clone().merge(&Self::from_container(container), u64::saturating_add);
             peak = peak.merge(&with_container, u64::max);
             if at(container, "restartPolicy") == "Always" {
                 running = with_container;
@@ -95,7 +99,11 @@ pub(in crate::controller) struct Room<'a> {
 }
 
 /// Lists what the quotas leave for an admitted pod, once the pods in `gone` are deleted.
-pub(in crate::controller) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &[&Value]) -> Vec<Room<'a>> {
+pub(in crate::controller) fn rooms<'a>(
+    quotas: &'a [Value],
+    pod: &Value,
+    gone: &[&Value],
+) -> Vec<Room<'a>> {
     let mut all = Vec::new();
     for quota in quotas.iter().filter(|quota| covers(quota, pod)) {
         let counted: Vec<&Value> = gone.iter().copied().filter(|pod| covers(quota, pod)).collect();
@@ -126,7 +134,8 @@ fn covers(quota: &Value, pod: &Value) -> bool {
         && terms.iter().all(|term| matches_scope(pod, at(term, "scopeName"), term))
 }
 
-/// Whether a pod matches one scope. `term` is the scope selector's expression, or null for a plain scope.
+/// Whether a pod matches one scope. `term` is the scope selector's expression, or null for a plain
+/// scope.
 fn matches_scope(pod: &Value, scope: &Value, term: &Value) -> bool {
     let class = at(pod, "spec.priorityClassName");
     match (scope.as_str(), at(term, "operator").as_str()) {
@@ -142,8 +151,10 @@ fn matches_scope(pod: &Value, scope: &Value, term: &Value) -> bool {
 /// Whether a term of a pod's affinity or anti-affinity names other namespaces.
 fn crosses_namespaces(pod: &Value) -> bool {
     ["spec.affinity.podAffinity", "spec.affinity.podAntiAffinity"].iter().any(|path| {
-        let required = items_of(at(at(pod, path), "requiredDuringSchedulingIgnoredDuringExecution"));
-        let preferred = items_of(at(at(pod, path), "preferredDuringSchedulingIgnoredDuringExecution"));
+        let required =
+            items_of(at(at(pod, path), "requiredDuringSchedulingIgnoredDuringExecution"));
+        let preferred =
+            items_of(at(at(pod, path), "preferredDuringSchedulingIgnoredDuringExecution"));
         let mut terms =
             required.iter().chain(preferred.iter().map(|weighted| at(weighted, "podAffinityTerm")));
         terms.any(|term| {
@@ -173,10 +184,12 @@ impl Rejection {
         Some(Self { quota: quota.to_owned(), requested, used, limited })
     }
 
-    /// Lists what the quota leaves once the pods in `gone` are deleted. The rejecting quota may be no object of the namespace.
+    /// Lists what the quota leaves once the pods in `gone` are deleted. The rejecting quota may be
+    /// no object of the namespace.
     pub(super) fn rooms(&self, quotas: &[Value], gone: &[&Value]) -> Vec<Room<'_>> {
         let known = quotas.iter().find(|quota| name_of(quota) == self.quota);
-        let covered = gone.iter().copied().filter(|pod| known.is_none_or(|quota| covers(quota, pod)));
+        let covered =
+            gone.iter().copied().filter(|pod| known.is_none_or(|quota| covers(quota, pod)));
         let counted: Vec<&Value> = covered.filter(|pod| self.may_include(pod)).collect();
         let used = self.used.clone().without(&counted);
 
@@ -207,7 +220,8 @@ pub(in crate::controller) enum Verdict {
     Unknown,
 }
 
-/// Why a tried pod can't be created or started. `title` is the kind and name of a Secret or a ConfigMap.
+/// Why a tried pod can't be created or started. `title` is the kind and name of a Secret or a
+/// ConfigMap.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub(in crate::controller) enum TrialError {
     #[error("{title} doesn't exist")]
@@ -243,9 +257,19 @@ mod tests {
 
     #[test]
     fn sidecars_add_up_and_other_init_containers_only_peak() {
-        let container = |memory: &str, policy: &str| json!({"restartPolicy": policy, "resources": {"limits": {"memory": memory}}});
+        let container = |memory: &str, policy: &str| {
+            json!({
+                "restartPolicy": policy,
+                "resources": {"limits": {"memory": memory}}
+            })
+        };
         for (init, expected) in [("1", 14_000), ("20", 24_000)] {
-            let pod = json!({"spec": {"initContainers": [container("4", "Always"), container(init, "")], "containers": [container("10", "")]}});
+            let pod = json!({
+                "spec": {
+                    "initContainers": [container("4", "Always"), container(init, "")],
+                    "containers": [container("10", "")]
+                }
+            });
             assert_eq!(Demand::from_pod(&pod).get("requests.memory"), expected);
         }
     }
@@ -253,21 +277,38 @@ mod tests {
     #[test]
     fn tighter_of_two_names_for_one_resource_counts() {
         let pod = json!({"spec": {"containers": []}});
-        let quotas = [json!({"status": {"hard": {"cpu": "1", "requests.cpu": "5"}, "used": {"cpu": "0"}}})];
+        let quotas =
+            [json!({"status": {"hard": {"cpu": "1", "requests.cpu": "5"}, "used": {"cpu": "0"}}})];
         assert_eq!(rooms(&quotas, &pod, &[]).iter().map(|room| room.free).min(), Some(1000));
     }
 
     #[test]
     fn only_a_quota_with_a_matching_scope_counts() {
-        let pod = json!({"spec": {"priorityClassName": "high", "containers": [{"resources": {"requests": {"cpu": "300m"}}}]}});
-        let class = |operator: &str| json!({"scopeSelector": {"matchExpressions": [{"scopeName": "PriorityClass", "operator": operator, "values": ["high"]}]}});
+        let pod = json!({
+            "spec": {
+                "priorityClassName": "high",
+                "containers": [{"resources": {"requests": {"cpu": "300m"}}}]
+            }
+        });
+        let class = |operator: &str| {
+            json!({
+                "scopeSelector": {
+                    "matchExpressions": [{
+                        "scopeName": "PriorityClass",
+                        "operator": operator,
+                        "values": ["high"]
+                    }]
+                }
+            })
+        };
         for (spec, free) in [
             (json!({}), Some(400)),
             (json!({"scopes": ["BestEffort"]}), None),
             (class("In"), Some(400)),
             (class("NotIn"), None),
         ] {
-            let quotas = [json!({"spec": spec, "status": {"hard": {"cpu": "1"}, "used": {"cpu": "900m"}}})];
+            let quotas =
+                [json!({"spec": spec, "status": {"hard": {"cpu": "1"}, "used": {"cpu": "900m"}}})];
             assert_eq!(rooms(&quotas, &pod, &[&pod]).first().map(|room| room.free), free, "{spec}");
         }
     }

@@ -18,14 +18,15 @@ use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::stamp::{Stamp, VALID};
 use crate::member::{
-    ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT,
-    REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest, TASK_REQUEST,
-    Usage, WaitReason, Waiting,
+    ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest,
+    MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport,
+    SnapshotRequest, TASK_REQUEST, Usage, WaitReason, Waiting,
 };
 use crate::util::renamed;
 
 impl ReportState {
-    /// An agent that reports under the former annotation can't read a permit. Such a pod is replaced instead of getting a permit.
+    /// An agent that reports under the former annotation can't read a permit. Such a pod is
+    /// replaced instead of getting a permit.
     fn withhold_bootstrap(&mut self) {
         if let Self::Current(report) = self
             && let Some(waiting) = &mut report.waiting
@@ -43,8 +44,8 @@ impl Pod {
         Self::read_if(whole, etcd, |owner| owner.is_some_and(|owner| owner.uid == stateful_set))
     }
 
-    /// Reads a pod with the controller's labels. While the StatefulSet is recreated, the pods have the former
-    /// owner, no owner, or the next owner.
+    /// Reads a pod with the controller's labels. While the StatefulSet is recreated, the pods have
+    /// the former owner, no owner, or the next owner.
     pub(in crate::controller) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
         Self::read_if(whole, etcd, |owner| {
             owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
@@ -58,14 +59,16 @@ impl Pod {
     ) -> Option<Self> {
         let pod = &KubernetesPod::deserialize(&whole).ok()?;
         let metadata = &pod.metadata;
-        let owner = metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
+        let owner =
+            metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
         if !has_owner(owner) {
             return None;
         }
 
         let name = metadata.name.clone()?;
         let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
-        let ordinal = crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
+        let ordinal =
+            crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
         let annotation = |key: &str| renamed::annotation(metadata.annotations.as_ref(), key);
         let present_report = pod.annotations().get(MEMBER_REPORT);
         let started = container(pod).and_then(running_since);
@@ -75,7 +78,8 @@ impl Pod {
             report_state.withhold_bootstrap();
         }
 
-        let counting = if matches!(report_state, ReportState::Current(_)) { present_report } else { None };
+        let counting =
+            if matches!(report_state, ReportState::Current(_)) { present_report } else { None };
         let ready = condition(pod, "Ready", "True");
         let mut read = Self {
             name,
@@ -103,15 +107,20 @@ impl Pod {
                 .map(|request: SnapshotRequest| request.occasion),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
             report_state,
-            backup: decoded(annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX)),
+            backup: decoded(
+                annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX),
+            ),
             usage: counting.map(|report| Usage::read(report)).unwrap_or_default(),
             security: counting.map(|report| SecurityReport::read(report)).unwrap_or_default(),
             stamp: counting.map(|report| Stamp::read(report)).unwrap_or_default(),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             placement: Placement::from_pod(pod),
-            ready_since: ready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
+            ready_since: ready
+                .and_then(|ready| ready.last_transition_time.as_ref())
+                .map(|time| time.0),
             whole: whole.into(),
-            // The autoscaler's webhook writes this annotation on each pod that the autoscaler may change.
+            // The autoscaler's webhook writes this annotation on each pod that the autoscaler may
+            // change.
             has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
         };
 
@@ -132,9 +141,13 @@ impl Pod {
     /// Renames the source members in the report to their names in the spec.
     pub(in crate::controller) fn use_aliases(&mut self, etcd: &Etcd) {
         let ReportState::Current(report) = &mut self.report_state else { return };
-        let recorded =
-            etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|snapshot| &snapshot.members);
-        let sources = recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
+        let recorded = etcd
+            .status
+            .bootstrap_with_existing_cluster
+            .iter()
+            .flat_map(|snapshot| &snapshot.members);
+        let sources =
+            recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
 
         for listed in &mut report.members {
             let Some(checksums) = self.stamp.peer_checksums.get(&listed.id) else { continue };
@@ -145,13 +158,15 @@ impl Pod {
         }
     }
 
-    /// Returns how much longer the report counts. `None` if there is no current report, or the report has no time.
+    /// Returns how much longer the report counts. `None` if there is no current report, or the
+    /// report has no time.
     pub(in crate::controller) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
         self.report()?;
         Some(VALID - now.duration_since(self.stamp.time()?))
     }
 
-    /// Invalidates a report that wasn't renewed. The report of a pod on a lost node has nothing left that could be outdated.
+    /// Invalidates a report that wasn't renewed. The report of a pod on a lost node has nothing
+    /// left that could be outdated.
     pub(crate) fn expire_report(&mut self, now: Timestamp) {
         let is_expired = self.time_to_expiry(now).is_some_and(|left| left.is_negative());
         if is_expired
@@ -159,8 +174,8 @@ impl Pod {
             && let Some(written) = self.stamp.time()
         {
             let why = format!(
-                "its agent hasn't reported since {written}. Check that the pod reaches the API server, and its node's clock: \
-                 kubectl logs {} -c {CONTAINER}",
+                "its agent hasn't reported since {written}. Check that the pod reaches the API \
+                 server, and its node's clock: kubectl logs {} -c {CONTAINER}",
                 self.name
             );
             self.report_state = ReportState::Invalid(why);
@@ -168,7 +183,8 @@ impl Pod {
         }
     }
 
-    /// Forgets what a pod on a lost node has reported about the cluster. etcd may still run on that node.
+    /// Forgets what a pod on a lost node has reported about the cluster. etcd may still run on that
+    /// node.
     pub(in crate::controller) fn lose_node(&mut self, node: &str) {
         self.trouble = Some(format!("is on the node {node}, which doesn't answer"));
         if let ReportState::Current(report) = &mut self.report_state {
@@ -176,13 +192,16 @@ impl Pod {
             report.members.clear();
             report.alarms.clear();
             let message = format!("its node {node} doesn't answer");
-            report.waiting = Some(Waiting { why: WaitReason::Unreachable, message, since: String::new() });
+            report.waiting =
+                Some(Waiting { why: WaitReason::Unreachable, message, since: String::new() });
         }
     }
 
-    /// Sets the PVC that the pod's spec names, unless the PVC was created after the pod had mounted an earlier PVC.
+    /// Sets the PVC that the pod's spec names, unless the PVC was created after the pod had mounted
+    /// an earlier PVC.
     pub(in crate::controller) fn set_claim(&mut self, claim: Option<Claim>) {
-        self.claim = claim.filter(|claim| self.mounted_by.is_none() || claim.created <= self.mounted_by);
+        self.claim =
+            claim.filter(|claim| self.mounted_by.is_none() || claim.created <= self.mounted_by);
     }
 }
 
@@ -215,7 +234,8 @@ fn report_state(
     }
 }
 
-/// The API server dates the scheduling, and the node the initialization. The later time is right even if one clock lags.
+/// The API server dates the scheduling, and the node the initialization. The later time is right
+/// even if one clock lags.
 fn mounted_by(pod: &KubernetesPod) -> Option<Timestamp> {
     let time = |kind| Some(condition(pod, kind, "True")?.last_transition_time.as_ref()?.0);
     let initialized = time("Initialized")?;
@@ -227,14 +247,21 @@ fn container(pod: &KubernetesPod) -> Option<&ContainerStatus> {
     statuses.iter().find(|status| status.name == CONTAINER)
 }
 
-/// Returns the earliest time at which the agent of a running container can have started. Runtimes note the start after the
-/// process runs, which may be in a later second.
+/// Returns the earliest time at which the agent of a running container can have started. Runtimes
+/// note the start after the process runs, which may be in a later second.
 fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
     let noted = status.state.as_ref()?.running.as_ref()?.started_at.as_ref()?.0;
-    let before = status.last_state.as_ref().and_then(|state| state.terminated.as_ref()?.finished_at.as_ref());
+    let before = status
+        .last_state
+        .as_ref()
+        .and_then(|state| state.terminated.as_ref()?.finished_at.as_ref());
     let earliest = match before {
         Some(ended) => ended.0.checked_add(SignedDuration::from_secs(1)),
-        None => noted.checked_sub(SignedDuration::from_secs(if status.restart_count == 0 { 10 } else { 0 })),
+        None => noted.checked_sub(SignedDuration::from_secs(if status.restart_count == 0 {
+            10
+        } else {
+            0
+        })),
     };
     Some(earliest.map_or(noted, |earliest| earliest.min(noted)))
 }
@@ -242,7 +269,10 @@ fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
 /// Returns what the scheduler or the kubelet reports as trouble.
 fn trouble(pod: &KubernetesPod) -> Option<String> {
     if let Some(unscheduled) = condition(pod, "PodScheduled", "False") {
-        return Some(format!("can't be scheduled: {}", unscheduled.message.as_deref().unwrap_or_default()));
+        return Some(format!(
+            "can't be scheduled: {}",
+            unscheduled.message.as_deref().unwrap_or_default()
+        ));
     }
 
     let status = pod.status.as_ref()?;
@@ -267,9 +297,12 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
     })
 }
 
-/// Whether the kernel has killed a container, and the container is still down. With cgroup v2, the agent is killed together with etcd.
+/// Whether the kernel has killed a container, and the container is still down. With cgroup v2, the
+/// agent is killed together with etcd.
 fn is_out_of_memory(status: &ContainerStatus) -> bool {
     let Some(state) = &status.state else { return false };
-    let last_exit = state.terminated.as_ref().or_else(|| status.last_state.as_ref()?.terminated.as_ref());
-    state.running.is_none() && last_exit.is_some_and(|exit| exit.reason.as_deref() == Some("OOMKilled"))
+    let last_exit =
+        state.terminated.as_ref().or_else(|| status.last_state.as_ref()?.terminated.as_ref());
+    state.running.is_none()
+        && last_exit.is_some_and(|exit| exit.reason.as_deref() == Some("OOMKilled"))
 }

@@ -23,9 +23,11 @@ pub(in crate::controller) struct RelatedEtcd {
     pub(in crate::controller) absences: Vec<Absence>,
     /// The members that can't join while an alarm is raised.
     pub(in crate::controller) await_alarm: Vec<String>,
-    /// Whether the Etcd holds evictions back. `None` if the Etcd can't, or if no eviction could take a voter.
+    /// Whether the Etcd holds evictions back. `None` if the Etcd can't, or if no eviction could
+    /// take a voter.
     pub(in crate::controller) hold: Option<Hold>,
-    /// Whether the Etcd runs no member, and no member is about to join: the state of the old Etcd after a migration.
+    /// Whether the Etcd runs no member, and no member is about to join: the state of the old Etcd
+    /// after a migration.
     pub(in crate::controller) is_out: bool,
     /// `None` if the Etcd can't be read.
     pub(in crate::controller) ids: Option<MemberIds>,
@@ -44,7 +46,8 @@ pub(in crate::controller) struct RelatedEtcd {
 }
 
 impl RelatedEtcd {
-    /// Derives the facts from the Etcd's pods, `PodDisruptionBudget` and StatefulSet. The pods must have been read last.
+    /// Derives the facts from the Etcd's pods, `PodDisruptionBudget` and StatefulSet. The pods must
+    /// have been read last.
     pub(in crate::controller) fn new(
         etcd: &Etcd,
         config: Option<&Config>,
@@ -62,7 +65,9 @@ impl RelatedEtcd {
             serving: members_if(Pod::proves_quorum),
             namespace: etcd.namespace.clone(),
             is_terminating: etcd.is_terminating,
-            is_joiner: etcd.sources() > 0 && !etcd.status.members.is_empty() && !etcd.status.is_true("Left"),
+            is_joiner: etcd.sources() > 0
+                && !etcd.status.members.is_empty()
+                && !etcd.status.is_true("Left"),
             ids: Some(MemberIds::new(etcd, pods)),
             names: names().collect(),
             stopped: names().filter(|name| is_stopped(etcd, pods, name)).collect(),
@@ -106,7 +111,9 @@ pub(in crate::controller) fn connected(
     let last_known = if own.has_list() { &[][..] } else { &etcd.status.other_voters };
     candidates.retain(|other| match &other.ids {
         Some(ids) if is_leaving_with(etcd, other) && own.is_listed_by(ids) => true,
-        Some(ids) => own.is_connected_to(ids) || other.names.iter().any(|name| last_known.contains(name)),
+        Some(ids) => {
+            own.is_connected_to(ids) || other.names.iter().any(|name| last_known.contains(name))
+        }
         None => own.lists_others() || !last_known.is_empty(),
     });
 
@@ -115,7 +122,8 @@ pub(in crate::controller) fn connected(
     for other in &mut candidates {
         let is_gone = |member: &String| other.stopped.contains(member) && is_removed(member);
         other.absences.retain(|absence| !is_gone(&absence.member));
-        // An Etcd without members in the cluster has no vote to take away, and the other Etcd may not know of it.
+        // An Etcd without members in the cluster has no vote to take away, and the other Etcd may
+        // not know of it.
         if !own.has_members() || other.ids.as_ref().is_some_and(|ids| own.is_removed_from(ids)) {
             other.hold = None;
         }
@@ -133,7 +141,8 @@ fn is_leaving_with(source: &Etcd, other: &RelatedEtcd) -> bool {
 
 /// Returns the registered peer URLs of each member that has an id.
 fn members(config: &Config, pods: &[Pod]) -> BTreeMap<String, Vec<String>> {
-    let with_id =
-        pods.iter().filter(|pod| pod.report().is_some_and(|report| report.id.is_some() && !report.left));
+    let with_id = pods
+        .iter()
+        .filter(|pod| pod.report().is_some_and(|report| report.id.is_some() && !report.left));
     with_id.map(|pod| (config.member(pod.ordinal), config.peer_urls(pod.ordinal))).collect()
 }

@@ -1,4 +1,5 @@
-//! Volumes that are replaced: the operations, and the spare member that keeps the number of voters meanwhile.
+//! Volumes that are replaced: the operations, and the spare member that keeps the number of voters
+//! meanwhile.
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
@@ -18,7 +19,8 @@ pub(in crate::controller) fn find_replacement(etcd: &Etcd) -> Option<&Operation>
     etcd.status.operations.iter().find(|operation| is_under_way(operation))
 }
 
-/// Whether a spare member joins first. A rescue must also work where no further pod finds a node, so a rescue avoids the spare member if possible.
+/// Whether a spare member joins first. A rescue must also work where no further pod finds a node,
+/// so a rescue avoids the spare member if possible.
 pub(in crate::controller) fn needs_spare(etcd: &Etcd, operation: &Operation) -> bool {
     operation.kind == REPLACE_VOLUMES || (1..3).contains(&etcd.spec.replicas)
 }

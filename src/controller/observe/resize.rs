@@ -1,5 +1,5 @@
-//! Resizes running pods in place. If a pod differs from the present template only in CPU and memory, the containers are resized, and
-//! etcd doesn't restart.
+//! Resizes running pods in place. If a pod differs from the present template only in CPU and
+//! memory, the containers are resized, and etcd doesn't restart.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ use crate::controller::render::{POD_HASH, annotation};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::RESIZABLE;
 
-/// How long a node may take to resize a pod. The node may have no room, or the pod may use more memory than the new limit. The pod is
-/// replaced after this time, perhaps on another node.
+/// How long a node may take to resize a pod. The node may have no room, or the pod may use more
+/// memory than the new limit. The pod is replaced after this time, perhaps on another node.
 const RESIZE_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
-/// The revision of a pod that is being resized. If the spec returns to the pod's original revision, the pod must not count as
-/// updated.
+/// The revision of a pod that is being resized. If the spec returns to the pod's original revision,
+/// the pod must not count as updated.
 pub(in crate::controller) const RESIZING: &str = "resizing";
 
 /// What a pod needs to match the present template.
@@ -27,7 +27,8 @@ pub(in crate::controller) const RESIZING: &str = "resizing";
 pub(in crate::controller) enum Resize {
     /// The pod has to be replaced.
     Impossible,
-    /// These containers need other resources. Each entry has a name and resources, in the form of a patch.
+    /// These containers need other resources. Each entry has a name and resources, in the form of a
+    /// patch.
     Needed(Vec<Value>),
     /// The pod's node has yet to carry out the resize.
     UnderWay(String),
@@ -64,7 +65,8 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
         let wanted = sizes(container);
         let present = sizes(present);
 
-        // A request or a limit can't be removed. A value that a LimitRange has added would be added to a new pod too.
+        // A request or a limit can't be removed. A value that a LimitRange has added would be added
+        // to a new pod too.
         let has_defaults = annotation(live, "kubernetes.io/limit-ranger").is_some();
         if !has_defaults && present.keys().any(|size| !wanted.contains_key(size)) {
             return Resize::Impossible;
@@ -87,12 +89,20 @@ pub(in crate::controller) fn is_being_resized(observed: &Derived, pod: &Pod) -> 
     matches!(resize(observed, pod, &set.object), Resize::UnderWay(_))
 }
 
-/// Whether the pod matches the template in all but resources. The hash shows fields that the controller doesn't render any more. Fields
-/// that others have added to the template must be in the pod too.
+/// Whether the pod matches the template in all but resources. The hash shows fields that the
+/// controller doesn't render any more. Fields that others have added to the template must be in the
+/// pod too.
 fn differs_in_resources_alone(template: &Value, live: &Value) -> bool {
-    /// Webhooks often rewrite these fields in a pod. The hash covers all these fields except `resources`.
-    const REWRITTEN: [&str; 6] =
-        ["resources", "image", "imagePullPolicy", "livenessProbe", "readinessProbe", "startupProbe"];
+    /// Webhooks often rewrite these fields in a pod. The hash covers all these fields except
+    /// `resources`.
+    const REWRITTEN: [&str; 6] = [
+        "resources",
+        "image",
+        "imagePullPolicy",
+        "livenessProbe",
+        "readinessProbe",
+        "startupProbe",
+    ];
 
     let mut wanted = template.clone();
     // The pod's metadata has a creation time, and the template's has none.
@@ -113,8 +123,8 @@ fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
     pod.pointer("/spec/containers").and_then(Value::as_array).into_iter().flatten()
 }
 
-/// Returns CPU and memory of a container. A container with only a limit requests as much as the limit. The API server derives that
-/// request only when it creates a pod.
+/// Returns CPU and memory of a container. A container with only a limit requests as much as the
+/// limit. The API server derives that request only when it creates a pod.
 fn sizes(container: &Value) -> Sizes<'_> {
     let size = |kind: &str, name: &str| container.get("resources")?.get(kind)?.get(name)?.as_str();
     let mut sizes = Sizes::new();
@@ -146,7 +156,8 @@ fn is_late(condition: &Condition<'_>, now: Timestamp) -> bool {
     since.is_some_and(|since| now.duration_since(since) > RESIZE_TIMEOUT)
 }
 
-/// Returns how far the node is with a resize. `seen` is the pod's generation that the node has observed.
+/// Returns how far the node is with a resize. `seen` is the pod's generation that the node has
+/// observed.
 fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
     let find = |kind| Condition::find(live, kind).filter(Condition::is_true);
     let generation = live.pointer("/metadata/generation").and_then(Value::as_i64);
@@ -156,7 +167,9 @@ fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
             Resize::Impossible
         }
         Some(condition) => Resize::UnderWay(condition.message.unwrap_or_default().to_owned()),
-        None if generation.is_some_and(|generation| seen < generation) => Resize::UnderWay(String::new()),
+        None if generation.is_some_and(|generation| seen < generation) => {
+            Resize::UnderWay(String::new())
+        }
         None => Resize::Done,
     }
 }

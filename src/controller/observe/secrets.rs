@@ -40,16 +40,20 @@ pub(in crate::controller) enum SecretError {
     #[error("the Secret {secret} {flaw}")]
     Certificate { secret: String, flaw: Flaw },
     #[error(
-        "the Secret {secret} has a wildcard certificate that etcd rejects from a peer: add the name of each pod, such as {host}"
+        "the Secret {secret} has a wildcard certificate that etcd rejects from a peer: add the \
+         name of each pod, such as {host}"
     )]
     Wildcard { secret: String, host: String },
     #[error("the Secret {secret} {flaw}, the host in the bindings: add that name")]
     BindingHost { secret: String, flaw: Flaw },
     #[error(
-        "members wouldn't trust each other while they change over: add the CA of the Secret {secret} to the Secret {ca} first, or switch TLS off in between"
+        "members wouldn't trust each other while they change over: add the CA of the Secret \
+         {secret} to the Secret {ca} first, or switch TLS off in between"
     )]
     NoMutualTrust { secret: String, ca: String },
-    #[error("peers with automatic TLS and peers with a CA reject each other: switch TLS off in between")]
+    #[error(
+        "peers with automatic TLS and peers with a CA reject each other: switch TLS off in between"
+    )]
     MixedWithAutomaticTls,
     #[error("the Secret {secret} has another username than {ROOT}: correct it, or remove that key")]
     OtherUsername { secret: String },
@@ -70,7 +74,10 @@ impl SecretError {
 }
 
 /// Names the Secrets that a decision depends on. `present` is what the pods have.
-pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSet<String> {
+pub(in crate::controller) fn secret_names(
+    etcd: &Etcd,
+    present: Option<&Protection>,
+) -> BTreeSet<String> {
     let desired = etcd.desired();
     let wanted = Protection::wanted(etcd);
     let mut names = BTreeSet::new();
@@ -96,7 +103,8 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
 
     let changes_certificates =
         present.is_some_and(|present| present.clients.certificates != wanted.clients.certificates);
-    let uses_cert_manager = matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
+    let uses_cert_manager =
+        matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
     if changes_certificates || uses_cert_manager {
         names.insert(overlapping_cas(etcd).secret);
     }
@@ -116,11 +124,13 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
     names
 }
 
-/// Whether etcd can match none of a certificate's hosts with the address of the pod that has this name. etcd compares a wildcard
-/// only with the reverse lookup, which also has the cluster's domain.
+/// Whether etcd can match none of a certificate's hosts with the address of the pod that has this
+/// name. etcd compares a wildcard only with the reverse lookup, which also has the cluster's
+/// domain.
 fn matches_no_pod(hosts: &[String], pod: &str) -> bool {
     let service = pod.split_once('.').map_or(pod, |(_, service)| service);
-    let is_too_short = |host: &str| host.strip_prefix("*.").is_some_and(|domain| service.starts_with(domain));
+    let is_too_short =
+        |host: &str| host.strip_prefix("*.").is_some_and(|domain| service.starts_with(domain));
     let is_loopback = |host: &str| ["localhost", "127.0.0.1", "::1"].contains(&host);
     !hosts.is_empty() && hosts.iter().all(|host| is_too_short(host) || is_loopback(host))
 }
@@ -148,13 +158,18 @@ impl<'a> Secrets<'a> {
 
     fn value(self, name: &str, key: &str) -> Result<&'a [u8], SecretError> {
         let value = self.existing(name)?.get(key);
-        value.ok_or_else(|| SecretError::MissingKey { secret: name.to_owned(), key: key.to_owned() })
+        value
+            .ok_or_else(|| SecretError::MissingKey { secret: name.to_owned(), key: key.to_owned() })
     }
 
     /// Returns the certificate in a Secret, with the CAs of a port.
     fn pair(self, name: &str, trusted: &SecretNames) -> Result<Pair<'a>, SecretError> {
         let authorities = self.value(&trusted.ca, &trusted.ca_key)?;
-        Ok(Pair { certificate: self.value(name, CERTIFICATE)?, key: self.value(name, KEY)?, authorities })
+        Ok(Pair {
+            certificate: self.value(name, CERTIFICATE)?,
+            key: self.value(name, KEY)?,
+            authorities,
+        })
     }
 
     /// Checks that every member can use the Secrets of a port.
@@ -168,9 +183,11 @@ impl<'a> Secrets<'a> {
         let now = self.inputs.now;
         for ordinal in 0..config.replicas.max(1) {
             let hosts = match port {
-                Port::Peers => {
-                    config.peer_urls(ordinal).iter().map(|url| MemberUrl::read(url).host()).collect()
-                }
+                Port::Peers => config
+                    .peer_urls(ordinal)
+                    .iter()
+                    .map(|url| MemberUrl::read(url).host())
+                    .collect(),
                 Port::Clients => vec![config.host(ordinal)],
             };
             server
@@ -181,7 +198,10 @@ impl<'a> Secrets<'a> {
         let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
         let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
         if verifies_names && matches_no_pod(&server.hosts(), &config.host(0)) {
-            return Err(SecretError::Wildcard { secret: names.server.clone(), host: config.host(0) });
+            return Err(SecretError::Wildcard {
+                secret: names.server.clone(),
+                host: config.host(0),
+            });
         }
 
         let client = names.client.as_ref().unwrap_or(&names.server);
@@ -190,13 +210,15 @@ impl<'a> Secrets<'a> {
             .map_err(|flaw| SecretError::from_flaw(client, names, flaw))
     }
 
-    /// Says why applications with a binding would reject the certificate of the client port, although the members can use the certificate.
+    /// Says why applications with a binding would reject the certificate of the client port,
+    /// although the members can use the certificate.
     pub(in crate::controller) fn rejected_by_bindings(self, clients: &Side) -> Option<SecretError> {
         let Inputs { etcd, now, .. } = self.inputs;
         let names = clients.secrets()?;
         if etcd.status.binding.is_some()
             && let Ok(server) = self.pair(&names.server, names)
-            && let Err(flaw @ Flaw::OtherNames(_)) = server.check_server(&[binding_host(etcd)], *now)
+            && let Err(flaw @ Flaw::OtherNames(_)) =
+                server.check_server(&[binding_host(etcd)], *now)
         {
             return Some(SecretError::BindingHost { secret: names.server.clone(), flaw });
         }
@@ -204,7 +226,8 @@ impl<'a> Secrets<'a> {
         None
     }
 
-    /// Says why JSON requests fail. etcd's gateway calls its own member, with the server's certificate.
+    /// Says why JSON requests fail. etcd's gateway calls its own member, with the server's
+    /// certificate.
     pub(in crate::controller) fn rejected_from_gateway(self, clients: &Side) -> Option<String> {
         if !self.inputs.etcd.spec.etcd.enable_grpc_gateway {
             return None;
@@ -213,12 +236,14 @@ impl<'a> Secrets<'a> {
         let names = clients.secrets()?;
         let flaw = self.pair(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
         Some(format!(
-            "the Secret {} {flaw}, so the JSON gateway fails: issue it with clientAuth too, or set spec.etcd.enableGRPCGateway to false",
+            "the Secret {} {flaw}, so the JSON gateway fails: issue it with clientAuth too, or set \
+             spec.etcd.enableGRPCGateway to false",
             names.server
         ))
     }
 
-    /// Checks that members with the Secrets `one` and members with the Secrets `other` accept each other.
+    /// Checks that members with the Secrets `one` and members with the Secrets `other` accept each
+    /// other.
     pub(in crate::controller) fn check_mutual(
         self,
         one: &SecretNames,
@@ -236,20 +261,29 @@ impl<'a> Secrets<'a> {
         Ok(())
     }
 
-    /// Whether a member that has read the CAs with these fingerprints rejects the certificate of a port.
+    /// Whether a member that has read the CAs with these fingerprints rejects the certificate of a
+    /// port.
     pub(in crate::controller) fn is_distrusted(self, names: &SecretNames, read: &[String]) -> bool {
         let Ok(pair) = self.pair(&names.server, names) else { return false };
         let all = String::from_utf8_lossy(pair.authorities);
-        let (known, new): (Vec<_>, Vec<_>) = fingerprints(&all).partition(|(hash, _)| read.contains(hash));
+        let (known, new): (Vec<_>, Vec<_>) =
+            fingerprints(&all).partition(|(hash, _)| read.contains(hash));
         let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
         let pair = Pair { authorities: known.as_bytes(), ..pair };
         !new.is_empty() && pair.check_client(self.inputs.now) == Err(Flaw::Untrusted)
     }
 
-    /// Returns a text that changes with the CAs of a port, and with the issuer of the port's certificate.
-    pub(in crate::controller) fn revision_of_authorities(self, names: &SecretNames) -> Option<String> {
+    /// Returns a text that changes with the CAs of a port, and with the issuer of the port's
+    /// certificate.
+    pub(in crate::controller) fn revision_of_authorities(
+        self,
+        names: &SecretNames,
+    ) -> Option<String> {
         let pair = self.pair(&names.server, names).ok()?;
-        Some(format!("{:.16}", sha256(&[pair.authorities, &crate::pki::issuer(pair.certificate)].concat())))
+        Some(format!(
+            "{:.16}",
+            sha256(&[pair.authorities, &crate::pki::issuer(pair.certificate)].concat())
+        ))
     }
 
     /// Returns a text that changes with the key that signs tokens.
@@ -257,7 +291,8 @@ impl<'a> Secrets<'a> {
         self.keyed_hash(&[b"key"])
     }
 
-    /// Returns a text that changes with the users and their passwords. Without the key that signs tokens, the text reveals nothing about the passwords.
+    /// Returns a text that changes with the users and their passwords. Without the key that signs
+    /// tokens, the text reveals nothing about the passwords.
     pub(in crate::controller) fn revision_of_passwords(
         self,
         root: &PasswordRef,
@@ -276,13 +311,16 @@ impl<'a> Secrets<'a> {
         ])?;
         for user in &declared {
             let chained = json!([revision, user]).to_string();
-            revision = self.keyed_hash(&[chained.as_bytes(), self.password(&user.password)?.as_bytes()])?;
+            revision =
+                self.keyed_hash(&[chained.as_bytes(), self.password(&user.password)?.as_bytes()])?;
         }
         Ok(revision)
     }
 
     fn password(self, place: &PasswordRef) -> Result<Zeroizing<String>, SecretError> {
-        place.parse_password(self.existing(&place.secret)?.get(&place.key)).map_err(SecretError::Password)
+        place
+            .parse_password(self.existing(&place.secret)?.get(&place.key))
+            .map_err(SecretError::Password)
     }
 
     fn keyed_hash(self, parts: &[&[u8]]) -> Result<String, SecretError> {
@@ -306,6 +344,7 @@ pub(in crate::controller) fn authority_keys(port: Port) -> [String; 4] {
 
 /// Reads the CA of a port, if the Secret has a usable CA with a private key.
 pub(in crate::controller) fn authority(secret: &Secret, port: Port) -> Option<Authority> {
-    let [certificate, key, links, former] = authority_keys(port).map(|key| secret.text(&key).to_owned());
+    let [certificate, key, links, former] =
+        authority_keys(port).map(|key| secret.text(&key).to_owned());
     Some(Authority { certificate, key: key.into(), links, former }).filter(Authority::is_usable)
 }

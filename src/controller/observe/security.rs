@@ -24,9 +24,11 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) hazard: Option<String>,
     /// Whether peers keep their scheme, since members of others would have to follow.
     pub(in crate::controller) keeps_peer_scheme: bool,
-    /// Whether no pod may start yet: a Secret is yet to be created, or the source to enable authentication.
+    /// Whether no pod may start yet: a Secret is yet to be created, or the source to enable
+    /// authentication.
     pub(in crate::controller) is_pending: bool,
-    /// Identifies the cluster and the wanted passwords, or says why the passwords can't be used. `None` if no passwords are wanted, or no cluster is known.
+    /// Identifies the cluster and the wanted passwords, or says why the passwords can't be used.
+    /// `None` if no passwords are wanted, or no cluster is known.
     pub(in crate::controller) passwords: Option<Result<String, SecretError>>,
     /// The state of authentication on which all reporting voters agree.
     pub(in crate::controller) authentication: Option<Authentication>,
@@ -34,7 +36,8 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) logins: Option<Logins>,
     /// Whether the cluster has members of others, or is about to.
     pub(in crate::controller) is_shared: bool,
-    /// Whether the cluster already has members of other owners, so that this Etcd must not change the users.
+    /// Whether the cluster already has members of other owners, so that this Etcd must not change
+    /// the users.
     pub(in crate::controller) shares_users: bool,
     pub(in crate::controller) changeover: Option<Changeover>,
 }
@@ -62,11 +65,16 @@ pub(in crate::controller) enum ChangeoverStage {
 impl Changeover {
     pub(in crate::controller) fn describe(&self) -> String {
         match self.stage {
-            ChangeoverStage::Trust => "the members restart to trust the new CA of clients, too".to_owned(),
+            ChangeoverStage::Trust => {
+                "the members restart to trust the new CA of clients, too".to_owned()
+            }
             ChangeoverStage::Clients(until) => format!(
-                "clients have until {until} to load their new certificate and both CAs: to change that time, set the annotation {CLIENT_CA_OVERLAP}"
+                "clients have until {until} to load their new certificate and both CAs: to change \
+                 that time, set the annotation {CLIENT_CA_OVERLAP}"
             ),
-            ChangeoverStage::Members => "the members get certificates of the new CA of clients".to_owned(),
+            ChangeoverStage::Members => {
+                "the members get certificates of the new CA of clients".to_owned()
+            }
         }
     }
 }
@@ -88,7 +96,8 @@ impl Security {
         self.changeover.is_some() || self.next.clients.overlap.is_some()
     }
 
-    /// Whether clients are to use TLS now: all members serve TLS, and TLS is wanted or the only scheme.
+    /// Whether clients are to use TLS now: all members serve TLS, and TLS is wanted or the only
+    /// scheme.
     pub(in crate::controller) fn clients_use_tls(&self) -> bool {
         let Side { level, before, .. } = self.next.clients;
         let is_required = level.max(before) == Level::Tls;

@@ -1,4 +1,5 @@
-//! A disruption whose write keeps failing. Evictions are held back for each attempt, so attempts pause to let nodes be drained.
+//! A disruption whose write keeps failing. Evictions are held back for each attempt, so attempts
+//! pause to let nodes be drained.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -21,7 +22,11 @@ pub(in crate::controller) struct Setback {
 
 impl Setback {
     /// Returns the setback after another failure.
-    pub(in crate::controller) fn after(before: Option<Self>, problem: Problem, now: Timestamp) -> Self {
+    pub(in crate::controller) fn after(
+        before: Option<Self>,
+        problem: Problem,
+        now: Timestamp,
+    ) -> Self {
         match before.filter(|before| before.problem.code == problem.code && before.is_recent(now)) {
             None => Self { problem, since: now, has_paused: false },
             Some(before) if now.duration_since(before.since) < PATIENCE => before,
@@ -47,6 +52,8 @@ impl Setback {
             return None;
         }
         let error = &self.problem.message;
-        Some(format!("a write keeps failing, and evictions are allowed between its attempts: {error}"))
+        Some(format!(
+            "a write keeps failing, and evictions are allowed between its attempts: {error}"
+        ))
     }
 }

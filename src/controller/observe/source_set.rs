@@ -1,5 +1,6 @@
-//! The source members that have to leave, and their `StatefulSets`. Members of Bitnami's chart and of etcd-druid add
-//! themselves again if they restart after their removal, so the controller stops such members first.
+//! The source members that have to leave, and their `StatefulSets`. Members of Bitnami's chart and
+//! of etcd-druid add themselves again if they restart after their removal, so the controller stops
+//! such members first.
 
 use serde_json::Value;
 
@@ -9,7 +10,8 @@ use crate::etcd::effects::leaving_sources;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, OwnedSourceMember, SOURCES_LEFT};
 
-/// Annotation of a StatefulSet that names the Etcd, as `NAMESPACE/NAME`, whose controller may scale the StatefulSet down.
+/// Annotation of a StatefulSet that names the Etcd, as `NAMESPACE/NAME`, whose controller may scale
+/// the StatefulSet down.
 pub(in crate::controller) const REPLACED_BY: &str = "etcd-warden.dev/replaced-by";
 
 /// The StatefulSet of a source member.
@@ -28,8 +30,12 @@ pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
     }
 
     let members = &joined.members;
-    let kept =
-        etcd.spec.source().into_iter().flat_map(|source| &source.members).map(|member| member.name.as_str());
+    let kept = etcd
+        .spec
+        .source()
+        .into_iter()
+        .flat_map(|source| &source.members)
+        .map(|member| member.name.as_str());
     let names = leaving_sources(members.iter().map(|member| member.name.as_str()), kept);
     members.iter().filter(|member| names.contains(&member.name.as_str())).collect()
 }
@@ -46,7 +52,9 @@ pub(in crate::controller) struct SourcePod {
 pub(in crate::controller) fn find_pod(member: &OwnedSourceMember) -> Option<SourcePod> {
     member.peer_urls.iter().find_map(|url| {
         let host = MemberUrl::read(url).host();
-        let [pod, _, namespace, "svc", ..] = host.split('.').collect::<Vec<_>>()[..] else { return None };
+        let [pod, _, namespace, "svc", ..] = host.split('.').collect::<Vec<_>>()[..] else {
+            return None;
+        };
         let (set, ordinal) = pod.rsplit_once('-')?;
         let ordinal = crate::etcd::ordinal(ordinal)?;
         Some(SourcePod { namespace: namespace.to_owned(), set: set.to_owned(), ordinal })
@@ -67,16 +75,19 @@ impl SourceSet {
 
     /// Whether the StatefulSet's owner lets this Etcd scale the StatefulSet down.
     pub(in crate::controller) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
-        let named = at(&self.object, "metadata.annotations").get(REPLACED_BY).and_then(Value::as_str);
+        let named =
+            at(&self.object, "metadata.annotations").get(REPLACED_BY).and_then(Value::as_str);
         named.and_then(|named| named.split_once('/')) == Some((&etcd.namespace, &etcd.name))
             && self.label(MANAGED_BY) != MANAGER
     }
 
-    /// Whether the StatefulSet's members add themselves again. Copies of Bitnami's image have other names, and the same variable.
+    /// Whether the StatefulSet's members add themselves again. Copies of Bitnami's image have other
+    /// names, and the same variable.
     pub(in crate::controller) fn rejoins(&self) -> bool {
         let containers = items_of(at(&self.object, "spec.template.spec.containers"));
         let mut variables = containers.iter().flat_map(|container| items_of(at(container, "env")));
-        self.label(MANAGED_BY) == DRUID || variables.any(|variable| at(variable, "name") == "ETCD_ON_K8S")
+        self.label(MANAGED_BY) == DRUID
+            || variables.any(|variable| at(variable, "name") == "ETCD_ON_K8S")
     }
 
     /// Whether the StatefulSet is scaled below the member's ordinal.

@@ -1,7 +1,8 @@
-//! The part of the status that can't be observed again. Backup tools drop a status, and so can a person.
+//! The part of the status that can't be observed again. Backup tools drop a status, and so can a
+//! person.
 //!
-//! The record is an annotation of the members' ConfigMap. Unlike `<name>-cluster`, that ConfigMap exists before the cluster does, and while one
-//! cluster replaces another.
+//! The record is an annotation of the members' ConfigMap. Unlike `<name>-cluster`, that ConfigMap
+//! exists before the cluster does, and while one cluster replaces another.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -94,13 +95,17 @@ impl Inputs {
     }
 }
 
-/// Returns what can't be observed again, without the messages that change meanwhile. A new field must be listed here.
+/// Returns what can't be observed again, without the messages that change meanwhile. A new field
+/// must be listed here.
 fn lasting_status(status: &OwnedStatus) -> OwnedStatus {
     OwnedStatus {
         conditions: status.conditions.iter().filter_map(lasting_condition).collect(),
         members: status.members.iter().map(lasting_member).collect(),
         operations: status.operations.iter().map(lasting_operation).collect(),
-        upgrade: status.upgrade.clone().map(|upgrade| Upgrade { message: String::new(), ..upgrade }),
+        upgrade: status
+            .upgrade
+            .clone()
+            .map(|upgrade| Upgrade { message: String::new(), ..upgrade }),
         bootstrap_with_existing_cluster: status.bootstrap_with_existing_cluster.clone(),
         other_voters: status.other_voters.clone(),
         bootstrap_attempt: status.bootstrap_attempt,
@@ -130,7 +135,11 @@ fn lasting_status(status: &OwnedStatus) -> OwnedStatus {
 }
 
 fn lasting_member(member: &OwnedMemberStatus) -> OwnedMemberStatus {
-    OwnedMemberStatus { name: member.name.clone(), id: member.id.clone(), ..OwnedMemberStatus::default() }
+    OwnedMemberStatus {
+        name: member.name.clone(),
+        id: member.id.clone(),
+        ..OwnedMemberStatus::default()
+    }
 }
 
 fn lasting_operation(operation: &Operation) -> Operation {
@@ -158,7 +167,8 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
     })
 }
 
-/// Returns what a restored or copied Etcd takes from the earlier Etcd: the facts about the data, and nothing that was under way.
+/// Returns what a restored or copied Etcd takes from the earlier Etcd: the facts about the data,
+/// and nothing that was under way.
 fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
     let has_moved = earlier.is_true(SOURCES_LEFT);
     let mut status = OwnedStatus {
@@ -174,15 +184,19 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
 
     let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };
     if !has_moved {
-        // A recorded member that the spec lacks would be removed, and admission hasn't announced such a removal for this Etcd.
+        // A recorded member that the spec lacks would be removed, and admission hasn't announced
+        // such a removal for this Etcd.
         let named = etcd.spec.source().map(|source| source.members.as_slice()).unwrap_or_default();
-        join.members.retain(|member| !is_copy && named.iter().any(|other| other.name == member.name));
+        join.members
+            .retain(|member| !is_copy && named.iter().any(|other| other.name == member.name));
     }
 
     if !join.members.is_empty() {
         status.bootstrap_with_existing_cluster = Some(join);
         status.conditions = earlier.conditions;
-        status.conditions.retain(|condition| [BOOTSTRAPPED, SOURCES_LEFT].contains(&condition.kind.as_str()));
+        status
+            .conditions
+            .retain(|condition| [BOOTSTRAPPED, SOURCES_LEFT].contains(&condition.kind.as_str()));
     }
     status
 }

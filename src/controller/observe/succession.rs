@@ -1,4 +1,5 @@
-//! A new cluster that succeeds the Etcd's present cluster. The operation's stage says how many pods there must be.
+//! A new cluster that succeeds the Etcd's present cluster. The operation's stage says how many pods
+//! there must be.
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
@@ -12,9 +13,11 @@ pub(in crate::controller) struct Succession<'a> {
 }
 
 impl<'a> Succession<'a> {
-    /// Returns an Etcd's latest succession. A later succession may begin while members still join after an earlier one.
+    /// Returns an Etcd's latest succession. A later succession may begin while members still join
+    /// after an earlier one.
     pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Option<Self> {
-        let mut running = etcd.status.operations.iter().filter(|operation| operation.is(State::InProgress));
+        let mut running =
+            etcd.status.operations.iter().filter(|operation| operation.is(State::InProgress));
         let operation = running.rfind(|operation| operation.replicas.is_some())?;
         (!etcd.is_terminating).then_some(Self { operation })
     }
@@ -42,11 +45,16 @@ impl<'a> Succession<'a> {
         self.operation.cluster_id.as_ref()?.parse().ok()
     }
 
-    /// Returns the number of pods, unless the spec decides the number. A hibernated Etcd wakes up for the operation.
+    /// Returns the number of pods, unless the spec decides the number. A hibernated Etcd wakes up
+    /// for the operation.
     pub(in crate::controller) fn pods(self, etcd: &Etcd) -> Option<u32> {
         if self.is_stopped() {
             return Some(0);
         }
-        if etcd.spec.replicas == 0 || self.is_between_clusters() { self.operation.replicas } else { None }
+        if etcd.spec.replicas == 0 || self.is_between_clusters() {
+            self.operation.replicas
+        } else {
+            None
+        }
     }
 }

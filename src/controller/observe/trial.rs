@@ -1,6 +1,8 @@
-//! Checks whether a pod could be created from a template: by a dry run, by the objects that the pod refers to, and by the namespace's quotas.
+//! Checks whether a pod could be created from a template: by a dry run, by the objects that the pod
+//! refers to, and by the namespace's quotas.
 //!
-//! An untried template counts as possible here. `reconcile` tries the template before carrying out such a decision.
+//! An untried template counts as possible here. `reconcile` tries the template before carrying out
+//! such a decision.
 //!
 //! A template that fails isn't applied, so a member that is evicted meanwhile still returns.
 
@@ -15,13 +17,24 @@ use crate::controller::render::{claim_name, claim_template};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::{at, items_of};
 
-/// Returns the pod that the StatefulSet would create from a template, under a name that no member has.
+/// Returns the pod that the StatefulSet would create from a template, under a name that no member
+/// has.
 pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: &Value) -> Value {
     let name = &etcd.name;
     let first = etcd.pod_name(0);
-    let data = json!({"name": claim_template(etcd), "persistentVolumeClaim": {"claimName": claim_name(etcd, &first)}});
-    let volumes: Vec<&Value> = items_of(at(template, "spec.volumes")).iter().chain([&data]).collect();
-    let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": set.uid, "controller": true});
+    let data = json!({
+        "name": claim_template(etcd),
+        "persistentVolumeClaim": {"claimName": claim_name(etcd, &first)}
+    });
+    let volumes: Vec<&Value> =
+        items_of(at(template, "spec.volumes")).iter().chain([&data]).collect();
+    let owner = json!({
+        "apiVersion": "apps/v1",
+        "kind": "StatefulSet",
+        "name": name,
+        "uid": set.uid,
+        "controller": true
+    });
 
     let mut pod = template.clone();
     let own = json!({
@@ -70,7 +83,8 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
 /// Why a pod couldn't be created or started.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::controller) enum PodRefusal {
-    #[error("the StatefulSet {name} is being deleted, and is created again once it is gone. If that lasts, remove its finalizers: {}", .finalizers.join(", "))]
+    #[error("the StatefulSet {name} is being deleted, and is created again once it is gone. If \
+             that lasts, remove its finalizers: {}", .finalizers.join(", "))]
     TerminatingSet { name: String, finalizers: Vec<String> },
     /// The dry run has failed, or the pod refers to a Secret, a ConfigMap or a key that is missing.
     #[error(transparent)]
@@ -93,7 +107,8 @@ impl Inputs {
         self.pods.iter().map(|pod| &*pod.whole).collect()
     }
 
-    /// Checks that the present template can give a member its next pod, once the pod with this name is gone.
+    /// Checks that the present template can give a member its next pod, once the pod with this name
+    /// is gone.
     pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), PodRefusal> {
         self.check_set_stays()?;
         let Some(template) = self.template() else { return Ok(()) };
@@ -102,10 +117,12 @@ impl Inputs {
         self.check_pods(template, &gone, 1, &Demand::default())
     }
 
-    /// Checks that the StatefulSet isn't being deleted. A terminating StatefulSet creates no pods, and can't be replaced yet.
+    /// Checks that the StatefulSet isn't being deleted. A terminating StatefulSet creates no pods,
+    /// and can't be replaced yet.
     pub(in crate::controller) fn check_set_stays(&self) -> Result<(), PodRefusal> {
         let Some(set) = self.stateful_set().filter(|set| set.is_terminating) else { return Ok(()) };
-        let finalizers = items_of(at(&set.object, "metadata.finalizers")).iter().filter_map(Value::as_str);
+        let finalizers =
+            items_of(at(&set.object, "metadata.finalizers")).iter().filter_map(Value::as_str);
         Err(PodRefusal::TerminatingSet {
             name: set.name.clone(),
             finalizers: finalizers.map(str::to_owned).collect(),
@@ -117,8 +134,8 @@ impl Inputs {
         self.check_successor(pod).map_err(|refusal| NoSuccessor { pod: pod.to_owned(), refusal })
     }
 
-    /// Checks that all members can get pods of another template. A quota that is exceeded already is no reason to refuse a template that
-    /// demands no more than the present template.
+    /// Checks that all members can get pods of another template. A quota that is exceeded already
+    /// is no reason to refuse a template that demands no more than the present template.
     pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), PodRefusal> {
         let present = self.template().map(|present| self.estimate(present)).unwrap_or_default();
         let count = self.pods.len().max(self.etcd.status.members.len());
@@ -155,7 +172,11 @@ impl Inputs {
             let needed = demand.get(&resource).saturating_mul(count as u64);
             if needed > free && (is_new || demand.get(&resource) > granted.get(&resource)) {
                 let lack = needed - free;
-                let lack = if lack.is_multiple_of(1000) { quantity(lack / 1000) } else { format!("{lack}m") };
+                let lack = if lack.is_multiple_of(1000) {
+                    quantity(lack / 1000)
+                } else {
+                    format!("{lack}m")
+                };
                 return Err(PodRefusal::OverQuota { quota: quota.to_owned(), resource, lack });
             }
         }
@@ -163,21 +184,29 @@ impl Inputs {
         Ok(())
     }
 
-    /// Lists what the quotas leave for pods of a template. A template without a `PriorityClass` gets the default class, which the present pods show.
-    pub(in crate::controller) fn expected_rooms(&self, template: &Value, gone: &[&Value]) -> Vec<Room<'_>> {
-        let class =
-            |pod: &Value| Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null());
+    /// Lists what the quotas leave for pods of a template. A template without a `PriorityClass`
+    /// gets the default class, which the present pods show.
+    pub(in crate::controller) fn expected_rooms(
+        &self,
+        template: &Value,
+        gone: &[&Value],
+    ) -> Vec<Room<'_>> {
+        let class = |pod: &Value| {
+            Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null())
+        };
         let is_default = self.template().and_then(class).is_none();
         let mut expected = class(template);
         if expected.is_none() && is_default {
             expected = self.pods.iter().find_map(|pod| class(&pod.whole));
         }
 
-        let spec = json!({"priorityClassName": expected, "affinity": at(template, "spec.affinity")});
+        let spec =
+            json!({"priorityClassName": expected, "affinity": at(template, "spec.affinity")});
         rooms(&self.quotas, &json!({"spec": spec}), gone)
     }
 
-    /// Adds to a template's demand what admission has added to the present pods: defaults and sidecars.
+    /// Adds to a template's demand what admission has added to the present pods: defaults and
+    /// sidecars.
     fn estimate(&self, template: &Value) -> Demand {
         let least = self
             .whole_pods()

@@ -16,7 +16,8 @@ impl Derived {
         Quantity::read(&self.target.storage_capacity.as_text())
     }
 
-    /// Returns the PVC of a pod if the PVC is to be replaced. Without a class in the spec, every class fits.
+    /// Returns the PVC of a pod if the PVC is to be replaced. Without a class in the spec, every
+    /// class fits.
     pub(in crate::controller) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
         if !self.etcd.spec.replace_volumes {
             return None;
@@ -24,11 +25,13 @@ impl Derived {
 
         let claim = self.claims.get(pod)?;
         let is_larger = self.wanted_size().is_some_and(|wanted| claim.requested() > Some(wanted));
-        let is_elsewhere = self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
+        let is_elsewhere =
+            self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
         (is_larger || is_elsewhere).then_some(claim)
     }
 
-    /// Whether a StatefulSet would create claims of another class, or of a size for which `differs` holds.
+    /// Whether a StatefulSet would create claims of another class, or of a size for which `differs`
+    /// holds.
     pub(in crate::controller) fn creates_other_claims(
         &self,
         set: &Value,
@@ -48,6 +51,8 @@ impl Derived {
         }
         let mut staying = self.pods.iter().filter(|pod| !self.is_to_leave(pod));
         staying.any(|pod| self.claim_to_replace(&pod.name).is_some())
-            || self.stateful_set().is_some_and(|set| self.creates_other_claims(&set.object, Quantity::gt))
+            || self
+                .stateful_set()
+                .is_some_and(|set| self.creates_other_claims(&set.object, Quantity::gt))
     }
 }

@@ -1,4 +1,5 @@
-//! A plan before the gate. Only a draft takes proposals, and only the gate turns a draft into a plan, so no proposal can come too late.
+//! A plan before the gate. Only a draft takes proposals, and only the gate turns a draft into a
+//! plan, so no proposal can come too late.
 
 use std::ops::{Deref, DerefMut};
 
@@ -53,7 +54,8 @@ impl Draft {
         Progress::Working(message)
     }
 
-    /// Asks the gate for an operation's disruption. With a grant, `entered` becomes the operation's record.
+    /// Asks the gate for an operation's disruption. With a grant, `entered` becomes the operation's
+    /// record.
     pub(in crate::controller) fn propose_stage(&mut self, entered: Operation, proposal: Proposal) {
         self.proposals.push((Proposer::Operation(entered.into()), proposal));
     }
@@ -74,12 +76,15 @@ impl Draft {
 
         // The gate's version of the budget has every other change, too.
         if let Some(budget) = decision.budget {
-            plan.writes
-                .retain(|write| !matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. }));
+            plan.writes.retain(|write| {
+                !matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. })
+            });
             plan.writes.push(budget);
         }
 
-        for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(decision.answers) {
+        for ((proposer, proposal), answer) in
+            proposers.into_iter().zip(proposals).zip(decision.answers)
+        {
             let answer = answer.map_err(|why| why.after(&proposal.preface));
             // Another attempt doesn't end a stall.
             let lasting_failure =
@@ -118,7 +123,8 @@ fn note_answer(plan: &mut Plan, mechanism: Mechanism, answer: Result<(), Progres
 
 /// Lets an operation enter its next stage, or records what the operation waits for.
 fn note_stage(plan: &mut Plan, entered: Operation, answer: Result<(), Progress>) {
-    let Some(record) = plan.status.operations.iter_mut().find(|record| record.id == entered.id) else {
+    let Some(record) = plan.status.operations.iter_mut().find(|record| record.id == entered.id)
+    else {
         return;
     };
     match answer {

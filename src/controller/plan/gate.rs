@@ -1,17 +1,22 @@
-//! The gate, which every disruption of a cluster passes. Mechanisms propose, and the gate grants one proposal at a time, in all
-//! Etcds of the cluster. Only the gate turns a proposal into a write.
+//! The gate, which every disruption of a cluster passes. Mechanisms propose, and the gate grants
+//! one proposal at a time, in all Etcds of the cluster. Only the gate turns a proposal into a
+//! write.
 //!
-//! Evictions bypass the gate. So before the gate takes a voter away, the `PodDisruptionBudgets` of all these Etcds must hold evictions back.
+//! Evictions bypass the gate. So before the gate takes a voter away, the `PodDisruptionBudgets` of
+//! all these Etcds must hold evictions back.
 //!
-//! The gate closes the budgets first. The budgets are then read again, before the pods, so an eviction that was admitted earlier
-//! shows in a budget or in a pod.
+//! The gate closes the budgets first. The budgets are then read again, before the pods, so an
+//! eviction that was admitted earlier shows in a budget or in a pod.
 //!
 //! A proposal must pass five checks:
 //!
-//! - No other member is absent, in any Etcd of the cluster. A member counts as absent from a request until the request's result.
-//! - If a member is stopped for good, the other voters are a quorum of the present list. The same holds for all members of
-//!   an Etcd in a shared cluster, when the Etcd hibernates or is deleted. A voter counts only while a report shows the voter.
-//! - The objects that this write needs are applied. A rejected write of another object delays nothing.
+//! - No other member is absent, in any Etcd of the cluster. A member counts as absent from a
+//!   request until the request's result.
+//! - If a member is stopped for good, the other voters are a quorum of the present list. The same
+//!   holds for all members of an Etcd in a shared cluster, when the Etcd hibernates or is deleted.
+//!   A voter counts only while a report shows the voter.
+//! - The objects that this write needs are applied. A rejected write of another object delays
+//!   nothing.
 //! - The successor of a pod has passed its trial.
 //! - The data outlasts the write, on volumes that Kubernetes will keep.
 
@@ -34,7 +39,8 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::ALLOW_QUORUM_LOSS;
 use crate::member::quorum;
 
-/// How long evictions are held back for a member that is expected to return. Afterwards, the budget counts the member as failed.
+/// How long evictions are held back for a member that is expected to return. Afterwards, the budget
+/// counts the member as failed.
 const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
 /// The needs that aren't met yet, each with the error if the write that provides the need fails.
@@ -65,7 +71,9 @@ pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i
 
 /// Checks that the voters of other owners are a quorum without this Etcd's voters.
 pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
-    let Some(Voters { available: remaining, all }) = count_other_voters(observed) else { return Ok(()) };
+    let Some(Voters { available: remaining, all }) = count_other_voters(observed) else {
+        return Ok(());
+    };
     if remaining >= quorum(all) || !Safeguard::CountOtherVoters.is_on() {
         return Ok(());
     }
@@ -78,8 +86,8 @@ pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(),
     };
 
     Err(Progress::Stalled(format!(
-        "the other {remaining} of {all} voters would be no quorum: {remedy}, or let the cluster stop: kubectl annotate \
-         etcd {} -n {} {ALLOW_QUORUM_LOSS}=true",
+        "the other {remaining} of {all} voters would be no quorum: {remedy}, or let the cluster \
+         stop: kubectl annotate etcd {} -n {} {ALLOW_QUORUM_LOSS}=true",
         etcd.name, etcd.namespace
     )))
 }
@@ -116,19 +124,23 @@ impl<'g> Gate<'g> {
         Self { observed, unmet, absences, has_request, await_alarm: own.chain(others).collect() }
     }
 
-    /// Grants the most urgent proposal that the cluster can bear, and the first of equally urgent proposals. A proposal whose write keeps failing comes last.
+    /// Grants the most urgent proposal that the cluster can bear, and the first of equally urgent
+    /// proposals. A proposal whose write keeps failing comes last.
     pub(super) fn decide(
         &self,
         proposals: &[Proposal],
         rendered: &Result<Vec<Rendered>, Problem>,
     ) -> GateDecision {
         let mut answers: Vec<_> = proposals.iter().map(|proposal| self.check(proposal)).collect();
-        let bearable = proposals.iter().enumerate().filter(|(index, _)| answers.get(*index) == Some(&Ok(())));
+        let bearable =
+            proposals.iter().enumerate().filter(|(index, _)| answers.get(*index) == Some(&Ok(())));
         let may_delete_pod = bearable.clone().any(|(_, proposal)| proposal.replaces.is_some());
-        let first = bearable.min_by_key(|(_, proposal)| (self.has_failed(proposal), proposal.priority));
+        let first =
+            bearable.min_by_key(|(_, proposal)| (self.has_failed(proposal), proposal.priority));
 
         let present = present_hold(self.observed);
-        let hold = present.map(|present| self.next_hold(present, first.map(|(_, proposal)| proposal)));
+        let hold =
+            present.map(|present| self.next_hold(present, first.map(|(_, proposal)| proposal)));
         let changes_hold = hold != present;
         let budget = match (hold, rendered) {
             (Some(hold), Ok(rendered)) if changes_hold => self.budget_write(hold, rendered),
@@ -142,7 +154,9 @@ impl<'g> Gate<'g> {
                 .or_else(|| self.await_clients(proposal));
             let title = proposal.write.at_gate().unwrap_or_default().title;
 
-            for (index, answer) in answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok()) {
+            for (index, answer) in
+                answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok())
+            {
                 if index != first {
                     *answer = Err(Progress::Waits(format!("{title} comes first")));
                 } else if let Some(wait) = &wait {
@@ -155,7 +169,8 @@ impl<'g> Gate<'g> {
         GateDecision { answers, budget, holds_evictions, may_delete_pod }
     }
 
-    /// Whether the last attempt has failed: the proposal's own write, or the write of the budget that the proposal needs.
+    /// Whether the last attempt has failed: the proposal's own write, or the write of the budget
+    /// that the proposal needs.
     fn has_failed(&self, proposal: &Proposal) -> bool {
         let has_failed = |code| self.observed.failure(code).is_some();
         let lacks_budget =
@@ -165,7 +180,8 @@ impl<'g> Gate<'g> {
 
     /// Returns the write that gives the Etcd's budget this hold.
     fn budget_write(&self, hold: Hold, rendered: &[Rendered]) -> Option<Write> {
-        let mut budget = rendered.iter().find(|object| object.kind == Kind::PodDisruptionBudget)?.clone();
+        let mut budget =
+            rendered.iter().find(|object| object.kind == Kind::PodDisruptionBudget)?.clone();
         hold.apply(&mut budget, self.observed.target.pods);
         Write::apply(self.observed, &budget)
     }
@@ -183,12 +199,14 @@ impl<'g> Gate<'g> {
         unmet(self.unmet, &needs)
     }
 
-    /// Names a member that clients must find again before a planned change takes the next member away.
+    /// Names a member that clients must find again before a planned change takes the next member
+    /// away.
     fn await_clients(&self, proposal: &Proposal) -> Option<Progress> {
         let observed = self.observed;
         // A proposal that may proceed although a member is absent removes or replaces that member.
-        let is_repair =
-            proposal.priority <= Priority::Remedy || !self.absences.is_empty() || observed.has_alarm(CORRUPT);
+        let is_repair = proposal.priority <= Priority::Remedy
+            || !self.absences.is_empty()
+            || observed.has_alarm(CORRUPT);
         if proposal.cost != Cost::Voter || is_repair {
             return None;
         }
@@ -210,7 +228,8 @@ impl<'g> Gate<'g> {
         }
         if !changes_hold {
             let etcd = self.neighbour_without_hold()?;
-            let why = format!("the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet");
+            let why =
+                format!("the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet");
             return Some(Progress::Waits(why));
         }
 
@@ -219,11 +238,14 @@ impl<'g> Gate<'g> {
         match write_error.or(render_error) {
             None => Some(Progress::Waits("node drains are being paused".to_owned())),
             Some(_) if proposal.priority == Priority::Succession => None,
-            Some(error) => Some(Progress::Stalled(format!("evictions can't be held back: {error}"))),
+            Some(error) => {
+                Some(Progress::Stalled(format!("evictions can't be held back: {error}")))
+            }
         }
     }
 
-    /// Checks that the cluster can bear a proposal now, and that no write which the proposal needs keeps failing.
+    /// Checks that the cluster can bear a proposal now, and that no write which the proposal needs
+    /// keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
         if let Some(loss) = proposal.write.loss() {
             self.observed.check_copies(loss).map_err(|risk| Progress::stalled(&risk))?;
@@ -261,8 +283,11 @@ impl<'g> Gate<'g> {
     /// Checks that a proposal needn't wait for a succession, or for an absent member.
     fn check_absences(&self, proposal: &Proposal) -> Result<(), Progress> {
         // The controller can't repair a voter of another owner.
-        let wait =
-            if unhealthy_others(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
+        let wait = if unhealthy_others(self.observed).is_empty() {
+            Progress::Waits
+        } else {
+            Progress::Stalled
+        };
 
         if let Some(succession) = self.observed.succession()
             && succession.is_exclusive()
@@ -278,8 +303,9 @@ impl<'g> Gate<'g> {
 
     fn must_wait_for(&self, proposal: &Proposal, absence: &Absence) -> bool {
         // A remedy never waits for a member that waits for the remedy.
-        let awaits_remedy =
-            |member: &String| proposal.priority == Priority::Remedy && self.await_alarm.contains(member);
+        let awaits_remedy = |member: &String| {
+            proposal.priority == Priority::Remedy && self.await_alarm.contains(member)
+        };
         let is_excused = |member: &String| {
             proposal.excused.contains(member)
                 || awaits_remedy(member)
@@ -287,22 +313,29 @@ impl<'g> Gate<'g> {
         };
 
         match (proposal.cost, &absence.cause) {
-            (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => false,
+            (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => {
+                false
+            }
             (_, Cause::Request) => !awaits_remedy(&absence.member),
             (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
-            (Cost::Voter, Cause::SeenBy(other)) => !is_excused(&absence.member) && !is_excused(other),
+            (Cost::Voter, Cause::SeenBy(other)) => {
+                !is_excused(&absence.member) && !is_excused(other)
+            }
         }
     }
 
-    /// Whether a proposal needn't wait for a source member that is down, and only stays for its data.
-    /// Repairs and the cancellation of a migration needn't wait, if the other voters are a quorum.
+    /// Whether a proposal needn't wait for a source member that is down, and only stays for its
+    /// data. Repairs and the cancellation of a migration needn't wait, if the other voters are a
+    /// quorum.
     fn can_do_without(&self, proposal: &Proposal, member: &str) -> bool {
         let observed = self.observed;
-        let removes = matches!(proposal.write, Write::RequestRemoval(..) | Write::RequestEviction(..));
+        let removes =
+            matches!(proposal.write, Write::RequestRemoval(..) | Write::RequestEviction(..));
         let leaving = proposal.excused.first().map(String::as_str);
 
         // etcd may refuse a successor while a voter is down, so a healthy member isn't replaced.
-        let is_broken = leaving.is_some_and(|name| !observed.pod_of(name).is_some_and(Pod::proves_quorum));
+        let is_broken =
+            leaving.is_some_and(|name| !observed.pod_of(name).is_some_and(Pod::proves_quorum));
         let is_repair = proposal.priority <= Priority::Remedy || (removes && is_broken);
         let is_cancellation = removes && observed.etcd.is_terminating;
 
@@ -312,10 +345,12 @@ impl<'g> Gate<'g> {
             return false;
         }
         let Some(Voters { available, all }) = count_voters(observed, leaving) else { return false };
-        available.saturating_sub(usize::from(leaving.is_none())) >= quorum(all - usize::from(removes))
+        available.saturating_sub(usize::from(leaving.is_none()))
+            >= quorum(all - usize::from(removes))
     }
 
-    /// Checks the quorum before a source member stops. A stopped member stays a voter until the other voters have agreed on the removal.
+    /// Checks the quorum before a source member stops. A stopped member stays a voter until the
+    /// other voters have agreed on the removal.
     fn check_voters(&self, proposal: &Proposal) -> Result<(), Progress> {
         let Write::StopSource(member, _) = &proposal.write else { return Ok(()) };
         let Voters { available: remaining, all } =
@@ -325,7 +360,8 @@ impl<'g> Gate<'g> {
         }
 
         Err(Progress::Stalled(format!(
-            "{remaining} of {all} voters would be no quorum: raise spec.replicas until {member} has left"
+            "{remaining} of {all} voters would be no quorum: raise spec.replicas until {member} \
+             has left"
         )))
     }
 
@@ -337,7 +373,8 @@ impl<'g> Gate<'g> {
             return Hold::Own;
         }
 
-        // The members that remain after an eviction may not reach each other. A restart of one such member proves nothing yet.
+        // The members that remain after an eviction may not reach each other. A restart of one such
+        // member proves nothing yet.
         if observed.broken_links().iter().any(|link| link.is_confirmed || present == Hold::Own) {
             return Hold::Own;
         }
@@ -351,7 +388,10 @@ impl<'g> Gate<'g> {
         }
 
         let takes_voter = next.is_some_and(|proposal| proposal.cost.takes_votes());
-        if takes_voter || self.is_disruption_under_way(present) || observed.has_unfound_pod(RETURNS_WITHIN) {
+        if takes_voter
+            || self.is_disruption_under_way(present)
+            || observed.has_unfound_pod(RETURNS_WITHIN)
+        {
             return Hold::Own;
         }
         if observed.related_etcds.iter().any(|related| related.hold == Some(Hold::Own)) {
@@ -362,10 +402,11 @@ impl<'g> Gate<'g> {
 
     /// Whether an earlier grant still needs evictions to be held back.
     fn is_disruption_under_way(&self, present: Hold) -> bool {
-        // An agent that finds its request later checks for itself that the other voters are a quorum.
+        // An agent that finds its request later checks for itself that the other voters are a
+        // quorum.
         let requested_since = self.observed.waits.requested_since;
-        let is_overdue =
-            requested_since.is_some_and(|since| self.observed.now.duration_since(since) >= RETURNS_WITHIN);
+        let is_overdue = requested_since
+            .is_some_and(|since| self.observed.now.duration_since(since) >= RETURNS_WITHIN);
         if is_overdue {
             return false;
         }
@@ -391,7 +432,8 @@ impl<'g> Gate<'g> {
         let observed = self.observed;
         let mut entries = observed.etcd.status.members.iter().filter(|member| member.name == name);
         entries.any(|member| {
-            member.status == "Ready" || !observed.is_older(&member.last_transition_time, RETURNS_WITHIN)
+            member.status == "Ready"
+                || !observed.is_older(&member.last_transition_time, RETURNS_WITHIN)
         })
     }
 

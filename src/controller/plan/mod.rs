@@ -1,4 +1,5 @@
-//! What the mechanisms have decided about an Etcd, and the gate that lets one mechanism disrupt the cluster.
+//! What the mechanisms have decided about an Etcd, and the gate that lets one mechanism disrupt the
+//! cluster.
 
 mod draft;
 mod gate;
@@ -27,7 +28,8 @@ pub(super) use write::{MergePatch, Need, Risk, Write};
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     writes: Vec<Write>,
-    /// The needs that aren't met yet, each with the error if the write that provides the need fails.
+    /// The needs that aren't met yet, each with the error if the write that provides the need
+    /// fails.
     unmet: BTreeMap<Need, Option<String>>,
     /// The mechanisms that aren't done.
     progress: BTreeMap<Mechanism, Progress>,
@@ -67,7 +69,8 @@ pub(in crate::controller) enum Limit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DeletionStage {
     MembersLeave,
-    /// The members stay in a cluster that other Etcds have joined, and the joiners need the members' votes.
+    /// The members stay in a cluster that other Etcds have joined, and the joiners need the
+    /// members' votes.
     VotesNeeded,
     /// Members that can't leave are given up after a while.
     GivingUp,
@@ -76,7 +79,8 @@ pub(super) enum DeletionStage {
 }
 
 impl Plan {
-    /// Returns a plan with only these writes, which must precede all others. The deadlines go on, since the writes may never succeed.
+    /// Returns a plan with only these writes, which must precede all others. The deadlines go on,
+    /// since the writes may never succeed.
     pub(super) fn replaced_by(self, first: Vec<Write>) -> Self {
         let mut plan = Self { waits: self.waits, ..Self::default() };
         plan.write(first);
@@ -84,8 +88,12 @@ impl Plan {
     }
 
     pub(super) fn new(inputs: &Inputs) -> Self {
-        let problems =
-            inputs.failures.iter().filter(|problem| !problem.code.is_shown_elsewhere()).cloned().collect();
+        let problems = inputs
+            .failures
+            .iter()
+            .filter(|problem| !problem.code.is_shown_elsewhere())
+            .cloned()
+            .collect();
         Self { status: inputs.etcd.status.clone(), problems, ..Self::default() }
     }
 
@@ -106,7 +114,12 @@ impl Plan {
     }
 
     /// Adds writes that provide a need, for which disruptions may have to wait.
-    pub(super) fn provide(&mut self, inputs: &Inputs, need: Need, writes: impl IntoIterator<Item = Write>) {
+    pub(super) fn provide(
+        &mut self,
+        inputs: &Inputs,
+        need: Need,
+        writes: impl IntoIterator<Item = Write>,
+    ) {
         for write in writes {
             self.lack(need, write.code().and_then(|code| inputs.failure(code)));
             self.write([write]);

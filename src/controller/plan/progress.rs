@@ -1,6 +1,8 @@
-//! The progress of each mechanism, from which the phase, the conditions about changes and the next reconciliation follow.
+//! The progress of each mechanism, from which the phase, the conditions about changes and the next
+//! reconciliation follow.
 
-/// What changes a cluster. Each mechanism has a file in `change`. The mechanisms decide in this order, before or after the gate.
+/// What changes a cluster. Each mechanism has a file in `change`. The mechanisms decide in this
+/// order, before or after the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
 pub(in crate::controller) enum Mechanism {
     /// A cluster passes from etcd-druid to the controller, or back. Nothing else happens meanwhile.

@@ -18,7 +18,8 @@ pub(in crate::controller) struct Proposal {
 
 impl Proposal {
     pub(in crate::controller) fn new(write: Write, cost: Cost, priority: Priority) -> Self {
-        let replaces = if let Write::ReplacePod { pod, .. } = &write { Some(pod.name.clone()) } else { None };
+        let replaces =
+            if let Write::ReplacePod { pod, .. } = &write { Some(pod.name.clone()) } else { None };
         Self { write, cost, priority, excused: Vec::new(), replaces, preface: String::new() }
     }
 }
@@ -26,7 +27,8 @@ impl Proposal {
 /// The priorities, from the highest. A proposal that has to wait keeps no other proposal waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Priority {
-    /// Prepares a cluster that succeeds the present cluster. Nothing else is granted until the new cluster has started.
+    /// Prepares a cluster that succeeds the present cluster. Nothing else is granted until the new
+    /// cluster has started.
     Succession,
     /// Stops all members, after which no member has to restart.
     Stop,
@@ -49,9 +51,11 @@ pub(in crate::controller) enum Cost {
     Nothing,
     /// Load on all members. The proposal waits until no request is open.
     Turn,
-    /// A voter, for a while or for good. The proposal also waits until all voters are healthy, and evictions are held back.
+    /// A voter, for a while or for good. The proposal also waits until all voters are healthy, and
+    /// evictions are held back.
     Voter,
-    /// All voters of this Etcd. The proposal waits until no request is open, the other voters are a quorum, and evictions are held back.
+    /// All voters of this Etcd. The proposal waits until no request is open, the other voters are a
+    /// quorum, and evictions are held back.
     AllVoters,
 }
 

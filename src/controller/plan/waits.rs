@@ -1,4 +1,5 @@
-//! Times whatever keeps an Etcd from being ready and done. The mechanisms have no part in the timing, so no mechanism can forget a deadline.
+//! Times whatever keeps an Etcd from being ready and done. The mechanisms have no part in the
+//! timing, so no mechanism can forget a deadline.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -47,9 +48,13 @@ struct OpenWait<'a> {
 }
 
 impl Plan {
-    /// Records since when the open waits have lasted, and explains the first overdue wait. With `changes_client_ca`,
-    /// clients are being given time to change their certificates.
-    pub(in crate::controller) fn time_waits(&mut self, observed: &Derived, changes_client_ca: bool) {
+    /// Records since when the open waits have lasted, and explains the first overdue wait. With
+    /// `changes_client_ca`, clients are being given time to change their certificates.
+    pub(in crate::controller) fn time_waits(
+        &mut self,
+        observed: &Derived,
+        changes_client_ca: bool,
+    ) {
         let open = self.open_waits(observed, changes_client_ca);
         let kinds: Vec<Wait> = open.iter().map(|wait| wait.kind).collect();
         let mut waits = observed.waits.next(&kinds, milestone(observed), observed.now);
@@ -63,20 +68,27 @@ impl Plan {
         waits.requested_since = has_request.then_some(since);
 
         let overdue = open.iter().find(|wait| waits.is_overdue(wait.kind, observed.now));
-        self.overdue =
-            overdue.map(|wait| format!("no progress for over {:#}: {}", wait.kind.deadline(), wait.why));
+        self.overdue = overdue
+            .map(|wait| format!("no progress for over {:#}: {}", wait.kind.deadline(), wait.why));
         self.waits = waits;
     }
 
-    fn open_waits<'a>(&'a self, observed: &'a Derived, changes_client_ca: bool) -> Vec<OpenWait<'a>> {
-        let rotates_cas = self.status.active_operations().any(|operation| operation.is_at(&[Stage::Overlap]));
+    fn open_waits<'a>(
+        &'a self,
+        observed: &'a Derived,
+        changes_client_ca: bool,
+    ) -> Vec<OpenWait<'a>> {
+        let rotates_cas =
+            self.status.active_operations().any(|operation| operation.is_at(&[Stage::Overlap]));
         // Everything else may have to wait for a member that works on its data.
         let least = if observed.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
         let mut open = Vec::new();
         for (mechanism, progress) in self.open() {
             let Some(why) = progress.message() else { continue };
             let kind = match mechanism {
-                Mechanism::Tls | Mechanism::Operation if changes_client_ca || rotates_cas => Wait::Schedule,
+                Mechanism::Tls | Mechanism::Operation if changes_client_ca || rotates_cas => {
+                    Wait::Schedule
+                }
                 _ => mechanism.wait(),
             };
             open.push(OpenWait { kind: kind.max(least), why });
@@ -94,7 +106,11 @@ fn works_on_data(pod: &Pod) -> bool {
     match pod.wait_reason() {
         Some(WaitReason::Restoring) => true,
         Some(WaitReason::CatchingUp) => report.members.iter().any(|member| member.learner),
-        _ => pod.open_task().is_some() || pod.snapshot_requested.is_some() || pod.stamp.comparing > Some(0),
+        _ => {
+            pod.open_task().is_some()
+                || pod.snapshot_requested.is_some()
+                || pod.stamp.comparing > Some(0)
+        }
     }
 }
 
@@ -105,13 +121,19 @@ fn why_unready(observed: &Derived) -> Option<&str> {
         return None;
     }
 
-    let kinds =
-        ["Ready", "AllMembersReady", "Writable", "DataVolumesReady", "TLSReady", "AuthenticationReady"];
+    let kinds = [
+        "Ready",
+        "AllMembersReady",
+        "Writable",
+        "DataVolumesReady",
+        "TLSReady",
+        "AuthenticationReady",
+    ];
     let mut conditions = kinds.into_iter().filter_map(|kind| status.condition(kind));
 
     // The mechanism behind a change has its own deadline.
-    let failing =
-        conditions.find(|condition| condition.status != "True" && condition.reason != "Changing")?;
+    let failing = conditions
+        .find(|condition| condition.status != "True" && condition.reason != "Changing")?;
     Some(&failing.message)
 }
 
@@ -120,7 +142,10 @@ fn was_overdue_before_restart(observed: &Derived) -> bool {
     let etcd = &observed.etcd;
     observed.waits == Waits::default()
         && etcd.status.observed_generation == Some(etcd.generation)
-        && etcd.status.condition("Stalled").is_some_and(|stalled| stalled.reason == "DeadlineExceeded")
+        && etcd
+            .status
+            .condition("Stalled")
+            .is_some_and(|stalled| stalled.reason == "DeadlineExceeded")
 }
 
 /// Returns a number that changes with each step of any change.
@@ -134,7 +159,8 @@ fn milestone(observed: &Derived) -> u64 {
     }
 
     for operation in etcd.status.active_operations() {
-        (&operation.task, &operation.stage, &operation.member, operation.results.len()).hash(&mut hasher);
+        (&operation.task, &operation.stage, &operation.member, operation.results.len())
+            .hash(&mut hasher);
     }
     hasher.finish()
 }

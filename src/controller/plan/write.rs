@@ -12,10 +12,12 @@ use crate::controller::render::Rendered;
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
 use crate::member::{
-    Action, ActionRequest, BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, SnapshotRequest,
+    Action, ActionRequest, BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest,
+    SnapshotRequest,
 };
 
-/// One write to the API server. A write to an existing object fails if the object has changed since it was observed.
+/// One write to the API server. A write to an existing object fails if the object has changed since
+/// it was observed.
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(strum::IntoStaticStr, strum::VariantNames))]
 pub(in crate::controller) enum Write {
@@ -66,7 +68,8 @@ pub(in crate::controller) enum Write {
         claim: VersionedRef,
         size: String,
     },
-    /// Deletes a PVC that holds no member's data, and the PVC's pod. Only force removes a pod from a lost node.
+    /// Deletes a PVC that holds no member's data, and the PVC's pod. Only force removes a pod from
+    /// a lost node.
     DeleteClaim {
         claim: VersionedRef,
         pod: Option<VersionedRef>,
@@ -97,7 +100,8 @@ pub(in crate::controller) enum Write {
     HandOver(MergePatch),
     /// Gives an object of an earlier Etcd of the same name to this Etcd.
     Adopt(Kind, MergePatch),
-    /// Writes a Secret. After a failure, no later Secret is written: a certificate must not be stored without its CA.
+    /// Writes a Secret. After a failure, no later Secret is written: a certificate must not be
+    /// stored without its CA.
     PutSecret(Secret),
     /// Applies a Certificate of cert-manager.
     ApplyCertificate(Value),
@@ -113,7 +117,8 @@ pub(in crate::controller) enum Risk {
     Reversible,
     /// The write must be decided by a fresh read of everything.
     Irreversible,
-    /// The write may take a voter away, or let an eviction do so. No other such write may run in any Etcd of the cluster.
+    /// The write may take a voter away, or let an eviction do so. No other such write may run in
+    /// any Etcd of the cluster.
     Disruptive,
 }
 
@@ -140,7 +145,8 @@ impl Need {
 /// How a write is carried out and reported.
 struct WriteClass {
     risk: Risk,
-    /// The write's code in `status.lastErrors`. A write without a code has a condition for its failure.
+    /// The write's code in `status.lastErrors`. A write without a code has a condition for its
+    /// failure.
     code: Option<ProblemCode>,
 }
 
@@ -169,7 +175,8 @@ impl Write {
     pub(in crate::controller) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
         let live = inputs.object(wanted.kind, &wanted.name);
         if let Some(live) = live {
-            // Any other terminating object keeps its effect for as long as a finalizer holds the object.
+            // Any other terminating object keeps its effect for as long as a finalizer holds the
+            // object.
             let is_terminating_set = live.is_terminating && live.kind == Kind::StatefulSet;
             if is_terminating_set || inputs.adjustments.is_applied(&wanted.object, &live.object) {
                 return None;
@@ -195,7 +202,9 @@ impl Write {
                 (Disruptive, ProblemCode::Sync(*kind))
             }
             Self::Apply { kind, .. } => (Reversible, ProblemCode::Sync(*kind)),
-            Self::Delete { kind: kind @ Kind::StatefulSet, .. } => (Disruptive, ProblemCode::Delete(*kind)),
+            Self::Delete { kind: kind @ Kind::StatefulSet, .. } => {
+                (Disruptive, ProblemCode::Delete(*kind))
+            }
             Self::Delete { kind, .. } => (Irreversible, ProblemCode::Delete(*kind)),
             Self::Adopt(kind, _) => (Irreversible, ProblemCode::Sync(*kind)),
             Self::RecordStatus { .. } => (Reversible, ProblemCode::RecordCluster),
@@ -203,7 +212,9 @@ impl Write {
             Self::ReplacePod { .. } => (Disruptive, ProblemCode::ReplacePod),
             Self::ResizePod { .. } => (Disruptive, ProblemCode::ResizePod),
             Self::GrowVolume { ordinal, .. } => (Irreversible, ProblemCode::GrowVolume(*ordinal)),
-            Self::DeleteClaim { .. } | Self::OrphanPods { .. } => (Irreversible, ProblemCode::ReplacePod),
+            Self::DeleteClaim { .. } | Self::OrphanPods { .. } => {
+                (Irreversible, ProblemCode::ReplacePod)
+            }
             Self::MarkRevision(..)
             | Self::GrantBootstrap(..)
             | Self::RevokeBootstrap(_)
@@ -218,7 +229,10 @@ impl Write {
             Self::Hibernate { .. } | Self::StopSource(..) => {
                 (Disruptive, ProblemCode::Sync(Kind::StatefulSet))
             }
-            Self::PutSecret(_) | Self::ApplyCertificate(_) | Self::ApplyJob(..) | Self::DeleteJob(_) => {
+            Self::PutSecret(_)
+            | Self::ApplyCertificate(_)
+            | Self::ApplyJob(..)
+            | Self::DeleteJob(_) => {
                 return WriteClass { risk: Reversible, code: None };
             }
         };
@@ -243,9 +257,12 @@ impl Write {
             Self::ReplacePod { pod, .. } => Some(Loss::Pod(&pod.name)),
             Self::Hibernate { .. } => Some(Loss::AllPods),
             Self::RequestRemoval(_, RemovalRequest { member })
-            | Self::RequestEviction(_, EvictionRequest { member, .. }) => Some(Loss::Member(*member)),
+            | Self::RequestEviction(_, EvictionRequest { member, .. }) => {
+                Some(Loss::Member(*member))
+            }
             Self::StopSource(name, _) => Some(Loss::Source(name)),
-            // An apply or a deletion terminates a pod only after the member has left, or the mechanism has checked the copies.
+            // An apply or a deletion terminates a pod only after the member has left, or the
+            // mechanism has checked the copies.
             Self::Apply { .. }
             | Self::DeleteClaim { .. }
             | Self::AddFinalizer
@@ -287,14 +304,20 @@ impl Write {
             }
             Self::Hibernate { .. } => (&[], "the hibernation".to_owned()),
             Self::RequestRemoval(pod, _) => (TO_LEAVE, format!("the removal of {}", pod.name)),
-            Self::RequestEviction(_, request) => (TO_LEAVE, format!("the removal of {}", request.name)),
+            Self::RequestEviction(_, request) => {
+                (TO_LEAVE, format!("the removal of {}", request.name))
+            }
             Self::StopSource(member, _) => (TO_LEAVE, format!("the stop of {member}")),
             Self::RequestTask(pod, ActionRequest { task, .. }) => {
                 let needs: &[Need] = match task {
-                    Action::Prepare(_) | Action::Inspect { .. } => &[Template, Configuration, Requests],
+                    Action::Prepare(_) | Action::Inspect { .. } => {
+                        &[Template, Configuration, Requests]
+                    }
                     Action::EnableAuthentication { .. }
                     | Action::SyncUsers { .. }
-                    | Action::EnableDowngrade { .. } => &[Template, Configuration, Access, Requests],
+                    | Action::EnableDowngrade { .. } => {
+                        &[Template, Configuration, Access, Requests]
+                    }
                     _ => &[Requests],
                 };
                 (needs, format!("the task {} of {}", task.kind(), pod.name))
@@ -326,7 +349,8 @@ impl Write {
     }
 }
 
-/// A merge patch of an object that the controller doesn't render. The patch fails if the object has changed since it was observed.
+/// A merge patch of an object that the controller doesn't render. The patch fails if the object has
+/// changed since it was observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) struct MergePatch {
     pub(in crate::controller) resource: Resource,
@@ -337,7 +361,11 @@ pub(in crate::controller) struct MergePatch {
 
 impl MergePatch {
     /// Creates a patch for the observed version of an object.
-    pub(in crate::controller) fn for_object(resource: Resource, object: &Value, patch: Value) -> Self {
+    pub(in crate::controller) fn for_object(
+        resource: Resource,
+        object: &Value,
+        patch: Value,
+    ) -> Self {
         let field = |name| at(at(object, "metadata"), name).as_str().unwrap_or_default().to_owned();
         let object = VersionedRef {
             name: field("name"),
@@ -361,7 +389,11 @@ pub struct VersionedRef {
 
 impl From<&Pod> for VersionedRef {
     fn from(pod: &Pod) -> Self {
-        Self { name: pod.name.clone(), uid: pod.uid.clone(), resource_version: pod.resource_version.clone() }
+        Self {
+            name: pod.name.clone(),
+            uid: pod.uid.clone(),
+            resource_version: pod.resource_version.clone(),
+        }
     }
 }
 

@@ -1,12 +1,14 @@
-//! Renders the container that backs the cluster up. Each member has such a container, since the backup reads the member's WAL.
-//! One container uploads, and another takes over when the uploader fails.
+//! Renders the container that backs the cluster up. Each member has such a container, since the
+//! backup reads the member's WAL. One container uploads, and another takes over when the uploader
+//! fails.
 //!
-//! The backup has a container of its own, so that it can't take memory from etcd. A missing Secret doesn't keep the pod from
-//! starting, and a supervisor in the container outlives whatever fails: a pod with an exited container would be out of service.
+//! The backup has a container of its own, so that it can't take memory from etcd. A missing Secret
+//! doesn't keep the pod from starting, and a supervisor in the container outlives whatever fails: a
+//! pod with an exited container would be out of service.
 
 use k8s_openapi::api::core::v1::{
-    Container, DownwardAPIVolumeFile, DownwardAPIVolumeSource, HostPathVolumeSource, ObjectFieldSelector,
-    SecretVolumeSource, Volume, VolumeMount,
+    Container, DownwardAPIVolumeFile, DownwardAPIVolumeSource, HostPathVolumeSource,
+    ObjectFieldSelector, SecretVolumeSource, Volume, VolumeMount,
 };
 use serde_json::Value;
 
@@ -30,7 +32,8 @@ use crate::util::moment::{Moment, Target};
 pub(super) const CREDENTIALS_DIRECTORY: &str = "/var/etcd/backup-credentials";
 /// Where the node's directory of a `Local` store is mounted.
 const LOCAL_STORE_DIRECTORY: &str = "/var/etcd/backups";
-/// The directory of the node that has the buckets of the provider `Local`, the same as etcd-druid's.
+/// The directory of the node that has the buckets of the provider `Local`, the same as
+/// etcd-druid's.
 pub(super) const NODE_DIRECTORY: &str = "/etc/gardener/local-backupbuckets";
 const CREDENTIALS_VOLUME: &str = "backup-credentials";
 const LOCAL_STORE_VOLUME: &str = "backups";
@@ -63,7 +66,8 @@ pub(in crate::controller) enum Destination<'a> {
 }
 
 impl<'a> Destination<'a> {
-    /// Returns where an Etcd is backed up. As with etcd-druid, a store without a provider counts as absent.
+    /// Returns where an Etcd is backed up. As with etcd-druid, a store without a provider counts as
+    /// absent.
     pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Self {
         let Some(store) = &etcd.spec.backup.store else { return Self::None };
         let provider = store.provider.as_deref().unwrap_or_default();
@@ -120,7 +124,10 @@ pub struct BackupStore {
 
 /// An Etcd names no store that this program supports.
 #[derive(Debug, thiserror::Error)]
-#[error("spec.backup.store of {etcd} names no store of aws, azure, gcp or Local: write where the backup is")]
+#[error(
+    "spec.backup.store of {etcd} names no store of aws, azure, gcp or Local: write where the \
+     backup is"
+)]
 pub(in crate::controller) struct NoSupportedStore {
     etcd: String,
 }
@@ -158,7 +165,9 @@ pub(in crate::controller) enum RestoreError {
 }
 
 /// Returns the request to restore a new cluster, if the Etcd has the annotation for that.
-pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<RestoreRequest>, RestoreError> {
+pub(in crate::controller) fn restore_request(
+    etcd: &Etcd,
+) -> Result<Option<RestoreRequest>, RestoreError> {
     let Some(moment) = etcd.annotations.get(RESTORE) else { return Ok(None) };
     if let Err(cause) = moment.parse::<Moment>() {
         return Err(RestoreError::InvalidMoment { moment: moment.clone(), cause });
@@ -195,7 +204,8 @@ pub(super) fn restore_mounts(render: Render<'_>) -> Vec<VolumeMount> {
     }
 }
 
-/// Returns the variables or mounts of `spec.backup` while the container of etcd may restore a backup, and otherwise nothing.
+/// Returns the variables or mounts of `spec.backup` while the container of etcd may restore a
+/// backup, and otherwise nothing.
 pub(super) fn needed_for_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [Value] {
     if render.target.restores && matches!(destination(render), Destination::Store(..)) {
         further
@@ -219,17 +229,25 @@ pub(super) fn container(render: Render<'_>) -> Option<ContainerDraft> {
         read_only_mount(volume_name(render, REQUESTS_VOLUME), REQUESTS_DIRECTORY),
     ];
     own_mounts.extend(MountedSecret::for_clients(render).iter().map(|secret| secret.mount(render)));
-    let mut volume_mounts = join_entries(own_mounts, platform::user_mounts(render, &backup.volume_mounts));
-    volume_mounts.extend(store_mounts(render, store, scheme, &store.prefix).into_iter().map(ListEntry::Own));
+    let mut volume_mounts =
+        join_entries(own_mounts, platform::user_mounts(render, &backup.volume_mounts));
+    volume_mounts
+        .extend(store_mounts(render, store, scheme, &store.prefix).into_iter().map(ListEntry::Own));
 
-    Some(ContainerDraft { typed, env: environment(&backup.env), volume_mounts, readiness_probe: None })
+    Some(ContainerDraft {
+        typed,
+        env: environment(&backup.env),
+        volume_mounts,
+        readiness_probe: None,
+    })
 }
 
 fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String> {
     let desired = render.etcd.desired();
     let backup = &render.etcd.spec.backup;
     let endpoints = &render.config.endpoints;
-    let endpoint = format!("{}://127.0.0.1:{}", endpoints.client_scheme.name(), endpoints.client_port);
+    let endpoint =
+        format!("{}://127.0.0.1:{}", endpoints.client_scheme.name(), endpoints.client_port);
     let mut arguments = vec![
         "backup".to_owned(),
         "run".to_owned(),
@@ -272,7 +290,8 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     arguments
 }
 
-/// Returns the flags with which the backup container authenticates to etcd, and verifies etcd's certificate.
+/// Returns the flags with which the backup container authenticates to etcd, and verifies etcd's
+/// certificate.
 fn client_flags(render: Render<'_>) -> Vec<String> {
     let protection = &render.target.protection;
     let mut flags = Vec::new();
@@ -303,7 +322,12 @@ pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
 }
 
 /// Returns the mounts for a store with this prefix.
-fn store_mounts(render: Render<'_>, store: &OwnedStore, scheme: &str, prefix: &str) -> Vec<VolumeMount> {
+fn store_mounts(
+    render: Render<'_>,
+    store: &OwnedStore,
+    scheme: &str,
+    prefix: &str,
+) -> Vec<VolumeMount> {
     let mut mounts = Vec::new();
     if store.secret_ref.is_some() {
         mounts.push(credentials_mount(render));
@@ -336,7 +360,8 @@ pub(super) fn volumes(render: Render<'_>) -> Vec<Volume> {
     volumes
 }
 
-/// Returns the volume into which the kubelet writes the pod's snapshot request, as soon as that annotation changes.
+/// Returns the volume into which the kubelet writes the pod's snapshot request, as soon as that
+/// annotation changes.
 fn requests_volume(render: Render<'_>) -> Volume {
     let field_path = format!("metadata.annotations['{SNAPSHOT_REQUEST}']");
     let file = DownwardAPIVolumeFile {
@@ -345,7 +370,11 @@ fn requests_volume(render: Render<'_>) -> Volume {
         ..DownwardAPIVolumeFile::default()
     };
     let source = DownwardAPIVolumeSource { items: Some(vec![file]), default_mode: None };
-    Volume { name: volume_name(render, REQUESTS_VOLUME), downward_api: Some(source), ..Volume::default() }
+    Volume {
+        name: volume_name(render, REQUESTS_VOLUME),
+        downward_api: Some(source),
+        ..Volume::default()
+    }
 }
 
 /// Returns the volume with the store's credentials, if the pods use a store that names a Secret.
@@ -357,11 +386,19 @@ pub(super) fn credentials_volume(render: Render<'_>) -> Option<Volume> {
         optional: Some(true),
         items: None,
     };
-    Some(Volume { name: volume_name(render, CREDENTIALS_VOLUME), secret: Some(source), ..Volume::default() })
+    Some(Volume {
+        name: volume_name(render, CREDENTIALS_VOLUME),
+        secret: Some(source),
+        ..Volume::default()
+    })
 }
 
 fn local_store_volume(render: Render<'_>, store: &OwnedStore) -> Volume {
     let path = format!("{NODE_DIRECTORY}/{}", store.container.as_deref().unwrap_or_default());
     let source = HostPathVolumeSource { path, type_: Some("DirectoryOrCreate".to_owned()) };
-    Volume { name: volume_name(render, LOCAL_STORE_VOLUME), host_path: Some(source), ..Volume::default() }
+    Volume {
+        name: volume_name(render, LOCAL_STORE_VOLUME),
+        host_path: Some(source),
+        ..Volume::default()
+    }
 }

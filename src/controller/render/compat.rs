@@ -25,8 +25,8 @@ pub struct RenderInputs {
     pub storage: Option<String>,
     /// The current image, if the members can't change to the spec's image yet.
     pub image: Option<String>,
-    /// Client endpoints of the source cluster in the existing pods, once the join is complete. Changes of the spec
-    /// have no effect on these endpoints any more.
+    /// Client endpoints of the source cluster in the existing pods, once the join is complete.
+    /// Changes of the spec have no effect on these endpoints any more.
     pub source_endpoints: Option<Vec<String>>,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub related_members: BTreeMap<String, Vec<String>>,
@@ -70,5 +70,9 @@ pub fn render(
     {
         peers.clone_from(kept);
     }
-    render_for(&Installation { settings: settings.clone(), ..Installation::default() }, etcd, &target)
+    render_for(
+        &Installation { settings: settings.clone(), ..Installation::default() },
+        etcd,
+        &target,
+    )
 }

@@ -19,7 +19,8 @@ use crate::member::{
     CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts,
 };
 
-/// Key of an entry that only people read: the intended cluster, with this Etcd's members before the source's members.
+/// Key of an entry that only people read: the intended cluster, with this Etcd's members before the
+/// source's members.
 const INITIAL_CLUSTER: &str = "initial-cluster";
 
 pub(super) fn build(render: Render<'_>) -> Part {
@@ -37,7 +38,8 @@ pub(super) fn build(render: Render<'_>) -> Part {
         (DRAIN_KEY, render.installation.platform.drain_seconds.map(|seconds| seconds.to_string())),
         (Protection::KEY, protection.text()),
     ];
-    let data = entries.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();
+    let data =
+        entries.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();
     let config_map = ConfigMap { data: Some(data), ..ConfigMap::default() };
 
     // An image that is held back must stay if the StatefulSet is deleted.
@@ -45,18 +47,25 @@ pub(super) fn build(render: Render<'_>) -> Part {
         render.target.image.iter().map(|image| (ETCD_IMAGE.to_owned(), image.clone())).collect();
     Part {
         annotations,
-        ..Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", json!(config_map))
+        ..Part::new(
+            Kind::ConfigMap,
+            Config::name(&render.etcd.name),
+            "etcd-configmap",
+            json!(config_map),
+        )
     }
 }
 
 fn initial_cluster(config: &Config) -> String {
     let sources = config.source.iter().flat_map(|source| &source.members);
-    let sources = sources.flat_map(|(name, urls)| urls.iter().map(move |url| format!("{name}={url}")));
+    let sources =
+        sources.flat_map(|(name, urls)| urls.iter().map(move |url| format!("{name}={url}")));
     let own = Some(config.initial_cluster()).filter(|own| !own.is_empty());
     own.into_iter().chain(sources).collect::<Vec<_>>().join(",")
 }
 
-/// Returns the configuration of the pods in the template. A port with certificates has the scheme `https`.
+/// Returns the configuration of the pods in the template. A port with certificates has the scheme
+/// `https`.
 pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError> {
     let spec = &etcd.spec;
     Ok(Config {
@@ -70,7 +79,9 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
         endpoints: endpoints(etcd.desired(), target),
         etcd: etcd_settings(etcd.desired(), target)?,
         source: match spec.source() {
-            Some(listed) if !target.is_joined => Some(source_cluster(listed, &target.related_members)),
+            Some(listed) if !target.is_joined => {
+                Some(source_cluster(listed, &target.related_members))
+            }
             _ => None,
         },
         ending: etcd.is_terminating,
@@ -79,7 +90,8 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
     })
 }
 
-/// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and ports of their peer URLs.
+/// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and
+/// ports of their peer URLs.
 fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
     let etcd = &desired.spec.etcd;
     let protection = &target.protection;
@@ -139,10 +151,14 @@ fn parse_bytes(field: &'static str, value: &IntOrText<'_>) -> Result<u64, Render
     bytes.ok_or_else(|| RenderError::Size { field, value: text.into_owned() })
 }
 
-/// Returns the source cluster with the members that the spec lists, and with the members of other Etcds that are
-/// joining the same cluster. The author of the spec can't have known the latter.
-fn source_cluster(source: &OwnedBootstrap, related_members: &BTreeMap<String, Vec<String>>) -> Source {
-    let listed = source.members.iter().map(|member| (member.name.clone(), member.peer_urls.clone()));
+/// Returns the source cluster with the members that the spec lists, and with the members of other
+/// Etcds that are joining the same cluster. The author of the spec can't have known the latter.
+fn source_cluster(
+    source: &OwnedBootstrap,
+    related_members: &BTreeMap<String, Vec<String>>,
+) -> Source {
+    let listed =
+        source.members.iter().map(|member| (member.name.clone(), member.peer_urls.clone()));
     Source {
         members: related_members.clone().into_iter().chain(listed).collect(),
         client_endpoints: source.client_endpoints.clone(),

@@ -1,7 +1,8 @@
 //! What the containers of a member's pod share.
 
 use k8s_openapi::api::core::v1::{
-    Capabilities, Container, EnvVar, EnvVarSource, ObjectFieldSelector, SecurityContext, VolumeMount,
+    Capabilities, Container, EnvVar, EnvVarSource, ObjectFieldSelector, SecurityContext,
+    VolumeMount,
 };
 use serde_json::Value;
 
@@ -23,7 +24,8 @@ pub(super) fn base_container(render: Render<'_>, name: &str, image: &str) -> Con
     }
 }
 
-/// Returns the security context of a container. Root keeps its capabilities, without which it couldn't read files of other users.
+/// Returns the security context of a container. Root keeps its capabilities, without which it
+/// couldn't read files of other users.
 fn container_security(is_root: bool) -> SecurityContext {
     let drop_all = Capabilities { drop: Some(vec!["ALL".to_owned()]), add: None };
     SecurityContext {

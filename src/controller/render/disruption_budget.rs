@@ -1,5 +1,5 @@
-//! Renders the `PodDisruptionBudget`. The budget never allows so many evictions that the cluster, including its source members,
-//! loses quorum.
+//! Renders the `PodDisruptionBudget`. The budget never allows so many evictions that the cluster,
+//! including its source members, loses quorum.
 
 use serde_json::{Value, json};
 
@@ -27,16 +27,25 @@ impl Hold {
 
     /// Reads the hold from a budget's annotation.
     pub(in crate::controller) fn from_budget(budget: &Value) -> Self {
-        let reason =
-            budget.pointer("/metadata/annotations").and_then(|all| all.get(HELD_ANNOTATION)?.as_str());
-        Self::REASONS.iter().find(|(_, text)| Some(*text) == reason).map_or(Self::None, |(hold, _)| *hold)
+        let reason = budget
+            .pointer("/metadata/annotations")
+            .and_then(|all| all.get(HELD_ANNOTATION)?.as_str());
+        Self::REASONS
+            .iter()
+            .find(|(_, text)| Some(*text) == reason)
+            .map_or(Self::None, |(hold, _)| *hold)
     }
 
     /// Writes the hold into a rendered budget for `replicas` pods.
     pub(in crate::controller) fn apply(self, budget: &mut Rendered, replicas: u32) {
-        let Some((_, reason)) = Self::REASONS.iter().find(|(hold, _)| *hold == self) else { return };
+        let Some((_, reason)) = Self::REASONS.iter().find(|(hold, _)| *hold == self) else {
+            return;
+        };
 
-        let change = json!({"metadata": {"annotations": {HELD_ANNOTATION: reason}}, "spec": {"minAvailable": replicas}});
+        let change = json!({
+            "metadata": {"annotations": {HELD_ANNOTATION: reason}},
+            "spec": {"minAvailable": replicas}
+        });
         if at(&budget.object, "spec.minAvailable") == 0 {
             json_patch::merge(
                 &mut budget.object,
@@ -50,9 +59,11 @@ impl Hold {
 
 pub(super) fn build(render: Render<'_>) -> Part {
     let least = min_available(render.target.pods, render.target.others);
-    // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under `IfHealthyBudget`, a budget of 0
-    // would allow the eviction of a ready pod, and forbid the eviction of an unready pod.
-    let unhealthy = if render.target.has_voter && least > 0 { "IfHealthyBudget" } else { "AlwaysAllow" };
+    // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under
+    // `IfHealthyBudget`, a budget of 0 would allow the eviction of a ready pod, and forbid the
+    // eviction of an unready pod.
+    let unhealthy =
+        if render.target.has_voter && least > 0 { "IfHealthyBudget" } else { "AlwaysAllow" };
     let content = json!({"spec": {
         "minAvailable": least,
         "unhealthyPodEvictionPolicy": unhealthy,
@@ -61,10 +72,11 @@ pub(super) fn build(render: Render<'_>) -> Part {
     Part::new(Kind::PodDisruptionBudget, &render.etcd.name, "etcd-pdb", content).owned()
 }
 
-/// Returns how many of this Etcd's members must stay available. The cluster's other members have a budget of their
-/// own, which is computed as if they were alone, so the evictions that their budget allows are subtracted. A voter that doesn't
-/// answer counts as evicted. One member may always be evicted if the cluster survives the loss of one more: otherwise
-/// that member's node could never be drained.
+/// Returns how many of this Etcd's members must stay available. The cluster's other members have a
+/// budget of their own, which is computed as if they were alone, so the evictions that their budget
+/// allows are subtracted. A voter that doesn't answer counts as evicted. One member may always be
+/// evicted if the cluster survives the loss of one more: otherwise that member's node could never
+/// be drained.
 fn min_available(own: u32, others: Others) -> usize {
     let own = usize::try_from(own).unwrap_or(usize::MAX);
     let all = own.saturating_add(others.all);
@@ -116,7 +128,10 @@ mod tests {
             let least = min_available(own, Others { all, dead });
             assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
             let gone = own as usize - least + dead;
-            assert!(gone <= fault_tolerance(own as usize + all), "{own} own, {dead} of {all} others dead");
+            assert!(
+                gone <= fault_tolerance(own as usize + all),
+                "{own} own, {dead} of {all} others dead"
+            );
         }
     }
 }

@@ -5,7 +5,8 @@ use serde_json::Value;
 use crate::etcd::desired::{CONTAINER, COPY_AGENT};
 use crate::etcd::raw::{at, items_of};
 
-/// Annotations of the StatefulSet with the images as they were rendered. A webhook may rewrite the images in the template.
+/// Annotations of the StatefulSet with the images as they were rendered. A webhook may rewrite the
+/// images in the template.
 pub(in crate::controller) const AGENT_IMAGE: &str = "etcd-warden.dev/agent-image";
 pub(in crate::controller) const ETCD_IMAGE: &str = "etcd-warden.dev/etcd-image";
 
@@ -28,7 +29,8 @@ pub(in crate::controller) fn storage_class(stateful_set: &Value) -> Option<&str>
 
 /// Returns the image from which the pods of a StatefulSet copy their agent.
 pub(in crate::controller) fn agent_image(stateful_set: &Value) -> Option<&str> {
-    annotation(stateful_set, AGENT_IMAGE).or_else(|| agent_of_pod(at(stateful_set, "spec.template")))
+    annotation(stateful_set, AGENT_IMAGE)
+        .or_else(|| agent_of_pod(at(stateful_set, "spec.template")))
 }
 
 pub(in crate::controller) fn agent_of_pod(pod: &Value) -> Option<&str> {
@@ -61,12 +63,14 @@ pub(super) fn command(pod: &Value) -> impl Iterator<Item = &str> {
 
 /// Returns the client endpoints of the source cluster that a StatefulSet passes to its pods.
 pub(in crate::controller) fn source_endpoints(stateful_set: &Value) -> Option<Vec<String>> {
-    let endpoints =
-        command(at(stateful_set, "spec.template")).skip_while(|word| *word != SERVICE_ENDPOINTS).nth(1)?;
+    let endpoints = command(at(stateful_set, "spec.template"))
+        .skip_while(|word| *word != SERVICE_ENDPOINTS)
+        .nth(1)?;
     Some(endpoints.split(',').skip(1).map(str::to_owned).collect())
 }
 
-/// Returns the revision of a StatefulSet's present template, once Kubernetes' StatefulSet controller has seen that template.
+/// Returns the revision of a StatefulSet's present template, once Kubernetes' StatefulSet
+/// controller has seen that template.
 pub(in crate::controller) fn current_revision(set: &Value) -> Option<&str> {
     let generation = set.pointer("/metadata/generation")?;
     let observed = set.pointer("/status/observedGeneration")?;

@@ -1,4 +1,5 @@
-//! Decides whether an Etcd may mount a directory of the nodes as its store. That directory may have other tenants' backups.
+//! Decides whether an Etcd may mount a directory of the nodes as its store. That directory may have
+//! other tenants' backups.
 
 use serde_json::Value;
 
@@ -26,18 +27,21 @@ fn mounted_directories(spec: &Value) -> Vec<Directory> {
     let mut found = Vec::new();
     for volume in items_of(&pod["volumes"]) {
         let path = at(volume, "hostPath.path").as_str();
-        let Some(container) = path.and_then(|path| path.strip_prefix(NODE_DIRECTORY)) else { continue };
+        let Some(container) = path.and_then(|path| path.strip_prefix(NODE_DIRECTORY)) else {
+            continue;
+        };
         let own = mounts.iter().filter(|mount| mount["name"] == volume["name"]);
-        found.extend(
-            own.map(|mount| store_directory(container, mount["subPath"].as_str().unwrap_or_default())),
-        );
+        found.extend(own.map(|mount| {
+            store_directory(container, mount["subPath"].as_str().unwrap_or_default())
+        }));
     }
 
     found
 }
 
 impl LocalStores {
-    /// Returns why an Etcd must not mount its store. `sets` has namespace, name and spec of each StatefulSet.
+    /// Returns why an Etcd must not mount its store. `sets` has namespace, name and spec of each
+    /// StatefulSet.
     pub(in crate::controller) fn why_refused<'s>(
         self,
         etcd: &Etcd,
@@ -45,7 +49,11 @@ impl LocalStores {
     ) -> Option<String> {
         let Destination::Store(store, "file") = Destination::from_etcd(etcd) else { return None };
         if self == Self::None {
-            return Some("the administrator has forbidden the provider Local (--local-stores=none): use an object store".to_owned());
+            return Some(
+                "the administrator has forbidden the provider Local (--local-stores=none): use an \
+                 object store"
+                    .to_owned(),
+            );
         }
 
         let mut own = Vec::new();
@@ -68,9 +76,9 @@ impl LocalStores {
 
         // A directory that the Etcd mounts already stays usable.
         wanted.retain(|directory| !own.contains(directory));
-        wanted
-            .iter()
-            .find_map(|directory| self.check_directory(directory, container, &etcd.namespace, &foreign))
+        wanted.iter().find_map(|directory| {
+            self.check_directory(directory, container, &etcd.namespace, &foreign)
+        })
     }
 
     fn check_directory(
@@ -83,8 +91,10 @@ impl LocalStores {
         let why = if wanted.is_empty() || wanted.iter().any(|name| name == "..") {
             "isn't a directory of its own: write a container, and a prefix without .."
         } else if !self.allows(container, namespace) {
-            "isn't this namespace's (--local-stores=namespace): name the container after the namespace, or NAMESPACE.ANYTHING"
-        } else if foreign.iter().any(|other| other.starts_with(wanted) || wanted.starts_with(other)) {
+            "isn't this namespace's (--local-stores=namespace): name the container after the \
+             namespace, or NAMESPACE.ANYTHING"
+        } else if foreign.iter().any(|other| other.starts_with(wanted) || wanted.starts_with(other))
+        {
             "overlaps the backups of another namespace: write another container or prefix"
         } else {
             return None;
@@ -156,9 +166,11 @@ mod tests {
     #[test]
     fn mounted_store_stays_unless_all_are_forbidden() {
         let running = [etcd("shop", "backups", ""), etcd("bank", "backups", "bank")];
-        for (mode, expected) in
-            [(LocalStores::Exclusive, false), (LocalStores::Namespace, false), (LocalStores::None, true)]
-        {
+        for (mode, expected) in [
+            (LocalStores::Exclusive, false),
+            (LocalStores::Namespace, false),
+            (LocalStores::None, true),
+        ] {
             assert_eq!(is_refused(mode, &running[0], &running), expected, "{mode:?}");
         }
 

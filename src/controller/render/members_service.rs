@@ -1,5 +1,5 @@
-//! Renders the headless Service with one address for each ready member, and with the DNS SRV records by which etcd's clients find
-//! the members.
+//! Renders the headless Service with one address for each ready member, and with the DNS SRV
+//! records by which etcd's clients find the members.
 
 use k8s_openapi::api::core::v1::{Service, ServiceSpec};
 use serde_json::json;
@@ -8,9 +8,11 @@ use crate::controller::render::protection::{Level, Side};
 use crate::controller::render::{Kind, Part, Render, pod_selector, service_port};
 
 pub(super) fn build(render: Render<'_>) -> Part {
-    // Kubernetes names the records after the ports: `_etcd-client._tcp`, and with TLS `_etcd-client-ssl._tcp`.
+    // Kubernetes names the records after the ports: `_etcd-client._tcp`, and with TLS
+    // `_etcd-client-ssl._tcp`.
     let Side { level, before, .. } = render.target.protection.clients;
-    let port_name = if level.min(before) > Level::Plain { "etcd-client-ssl" } else { "etcd-client" };
+    let port_name =
+        if level.min(before) > Level::Plain { "etcd-client-ssl" } else { "etcd-client" };
     let spec = ServiceSpec {
         cluster_ip: Some("None".to_owned()),
         ip_family_policy: Some("PreferDualStack".to_owned()),

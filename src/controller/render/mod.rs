@@ -1,8 +1,9 @@
 //! Renders the objects of an Etcd with pure functions: one file for each object.
 //!
-//! Names, labels and ports are the same as etcd-druid's. The objects that members need to leave a cluster
-//! (`StatefulSet`, `ServiceAccount`, Role, `RoleBinding`, ConfigMap, peer Service) have no owner reference:
-//! foreground deletion would delete these objects before the members have left a combined cluster.
+//! Names, labels and ports are the same as etcd-druid's. The objects that members need to leave a
+//! cluster (`StatefulSet`, `ServiceAccount`, Role, `RoleBinding`, ConfigMap, peer Service) have no
+//! owner reference: foreground deletion would delete these objects before the members have left a
+//! combined cluster.
 
 mod backup;
 mod client_service;
@@ -76,8 +77,8 @@ pub(crate) use volumes::PROGRAM_DIRECTORY;
 pub const MANAGER: &str = Operator::Warden.name();
 /// Value of the label [`MANAGED_BY`] on etcd-druid's objects.
 pub(crate) const DRUID: &str = Operator::Druid.name();
-/// Annotation with the UID of the Etcd that an object belongs to. An Etcd that is deleted and created again has
-/// another UID.
+/// Annotation with the UID of the Etcd that an object belongs to. An Etcd that is deleted and
+/// created again has another UID.
 pub const BELONGS_TO: &str = "etcd-warden.dev/etcd-uid";
 
 /// Settings of the administrator, from the program's flags.
@@ -90,8 +91,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns the image of etcd that an Etcd should run. Returns `None` if neither the Etcd nor the settings name
-    /// one.
+    /// Returns the image of etcd that an Etcd should run. Returns `None` if neither the Etcd nor
+    /// the settings name one.
     pub fn image<'a>(&'a self, etcd: &'a Etcd) -> Option<&'a str> {
         etcd.spec.etcd.image.as_deref().or(self.etcd_image.as_deref())
     }
@@ -124,7 +125,10 @@ pub struct Rendered {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RenderError {
     /// Neither the Etcd nor the settings name an image of etcd.
-    #[error("no image of etcd is known: name one in spec.etcd.image, or start the server with --etcd-image")]
+    #[error(
+        "no image of etcd is known: name one in spec.etcd.image, or start the server with \
+         --etcd-image"
+    )]
     NoImage,
     /// A field has a value that is no quantity, or is out of range.
     #[error("{field} {value:?} is no size of 1 byte or more: write one such as 8Gi")]
@@ -150,14 +154,16 @@ struct Part {
     kind: Kind,
     name: String,
     component: &'static str,
-    /// Whether the object has an owner reference, by which Kubernetes deletes the object together with the Etcd.
+    /// Whether the object has an owner reference, by which Kubernetes deletes the object together
+    /// with the Etcd.
     owned: bool,
     labels: BTreeMap<String, String>,
     annotations: BTreeMap<String, String>,
     content: Value,
 }
 
-/// Renders each object of an Etcd but the StatefulSet. The controller applies the objects in this order, and the StatefulSet last.
+/// Renders each object of an Etcd but the StatefulSet. The controller applies the objects in this
+/// order, and the StatefulSet last.
 const PART_BUILDERS: [fn(Render<'_>) -> Part; 8] = [
     service_account::build,
     role::build,
@@ -176,7 +182,8 @@ pub(super) fn render_for(
     target: &Target,
 ) -> Result<Vec<Rendered>, RenderError> {
     let render = Render { etcd, installation, target, config: &config(etcd, target)? };
-    let parts = PART_BUILDERS.iter().map(|build| build(render)).chain([stateful_set::build(render)?]);
+    let parts =
+        PART_BUILDERS.iter().map(|build| build(render)).chain([stateful_set::build(render)?]);
     let mut all: Vec<Rendered> = parts.map(|part| part.into_rendered(etcd)).collect();
 
     // One of the user's own accounts may have the Etcd's name.
@@ -276,8 +283,8 @@ impl Part {
 
     fn into_rendered(self, etcd: &Etcd) -> Rendered {
         let mut labels = own_labels(&self.name, &etcd.name, self.component);
-        // As in etcd-druid, the user's labels of the client Service override the other labels, except for the
-        // labels by which the controller finds its objects.
+        // As in etcd-druid, the user's labels of the client Service override the other labels,
+        // except for the labels by which the controller finds its objects.
         labels.extend(self.labels);
         labels.extend(ownership_labels(&etcd.name));
 

@@ -13,8 +13,8 @@ pub fn claim_name(etcd: &Etcd, pod: &str) -> String {
     format!("{}-{pod}", template(etcd))
 }
 
-/// Returns the name of one of the controller's own volumes. The result never equals the name of the claim template, which the user can
-/// choose freely.
+/// Returns the name of one of the controller's own volumes. The result never equals the name of the
+/// claim template, which the user can choose freely.
 pub(super) fn volume_name(render: Render<'_>, name: &str) -> String {
     if template(render.etcd) == name { format!("{name}-volume") } else { name.to_owned() }
 }

@@ -24,7 +24,8 @@ pub(super) fn annotations(render: Render<'_>) -> BTreeMap<&'static str, String> 
     let etcd = render.etcd;
     let claims = &render.target.needed_claims;
     let pods = claims.ordinals.iter().map(|ordinal| etcd.pod_name(*ordinal));
-    let mut needed: Vec<String> = pods.map(|pod| format!("pvc/{}", claim_name(etcd, &pod))).collect();
+    let mut needed: Vec<String> =
+        pods.map(|pod| format!("pvc/{}", claim_name(etcd, &pod))).collect();
     needed.extend(needed_secrets(render).iter().map(|name| format!("secret/{name}")));
 
     let mut annotations = BTreeMap::from([(NEEDS_ANNOTATION, needed.join(","))]);
@@ -33,7 +34,8 @@ pub(super) fn annotations(render: Render<'_>) -> BTreeMap<&'static str, String> 
     }
 
     // The annotation is always written, so that a value which a person has set doesn't stay.
-    let is_confirmed = etcd.annotations.get(GARDENER_CONFIRMATION).is_some_and(|value| value == "true");
+    let is_confirmed =
+        etcd.annotations.get(GARDENER_CONFIRMATION).is_some_and(|value| value == "true");
     let protection = match etcd.annotations.get(DELETION_PROTECTION) {
         Some(value) if value != "false" => "true",
         None if !is_confirmed => "default",
@@ -48,10 +50,14 @@ fn needed_secrets(render: Render<'_>) -> BTreeSet<String> {
     let spec = &render.etcd.spec;
     let mut names = BTreeSet::new();
     names.extend(spec.etcd.auth_secret_ref.as_ref().map(|secret| secret.name.clone()));
-    names.extend(spec.backup.store.as_ref().and_then(|store| Some(store.secret_ref.as_ref()?.name.clone())));
+    names.extend(
+        spec.backup.store.as_ref().and_then(|store| Some(store.secret_ref.as_ref()?.name.clone())),
+    );
     names.extend(spec.security.tls.as_ref().and_then(|tls| tls.ca_secret_name.clone()));
 
-    for mounted in Port::ALL.iter().filter_map(|port| render.target.protection.side(*port).secrets()) {
+    for mounted in
+        Port::ALL.iter().filter_map(|port| render.target.protection.side(*port).secrets())
+    {
         names.extend([&mounted.ca, &mounted.server].into_iter().chain(&mounted.client).cloned());
     }
     names.remove("");

@@ -3,7 +3,9 @@
 use k8s_openapi::api::core::v1::{Service, ServiceSpec};
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, needed_objects, pod_selector, service_port, string_map};
+use crate::controller::render::{
+    Kind, Part, Render, needed_objects, pod_selector, service_port, string_map,
+};
 use crate::etcd::METRICS_PORT;
 
 pub(super) fn build(render: Render<'_>) -> Part {
@@ -17,7 +19,8 @@ pub(super) fn build(render: Render<'_>) -> Part {
     };
     let service = Service { spec: Some(spec), ..Service::default() };
 
-    // These annotations serve a Prometheus without its operator. On the pods, the annotations would restart the members.
+    // These annotations serve a Prometheus without its operator. On the pods, the annotations would
+    // restart the members.
     let metrics_port = METRICS_PORT.to_string();
     let mut annotations =
         string_map([("prometheus.io/scrape", "true"), ("prometheus.io/port", &metrics_port)]);

@@ -1,5 +1,5 @@
-//! What a platform asks of pods: a `ServiceAccount`, pull Secrets, nodes, further variables and volumes. The administrator limits
-//! these fields, and what is beyond the limits is left out.
+//! What a platform asks of pods: a `ServiceAccount`, pull Secrets, nodes, further variables and
+//! volumes. The administrator limits these fields, and what is beyond the limits is left out.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,8 @@ impl Platform {
 
     /// Lists what a spec asks for, and the administrator doesn't allow.
     pub(in crate::controller) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
-        let volumes = etcd.desired().volumes().filter_map(|volume| self.allowances.refuse_volume(&volume));
+        let volumes =
+            etcd.desired().volumes().filter_map(|volume| self.allowances.refuse_volume(&volume));
         self.refuse_account(etcd).into_iter().chain(volumes).map(|why| why.to_string()).collect()
     }
 }
@@ -60,7 +61,8 @@ pub(super) fn account(render: Render<'_>) -> &str {
     render.installation.platform.own_account(render.etcd).unwrap_or(&render.etcd.name)
 }
 
-/// Returns the spec of a pod that only says on which nodes the pod runs, and with which Secrets its images are pulled.
+/// Returns the spec of a pod that only says on which nodes the pod runs, and with which Secrets its
+/// images are pulled.
 pub(super) fn placement(render: Render<'_>) -> PodSpec {
     let constraints = &render.etcd.spec.scheduling_constraints;
     let installation = render.installation;
@@ -93,7 +95,10 @@ pub(super) fn user_volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
 }
 
 /// Returns the user's mounts whose volume the pod has.
-pub(super) fn user_mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
+pub(super) fn user_mounts<'a>(
+    render: Render<'_>,
+    wanted: impl IntoIterator<Item = &'a Value>,
+) -> Vec<Value> {
     let volumes: Vec<Value> = allowed_volumes(render).collect();
     let volume_names: Vec<&str> = volumes.iter().map(entry_name).collect();
     let usable = wanted.into_iter().filter(|mount| volume_names.contains(&entry_name(mount)));

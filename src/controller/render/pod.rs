@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{
-    Affinity, Container, ContainerPort, HTTPGetAction, PodAffinityTerm, PodAntiAffinity, PodSecurityContext,
-    PodSpec, Probe, ResourceRequirements, SeccompProfile, WeightedPodAffinityTerm,
+    Affinity, Container, ContainerPort, HTTPGetAction, PodAffinityTerm, PodAntiAffinity,
+    PodSecurityContext, PodSpec, Probe, ResourceRequirements, SeccompProfile,
+    WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -14,16 +15,21 @@ use serde_json::{Value, json};
 use crate::controller::render::container::{base_container, environment};
 use crate::controller::render::inputs::SERVICE_ENDPOINTS;
 use crate::controller::render::user_fields::{ContainerDraft, PodDraft};
-use crate::controller::render::volumes::{PROGRAM_DIRECTORY, etcd_mounts, pod_volumes, program_mount};
-use crate::controller::render::{Render, RenderError, backup, non_empty, platform, pod_selector, tuning};
+use crate::controller::render::volumes::{
+    PROGRAM_DIRECTORY, etcd_mounts, pod_volumes, program_mount,
+};
+use crate::controller::render::{
+    Render, RenderError, backup, non_empty, platform, pod_selector, tuning,
+};
 use crate::etcd::METRICS_PORT;
 use crate::etcd::desired::{CONTAINER, COPY_AGENT, default_resources};
 
-/// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
-/// images.
+/// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot`
+/// of distroless images.
 const USER_ID: i64 = 65532;
 
-/// Time for a member to hand over leadership, write a last snapshot to disk and close its connections.
+/// Time for a member to hand over leadership, write a last snapshot to disk and close its
+/// connections.
 const GRACE_SECONDS: i64 = 60;
 
 /// Name of the port at which the agent answers probes.
@@ -35,7 +41,8 @@ pub(super) fn build_spec(render: Render<'_>) -> Result<PodDraft, RenderError> {
     let typed = PodSpec {
         service_account_name: Some(platform::account(render).to_owned()),
         automount_service_account_token: Some(true),
-        // The default, rendered so that an edit is undone: members find each other by the cluster's DNS.
+        // The default, rendered so that an edit is undone: members find each other by the cluster's
+        // DNS.
         dns_policy: Some("ClusterFirst".to_owned()),
         enable_service_links: Some(false),
         termination_grace_period_seconds: Some(GRACE_SECONDS),
@@ -64,7 +71,8 @@ fn affinity(render: Render<'_>) -> Option<Affinity> {
     spreads.then(|| default_affinity(&render.etcd.name))
 }
 
-/// Prefers different nodes, and then different zones. A preference keeps no pod from being scheduled.
+/// Prefers different nodes, and then different zones. A preference keeps no pod from being
+/// scheduled.
 fn default_affinity(etcd: &str) -> Affinity {
     let preferences = vec![
         avoid_members(etcd, "kubernetes.io/hostname", 100),
@@ -78,7 +86,8 @@ fn default_affinity(etcd: &str) -> Affinity {
 }
 
 fn avoid_members(etcd: &str, topology_key: &str, weight: i32) -> WeightedPodAffinityTerm {
-    let members = LabelSelector { match_labels: Some(pod_selector(etcd)), ..LabelSelector::default() };
+    let members =
+        LabelSelector { match_labels: Some(pod_selector(etcd)), ..LabelSelector::default() };
     let pod_affinity_term = PodAffinityTerm {
         topology_key: topology_key.to_owned(),
         label_selector: Some(members),
@@ -94,7 +103,8 @@ pub(in crate::controller) fn is_spread(etcd: &str, pod: &Value) -> bool {
 
 pub(super) fn pod_security(render: Render<'_>) -> PodSecurityContext {
     let seccomp = SeccompProfile { type_: "RuntimeDefault".to_owned(), localhost_profile: None };
-    let common = PodSecurityContext { seccomp_profile: Some(seccomp), ..PodSecurityContext::default() };
+    let common =
+        PodSecurityContext { seccomp_profile: Some(seccomp), ..PodSecurityContext::default() };
     if render.etcd.spec.run_as_root {
         return PodSecurityContext {
             run_as_user: Some(0),
@@ -116,7 +126,8 @@ pub(super) fn pod_security(render: Render<'_>) -> PodSecurityContext {
     }
 }
 
-/// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain the agent.
+/// Returns the init container that copies the agent into the pod, since etcd's image doesn't
+/// contain the agent.
 pub(super) fn init_container(render: Render<'_>) -> Container {
     let destination = format!("{PROGRAM_DIRECTORY}/etcd-warden");
     Container {
@@ -127,7 +138,8 @@ pub(super) fn init_container(render: Render<'_>) -> Container {
     }
 }
 
-/// Returns the resources of the init container. The sizes are fixed, so that etcd's own can change without a restart.
+/// Returns the resources of the init container. The sizes are fixed, so that etcd's own can change
+/// without a restart.
 fn init_resources(render: Render<'_>) -> ResourceRequirements {
     let sizing = render.etcd.desired().init_sizing();
     let mut limits =
@@ -170,21 +182,27 @@ fn etcd_container(render: Render<'_>) -> Result<ContainerDraft, RenderError> {
         command: Some(agent_command(render)),
         ports: Some(container_ports(render)),
         resources: Some(etcd_resources(render)),
-        // The agent listens once it has read its configuration. An unavailable API server delays that, while etcd may
-        // be running already.
+        // The agent listens once it has read its configuration. An unavailable API server delays
+        // that, while etcd may be running already.
         startup_probe: Some(Probe {
             period_seconds: Some(1),
             failure_threshold: Some(3600),
             ..livez_probe()
         }),
-        liveness_probe: Some(Probe { period_seconds: Some(10), failure_threshold: Some(6), ..livez_probe() }),
+        liveness_probe: Some(Probe {
+            period_seconds: Some(10),
+            failure_threshold: Some(6),
+            ..livez_probe()
+        }),
         ..base_container(render, CONTAINER, etcd_image(render)?)
     };
 
     let spec = &render.etcd.spec;
     Ok(ContainerDraft {
         typed,
-        env: environment(backup::needed_for_restore(render, &spec.backup.env).iter().chain(&spec.etcd.env)),
+        env: environment(
+            backup::needed_for_restore(render, &spec.backup.env).iter().chain(&spec.etcd.env),
+        ),
         volume_mounts: etcd_mounts(render),
         readiness_probe: Some(readiness_probe(render)),
     })
@@ -193,7 +211,8 @@ fn etcd_container(render: Render<'_>) -> Result<ContainerDraft, RenderError> {
 fn agent_command(render: Render<'_>) -> Vec<String> {
     let program = format!("{PROGRAM_DIRECTORY}/etcd-warden");
     let endpoints = service_endpoints(render);
-    let command = [&program, "agent", "--etcd-name", &render.etcd.name, SERVICE_ENDPOINTS, &endpoints];
+    let command =
+        [&program, "agent", "--etcd-name", &render.etcd.name, SERVICE_ENDPOINTS, &endpoints];
 
     let mut command = Vec::from(command.map(str::to_owned));
     command.extend(render.target.protection.flags());
@@ -240,7 +259,8 @@ fn livez_probe() -> Probe {
     Probe { http_get: Some(probe_request("/livez")), timeout_seconds: Some(5), ..Probe::default() }
 }
 
-/// The agent answers all probes, not etcd: an alarm or a long snapshot is no reason to restart the container.
+/// The agent answers all probes, not etcd: an alarm or a long snapshot is no reason to restart the
+/// container.
 fn probe_request(path: &str) -> HTTPGetAction {
     HTTPGetAction {
         path: Some(path.to_owned()),
@@ -250,11 +270,17 @@ fn probe_request(path: &str) -> HTTPGetAction {
     }
 }
 
-/// Lists the client endpoints: first the client Service of this Etcd, then the endpoints of the source cluster.
+/// Lists the client endpoints: first the client Service of this Etcd, then the endpoints of the
+/// source cluster.
 fn service_endpoints(render: Render<'_>) -> String {
     let etcd = render.etcd;
     let endpoints = &render.config.endpoints;
-    let own = format!("{}://{}-client:{}", endpoints.client_scheme.name(), etcd.name, endpoints.client_port);
+    let own = format!(
+        "{}://{}-client:{}",
+        endpoints.client_scheme.name(),
+        etcd.name,
+        endpoints.client_port
+    );
     let mut all = vec![own];
     if let Some(kept) = &render.target.source_endpoints {
         all.extend_from_slice(kept);

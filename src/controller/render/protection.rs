@@ -1,4 +1,5 @@
-//! How the pods use TLS and authentication: what the spec wants, and which stage of a change the pods have reached.
+//! How the pods use TLS and authentication: what the spec wants, and which stage of a change the
+//! pods have reached.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -13,14 +14,16 @@ use crate::member::{Config, PasswordRef, Scheme, TlsFiles, format};
 /// Annotation of the pods with a hash of their protection.
 pub(in crate::controller) const SECURITY_HASH: &str = "checksum/security";
 
-/// The TLS and authentication settings of the pod template. The members' ConfigMap stores this value.
+/// The TLS and authentication settings of the pod template. The members' ConfigMap stores this
+/// value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Protection {
     pub(in crate::controller) peers: Side,
     pub(in crate::controller) clients: Side,
     pub(in crate::controller) authentication: Option<Credentials>,
-    /// Whether `authSecretRef` stays without effect: the field was set while releases still ignored it, and clients may have no user.
+    /// Whether `authSecretRef` stays without effect: the field was set while releases still ignored
+    /// it, and clients may have no user.
     #[serde(rename = "dormantAuthSecret", skip_serializing_if = "std::ops::Not::not")]
     pub(in crate::controller) is_dormant: bool,
 }
@@ -58,7 +61,8 @@ pub(in crate::controller) struct Overlap {
 pub(in crate::controller) enum Level {
     #[default]
     Plain,
-    /// The member has certificates and uses TLS to connect to others, but still listens without TLS.
+    /// The member has certificates and uses TLS to connect to others, but still listens without
+    /// TLS.
     Both,
     Tls,
 }
@@ -72,8 +76,8 @@ pub(in crate::controller) struct Credentials {
     pub(in crate::controller) revision: String,
 }
 
-/// Returns where the password of root is, if a client in a member's pod needs that password. The certificate that the controller issues for
-/// agents is root's, and works without a quorum.
+/// Returns where the password of root is, if a client in a member's pod needs that password. The
+/// certificate that the controller issues for agents is root's, and works without a quorum.
 pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
     let has_certificate = etcd.desired().issuer(Port::Clients).is_some()
         && etcd.status.condition("TLSReady").is_some_and(|tls| !tls.is_bad());
@@ -86,8 +90,8 @@ pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<Passwor
     etcd.desired().root_password().map(|(secret, key)| PasswordRef::new(secret, key))
 }
 
-/// Returns Secret and key of the CA, the certificate and the private key with which the members' own clients connect.
-/// During a change, a pod's Secrets differ from the spec's.
+/// Returns Secret and key of the CA, the certificate and the private key with which the members'
+/// own clients connect. During a change, a pod's Secrets differ from the spec's.
 pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
     // etcd-druid's pods mount the whole Secret of the CA, and read the key that the spec names.
@@ -127,12 +131,14 @@ impl Side {
         }
     }
 
-    /// Returns the scheme for the ConfigMap that all pods share. Pods at the level `Both` ignore the scheme, and all other pods need the scheme.
+    /// Returns the scheme for the ConfigMap that all pods share. Pods at the level `Both` ignore
+    /// the scheme, and all other pods need the scheme.
     pub(in crate::controller) fn shared_scheme(&self) -> Scheme {
         Scheme::with_tls(self.level.max(self.before) == Level::Tls)
     }
 
-    /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless the CA's volume selects a key.
+    /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless the CA's volume
+    /// selects a key.
     fn from_pod(scheme: Scheme, files: TlsFiles, pod: &Value, ca_key: &str) -> Self {
         if scheme != Scheme::Https {
             return Self::default();
@@ -143,7 +149,8 @@ impl Side {
 }
 
 fn mounted_secrets(files: TlsFiles, pod: &Value, ca_key: &str) -> Option<SecretNames> {
-    let selected_key = secret_volume(pod, files.ca)?.pointer("/items/0/key").and_then(Value::as_str);
+    let selected_key =
+        secret_volume(pod, files.ca)?.pointer("/items/0/key").and_then(Value::as_str);
     Some(SecretNames {
         ca: secret_name(pod, files.ca)?,
         ca_key: selected_key.unwrap_or(ca_key).to_owned(),
@@ -179,7 +186,8 @@ impl Protection {
     /// Returns what the spec asks for.
     pub(in crate::controller) fn wanted(etcd: &Etcd) -> Self {
         let desired = etcd.desired();
-        let client_level = if desired.spec.security.plain_clients { Level::Both } else { Level::Tls };
+        let client_level =
+            if desired.spec.security.plain_clients { Level::Both } else { Level::Tls };
         Self {
             peers: Side::settled(Level::Tls, desired.certificates(Port::Peers)),
             clients: Side::settled(client_level, desired.certificates(Port::Clients)),
@@ -215,10 +223,12 @@ impl Protection {
         (*self != Self::default()).then(|| format::encode_pretty(self))
     }
 
-    /// Returns the value of the annotation [`SECURITY_HASH`]. Pods without any protection have none.
+    /// Returns the value of the annotation [`SECURITY_HASH`]. Pods without any protection have
+    /// none.
     pub(in crate::controller) fn hash(&self) -> Option<String> {
         let sides = [&self.peers, &self.clients];
-        let is_plain = sides.iter().all(|side| side.level == Level::Plain) && self.authentication.is_none();
+        let is_plain =
+            sides.iter().all(|side| side.level == Level::Plain) && self.authentication.is_none();
         if is_plain {
             return None;
         }

@@ -1,4 +1,5 @@
-//! Renders the Role that lets members report their state, see the other members' pods, and read their configuration and passwords.
+//! Renders the Role that lets members report their state, see the other members' pods, and read
+//! their configuration and passwords.
 
 use k8s_openapi::api::rbac::v1::{PolicyRule, Role};
 use serde_json::json;
@@ -11,7 +12,8 @@ pub(super) fn build(render: Render<'_>) -> Part {
     let config_maps = vec![Config::name(name), ClusterRecord::name(name)];
     let mut rules = vec![allow(&["get"], "configmaps", config_maps)];
 
-    let pods: Vec<String> = (0..render.config.replicas).map(|ordinal| render.config.pod(ordinal)).collect();
+    let pods: Vec<String> =
+        (0..render.config.replicas).map(|ordinal| render.config.pod(ordinal)).collect();
     // A rule without names would grant access to all pods.
     if !pods.is_empty() {
         let claims = pods.iter().map(|pod| claim_name(render.etcd, pod)).collect();

@@ -6,8 +6,11 @@ use serde_json::json;
 use crate::controller::render::{Kind, Part, Render};
 
 pub(super) fn build(render: Render<'_>) -> Part {
-    // The members' pods request a token explicitly. Any other pod that uses this account doesn't get one by default.
-    let account =
-        ServiceAccount { automount_service_account_token: Some(false), ..ServiceAccount::default() };
+    // The members' pods request a token explicitly. Any other pod that uses this account doesn't
+    // get one by default.
+    let account = ServiceAccount {
+        automount_service_account_token: Some(false),
+        ..ServiceAccount::default()
+    };
     Part::new(Kind::ServiceAccount, &render.etcd.name, "etcd-service-account", json!(account))
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::{
-    StatefulSet, StatefulSetOrdinals, StatefulSetPersistentVolumeClaimRetentionPolicy, StatefulSetSpec,
-    StatefulSetUpdateStrategy,
+    StatefulSet, StatefulSetOrdinals, StatefulSetPersistentVolumeClaimRetentionPolicy,
+    StatefulSetSpec, StatefulSetUpdateStrategy,
 };
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
@@ -14,7 +14,9 @@ use super::inputs::{AGENT_IMAGE, ETCD_IMAGE};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::user_fields::with_pod_spec;
 use crate::controller::render::volumes::claim_template;
-use crate::controller::render::{Kind, Part, Render, RenderError, hash, ownership_labels, pod, string_map};
+use crate::controller::render::{
+    Kind, Part, Render, RenderError, hash, ownership_labels, pod, string_map,
+};
 use crate::etcd::desired::{MEMBERS, keep_sizes};
 use crate::member::{Config, Endpoints};
 
@@ -24,7 +26,8 @@ pub(in crate::controller) const CONFIG_HASH: &str = "checksum/etcd-configmap";
 /// Annotation of the pods with a hash of all fields that can't be changed in a running pod.
 pub(in crate::controller) const POD_HASH: &str = "checksum/pod";
 
-/// The field that says whether Kubernetes deletes the PVCs of the pods that a StatefulSet no longer has.
+/// The field that says whether Kubernetes deletes the PVCs of the pods that a StatefulSet no longer
+/// has.
 pub(in crate::controller) const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
 
 pub(super) fn build(render: Render<'_>) -> Result<Part, RenderError> {
@@ -35,15 +38,18 @@ pub(super) fn build(render: Render<'_>) -> Result<Part, RenderError> {
         service_name: Some(format!("{}-peer", etcd.name)),
         // Members wait for each other and determine by themselves in which order they join.
         pod_management_policy: Some("Parallel".to_owned()),
-        // The controller replaces the pods itself, one at a time, when the state of the cluster allows it.
+        // The controller replaces the pods itself, one at a time, when the state of the cluster
+        // allows it.
         update_strategy: Some(StatefulSetUpdateStrategy {
             type_: Some("OnDelete".to_owned()),
             rolling_update: None,
         }),
-        persistent_volume_claim_retention_policy: Some(StatefulSetPersistentVolumeClaimRetentionPolicy {
-            when_scaled: Some("Retain".to_owned()),
-            when_deleted: Some("Retain".to_owned()),
-        }),
+        persistent_volume_claim_retention_policy: Some(
+            StatefulSetPersistentVolumeClaimRetentionPolicy {
+                when_scaled: Some("Retain".to_owned()),
+                when_deleted: Some("Retain".to_owned()),
+            },
+        ),
         ordinals: Some(StatefulSetOrdinals { start: Some(0) }),
         selector: LabelSelector {
             match_labels: Some(ownership_labels(&etcd.name)),
@@ -53,10 +59,12 @@ pub(super) fn build(render: Render<'_>) -> Result<Part, RenderError> {
         volume_claim_templates: Some(vec![claim_template(render)]),
         ..StatefulSetSpec::default()
     };
-    let content = with_pod_spec(&StatefulSet { spec: Some(spec), ..StatefulSet::default() }, pod_spec);
+    let content =
+        with_pod_spec(&StatefulSet { spec: Some(spec), ..StatefulSet::default() }, pod_spec);
 
     let agent_image = render.installation.settings.agent_image.as_str();
-    let annotations = string_map([(AGENT_IMAGE, agent_image), (ETCD_IMAGE, pod::etcd_image(render)?)]);
+    let annotations =
+        string_map([(AGENT_IMAGE, agent_image), (ETCD_IMAGE, pod::etcd_image(render)?)]);
     Ok(Part { annotations, ..Part::new(Kind::StatefulSet, &etcd.name, MEMBERS, content) })
 }
 
@@ -80,15 +88,17 @@ fn pod_metadata(render: Render<'_>, pod_spec: &Value) -> ObjectMeta {
 fn without_resizable_sizes(pod_spec: &Value) -> Value {
     let mut pod_spec = pod_spec.clone();
     let containers = pod_spec.get_mut("containers").and_then(Value::as_array_mut);
-    for resources in containers.into_iter().flatten().filter_map(|container| container.get_mut("resources")) {
+    for resources in
+        containers.into_iter().flatten().filter_map(|container| container.get_mut("resources"))
+    {
         let resizable = false;
         keep_sizes(resources, resizable);
     }
     pod_spec
 }
 
-/// Hashes the settings of a running etcd. Excludes the number of members, the source cluster, and the URLs with which
-/// new members are registered.
+/// Hashes the settings of a running etcd. Excludes the number of members, the source cluster, and
+/// the URLs with which new members are registered.
 fn config_hash(config: &Config) -> String {
     let endpoints = Endpoints { additional_peer_urls: BTreeMap::new(), ..config.endpoints.clone() };
     hash(&json!([endpoints, config.etcd]))

@@ -1,4 +1,5 @@
-//! The target from which the objects of an Etcd are rendered. The target differs from the spec while a change goes in stages, and after autoscaling.
+//! The target from which the objects of an Etcd are rendered. The target differs from the spec
+//! while a change goes in stages, and after autoscaling.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +13,15 @@ use crate::etcd::IntOrText;
 use crate::member::users::Users;
 use crate::member::{Config, MemberId, Starts};
 
-/// What is rendered, next to the fields of the spec that take effect at once. Each mechanism adjusts its own fields.
+/// What is rendered, next to the fields of the spec that take effect at once. Each mechanism
+/// adjusts its own fields.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent choices")]
 pub(crate) struct Target {
     /// How many members the cluster is to have.
     pub(crate) members: u32,
-    /// How many pods there must be. Members that have to leave keep their pods until they have left.
+    /// How many pods there must be. Members that have to leave keep their pods until they have
+    /// left.
     pub(crate) pods: u32,
     pub(crate) quota: IntOrText<'static>,
     pub(crate) storage_capacity: IntOrText<'static>,
@@ -39,19 +42,22 @@ pub(crate) struct Target {
     pub(crate) refused_store: Option<String>,
     /// The `ServiceAccounts` of pods that have yet to be replaced.
     pub(crate) former_accounts: Vec<String>,
-    /// Size and class in the existing volume claim template, which can't be changed. The default class is empty.
+    /// Size and class in the existing volume claim template, which can't be changed. The default
+    /// class is empty.
     pub(crate) storage: Option<String>,
     pub(crate) storage_class: Option<String>,
     /// The settings that members are registered with. `None` while there are no members.
     pub(crate) frozen: Option<Frozen>,
-    /// The UID by which members and their volumes know the Etcd. After an adoption, this stays the earlier Etcd's UID.
+    /// The UID by which members and their volumes know the Etcd. After an adoption, this stays the
+    /// earlier Etcd's UID.
     pub(crate) members_uid: Option<String>,
     pub(crate) others: Others,
     /// Whether one of this Etcd's members has a vote.
     pub(crate) has_voter: bool,
     /// Whether the join is complete. The source cluster is no longer rendered then.
     pub(crate) is_joined: bool,
-    /// The source's client endpoints once the join is complete. The spec has no effect on these endpoints any more.
+    /// The source's client endpoints once the join is complete. The spec has no effect on these
+    /// endpoints any more.
     pub(crate) source_endpoints: Option<Vec<String>>,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub(crate) related_members: BTreeMap<String, Vec<String>>,
@@ -90,7 +96,10 @@ impl Target {
             related_members: BTreeMap::new(),
             starts: Starts::default(),
             departed: BTreeMap::new(),
-            needed_claims: NeededClaims { ordinals: (0..etcd.spec.replicas).collect(), has_deleted: false },
+            needed_claims: NeededClaims {
+                ordinals: (0..etcd.spec.replicas).collect(),
+                has_deleted: false,
+            },
         }
     }
 
@@ -110,7 +119,8 @@ pub struct Others {
     pub dead: usize,
 }
 
-/// Settings that can't change once members are registered: a change would replace the peer URLs of a running cluster.
+/// Settings that can't change once members are registered: a change would replace the peer URLs of
+/// a running cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frozen {
     /// The configuration that was rendered last.
@@ -122,10 +132,11 @@ pub struct Frozen {
 impl Frozen {
     /// Reads the settings from the existing objects. Fails if the ConfigMap can't be read.
     pub fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
-        let text = config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
+        let text =
+            config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
         let config = Config::read(text.ok_or_else(|| format!("it has no {}", Config::KEY))?)?;
-        let protection =
-            Protection::read(config_map, &config, stateful_set).map_err(|error| error.to_string())?;
+        let protection = Protection::read(config_map, &config, stateful_set)
+            .map_err(|error| error.to_string())?;
         Ok(Self { config, protection })
     }
 }

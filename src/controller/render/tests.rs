@@ -42,7 +42,10 @@ fn tls(name: &str) -> Value {
 /// The specs whose rendered objects are stored as snapshots, by name.
 fn cases() -> Vec<(&'static str, Value)> {
     let source = json!({
-        "members": [{"name": "src-1", "peerUrls": ["https://10.0.0.1:2380", "https://10.0.1.1:2380"]},
+        "members": [{
+            "name": "src-1",
+            "peerUrls": ["https://10.0.0.1:2380", "https://10.0.1.1:2380"]
+        },
                     {"name": "src-0", "peerUrls": ["https://10.0.0.0:2380"]}],
         "clientEndpoints": ["https://src-client.other.svc:2379", "https://10.0.0.1:2379"]
     });
@@ -53,10 +56,15 @@ fn cases() -> Vec<(&'static str, Value)> {
             "backup",
             json!({"replicas": 1, "etcd": {"clientUrlTls": tls("client")}, "backup": {
                 "store": {
-                    "provider": "aws", "container": "backups", "prefix": "etcd/main", "secretRef": {"name": "s3"},
+                    "provider": "aws",
+                    "container": "backups",
+                    "prefix": "etcd/main",
+                    "secretRef": {"name": "s3"},
                     "endpointOverride": "https://s3.example:9000",
                 },
-                "fullSnapshotSchedule": "0 2 * * *", "deltaSnapshotPeriod": "1m", "deltaSnapshotRetentionPeriod": "72h",
+                "fullSnapshotSchedule": "0 2 * * *",
+                "deltaSnapshotPeriod": "1m",
+                "deltaSnapshotRetentionPeriod": "72h",
                 "resources": {"limits": {"memory": "512Mi"}},
             }}),
         ),
@@ -73,7 +81,9 @@ fn cases() -> Vec<(&'static str, Value)> {
         (
             "join",
             json!({"replicas": 3, "memberNamePrefix": "p", "etcd": {
-                "peerUrlTls": tls("peer"), "clientUrlTls": tls("client"), "bootstrapWithExistingCluster": source}}),
+                "peerUrlTls": tls("peer"),
+                "clientUrlTls": tls("client"),
+                "bootstrapWithExistingCluster": source}}),
         ),
         (
             "settings",
@@ -81,17 +91,42 @@ fn cases() -> Vec<(&'static str, Value)> {
                 "replicas": 3, "runAsRoot": true, "priorityClassName": "system-cluster-critical",
                 "labels": {"app": "etcd", PART_OF: "mine"}, "annotations": {"note": "text"},
                 "storageClass": "fast", "storageCapacity": "20Gi", "volumeClaimTemplate": "data",
-                "sharedConfig": {"autoCompactionMode": "revision", "autoCompactionRetention": "1000"},
+                "sharedConfig": {
+                    "autoCompactionMode": "revision",
+                    "autoCompactionRetention": "1000"
+                },
                 "schedulingConstraints": {
-                    "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}},
-                    "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}]
+                    "affinity": {
+                        "podAntiAffinity": {
+                            "requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]
+                        }
+                    },
+                    "topologySpreadConstraints": [{
+                        "maxSkew": 1,
+                        "topologyKey": "zone",
+                        "whenUnsatisfiable": "DoNotSchedule"
+                    }]
                 },
                 "etcd": {
-                    "quota": "4Gi", "snapshotCount": 75000, "serverPort": 3380, "clientPort": 3379, "wrapperPort": 3095,
-                    "image": "registry.example/own:v3.5.30", "metrics": "extensive", "enableGRPCGateway": true,
-                    "backendBboltFreelistType": "map", "resources": {"limits": {"cpu": 2, "memory": "1Gi"}},
-                    "clientService": {"labels": {"team": "a"}, "annotations": {"b": "c"}, "trafficDistribution": "PreferSameZone"},
-                    "additionalAdvertisePeerURLs": [{"memberName": "main-1", "urls": ["http://10.0.0.9:3380"]}]
+                    "quota": "4Gi",
+                    "snapshotCount": 75000,
+                    "serverPort": 3380,
+                    "clientPort": 3379,
+                    "wrapperPort": 3095,
+                    "image": "registry.example/own:v3.5.30",
+                    "metrics": "extensive",
+                    "enableGRPCGateway": true,
+                    "backendBboltFreelistType": "map",
+                    "resources": {"limits": {"cpu": 2, "memory": "1Gi"}},
+                    "clientService": {
+                        "labels": {"team": "a"},
+                        "annotations": {"b": "c"},
+                        "trafficDistribution": "PreferSameZone"
+                    },
+                    "additionalAdvertisePeerURLs": [{
+                        "memberName": "main-1",
+                        "urls": ["http://10.0.0.9:3380"]
+                    }]
                 }
             }),
         ),
@@ -102,8 +137,10 @@ fn cases() -> Vec<(&'static str, Value)> {
 fn objects_match_reviewed_snapshots() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/snapshots/objects");
     for (case, spec) in cases() {
-        let objects: Vec<Value> =
-            rendered(spec, &RenderInputs::default()).into_iter().map(|object| object.object).collect();
+        let objects: Vec<Value> = rendered(spec, &RenderInputs::default())
+            .into_iter()
+            .map(|object| object.object)
+            .collect();
         let written = format!("{}\n", serde_json::to_string_pretty(&objects).unwrap());
         let file = folder.join(format!("{case}.json"));
 
@@ -126,17 +163,24 @@ fn every_field_exists_in_kubernetes_types() {
     fn round_trip<T: serde::de::DeserializeOwned + serde::Serialize>(object: &Value) -> Value {
         serde_json::to_value(serde_json::from_value::<T>(object.clone()).unwrap()).unwrap()
     }
-    for object in cases().into_iter().flat_map(|(_, spec)| rendered(spec, &RenderInputs::default())) {
+    for object in cases().into_iter().flat_map(|(_, spec)| rendered(spec, &RenderInputs::default()))
+    {
         let read = match object.kind {
-            Kind::ServiceAccount => round_trip::<k8s_openapi::api::core::v1::ServiceAccount>(&object.object),
+            Kind::ServiceAccount => {
+                round_trip::<k8s_openapi::api::core::v1::ServiceAccount>(&object.object)
+            }
             Kind::Role => round_trip::<k8s_openapi::api::rbac::v1::Role>(&object.object),
-            Kind::RoleBinding => round_trip::<k8s_openapi::api::rbac::v1::RoleBinding>(&object.object),
+            Kind::RoleBinding => {
+                round_trip::<k8s_openapi::api::rbac::v1::RoleBinding>(&object.object)
+            }
             Kind::ConfigMap => round_trip::<k8s_openapi::api::core::v1::ConfigMap>(&object.object),
             Kind::Service => round_trip::<k8s_openapi::api::core::v1::Service>(&object.object),
             Kind::PodDisruptionBudget => {
                 round_trip::<k8s_openapi::api::policy::v1::PodDisruptionBudget>(&object.object)
             }
-            Kind::StatefulSet => round_trip::<k8s_openapi::api::apps::v1::StatefulSet>(&object.object),
+            Kind::StatefulSet => {
+                round_trip::<k8s_openapi::api::apps::v1::StatefulSet>(&object.object)
+            }
         };
         assert_eq!(read, object.object, "{}", object.name);
     }
@@ -166,9 +210,14 @@ fn user_entries_are_rendered_as_written() {
     let verifier = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
 
     for pod in [member, verifier] {
-        assert_eq!(named(&pod["volumes"], "extra-settings")["configMap"], json!({"optional": true}));
+        assert_eq!(
+            named(&pod["volumes"], "extra-settings")["configMap"],
+            json!({"optional": true})
+        );
     }
-    for container in [&member["containers"][0], &member["containers"][1], &verifier["containers"][0]] {
+    for container in
+        [&member["containers"][0], &member["containers"][1], &verifier["containers"][0]]
+    {
         assert_eq!(*named(&container["env"], "TOKEN"), variable);
     }
 }
@@ -184,7 +233,9 @@ fn objects_needed_to_leave_have_no_owner() {
         .collect();
 
     assert_eq!(owned, ["main-client", "main-members", "main"]);
-    assert!(objects.iter().all(|object| object.object["metadata"]["annotations"][BELONGS_TO] == "5d1c"));
+    assert!(
+        objects.iter().all(|object| object.object["metadata"]["annotations"][BELONGS_TO] == "5d1c")
+    );
     assert!(find(&objects, Kind::StatefulSet, "main")["metadata"].get("ownerReferences").is_none());
 }
 
@@ -199,7 +250,8 @@ const UNRENDERED_FIELDS: [&str; 7] = [
     "spec.maintenanceWindow",
 ];
 
-/// Each field of the CRD either changes the rendered objects or is reported as not supported, but never both.
+/// Each field of the CRD either changes the rendered objects or is reported as not supported, but
+/// never both.
 #[test]
 fn no_field_is_silently_ignored() {
     let sample = sample::etcd();
@@ -214,8 +266,9 @@ fn no_field_is_silently_ignored() {
     let before = rendered(spec.clone());
 
     // `controller::tests::security` checks the fields that act on Secrets.
-    for place in
-        sample::places(spec, "spec").into_iter().filter(|place| !place.path.starts_with("spec.security"))
+    for place in sample::places(spec, "spec")
+        .into_iter()
+        .filter(|place| !place.path.starts_with("spec.security"))
     {
         let mut changed = spec.clone();
         let field = changed.pointer_mut(&place.pointer).unwrap();
@@ -245,7 +298,8 @@ fn different_value(value: &Value, path: &str) -> Value {
 fn frozen(spec: &Value) -> (RenderInputs, Vec<Rendered>) {
     let objects = rendered(spec.clone(), &RenderInputs::default());
     let set = find(&objects, Kind::StatefulSet, "main");
-    let frozen = Some(Frozen::of(&find(&objects, Kind::ConfigMap, "main-config"), Some(&set)).unwrap());
+    let frozen =
+        Some(Frozen::of(&find(&objects, Kind::ConfigMap, "main-config"), Some(&set)).unwrap());
     (RenderInputs { frozen, storage: storage(&set), ..RenderInputs::default() }, objects)
 }
 
@@ -263,7 +317,8 @@ fn registered_peer_urls_and_claims_stay() {
         {"memberName": "main-2", "urls": ["https://10.0.0.2:2380"]}]}});
     let grown = etcd(grown);
     let config =
-        config(&grown, &Target { frozen: render_inputs.frozen, ..Target::from_etcd(&grown) }).unwrap();
+        config(&grown, &Target { frozen: render_inputs.frozen, ..Target::from_etcd(&grown) })
+            .unwrap();
     assert_eq!(config.peer_urls(0)[1], "https://10.0.0.1:2380");
     assert_eq!(config.peer_urls(2)[1], "https://10.0.0.2:2380");
 }
@@ -272,15 +327,24 @@ fn registered_peer_urls_and_claims_stay() {
 #[test]
 fn volume_names_are_unique() {
     for name in ["etcd-warden", "etcd-peer-ca", "etcd-client-tls"] {
-        let spec = json!({"replicas": 1, "volumeClaimTemplate": name, "etcd": {"peerUrlTls": tls("peer"), "clientUrlTls": tls("client")}});
+        let spec = json!({
+            "replicas": 1,
+            "volumeClaimTemplate": name,
+            "etcd": {"peerUrlTls": tls("peer"), "clientUrlTls": tls("client")}
+        });
         let set = find(&rendered(spec, &RenderInputs::default()), Kind::StatefulSet, "main");
         let pod = &set["spec"]["template"]["spec"];
-        let volumes = pod["volumes"].as_array().unwrap().iter().map(|volume| volume["name"].clone());
-        let mut names: Vec<String> = volumes.map(|name| name.as_str().unwrap().to_owned()).collect();
+        let volumes =
+            pod["volumes"].as_array().unwrap().iter().map(|volume| volume["name"].clone());
+        let mut names: Vec<String> =
+            volumes.map(|name| name.as_str().unwrap().to_owned()).collect();
         names.push(name.to_owned());
 
         let mounts = pod["containers"][0]["volumeMounts"].as_array().unwrap();
-        assert!(mounts.iter().all(|mount| names.iter().any(|name| mount["name"] == **name)), "{name}");
+        assert!(
+            mounts.iter().all(|mount| names.iter().any(|name| mount["name"] == **name)),
+            "{name}"
+        );
         names.sort();
         names.dedup();
         assert_eq!(names.len(), 8, "{names:?}");
@@ -289,16 +353,22 @@ fn volume_names_are_unique() {
 
 #[test]
 fn peer_secrets_can_be_replaced() {
-    let (render_inputs, before) = frozen(&json!({"replicas": 1, "etcd": {"peerUrlTls": tls("peer")}}));
-    let replaced = rendered(json!({"replicas": 1, "etcd": {"peerUrlTls": tls("new")}}), &render_inputs);
-    assert_ne!(find(&replaced, Kind::StatefulSet, "main"), find(&before, Kind::StatefulSet, "main"));
+    let (render_inputs, before) =
+        frozen(&json!({"replicas": 1, "etcd": {"peerUrlTls": tls("peer")}}));
+    let replaced =
+        rendered(json!({"replicas": 1, "etcd": {"peerUrlTls": tls("new")}}), &render_inputs);
+    assert_ne!(
+        find(&replaced, Kind::StatefulSet, "main"),
+        find(&before, Kind::StatefulSet, "main")
+    );
 }
 
 #[test]
 fn joined_etcd_does_not_depend_on_source() {
     let source = |endpoint: &str| {
         json!({"replicas": 1, "etcd": {"bootstrapWithExistingCluster": {
-            "members": [{"name": "src-0", "peerUrls": ["http://10.0.0.1:2380"]}], "clientEndpoints": [endpoint]}}})
+            "members": [{"name": "src-0", "peerUrls": ["http://10.0.0.1:2380"]}],
+            "clientEndpoints": [endpoint]}}})
     };
     let before = rendered(source("http://a:2379"), &RenderInputs::default());
     let set = find(&before, Kind::StatefulSet, "main");
@@ -334,8 +404,9 @@ fn render_errors_name_the_remedy() {
     assert!(error.to_string().contains("--etcd-image"));
 
     for quota in ["none", "0", "500m", "-1Gi"] {
-        let error = render(&etcd(json!({"etcd": {"quota": quota}})), &settings(), &RenderInputs::default())
-            .unwrap_err();
+        let error =
+            render(&etcd(json!({"etcd": {"quota": quota}})), &settings(), &RenderInputs::default())
+                .unwrap_err();
         assert_eq!(error, RenderError::Size { field: "spec.etcd.quota", value: quota.to_owned() });
     }
 }
@@ -345,7 +416,10 @@ fn names_lists_every_rendered_object() {
     let objects = rendered(json!({"replicas": 3}), &RenderInputs::default());
     let mut known = names("main");
     known.retain(|(kind, name)| (*kind, name.as_str()) != (Kind::ConfigMap, "main-cluster"));
-    assert_eq!(objects.into_iter().map(|object| (object.kind, object.name)).collect::<Vec<_>>(), known);
+    assert_eq!(
+        objects.into_iter().map(|object| (object.kind, object.name)).collect::<Vec<_>>(),
+        known
+    );
 }
 
 #[test]
@@ -362,7 +436,8 @@ fn policy_protects_each_label_that_selects_members() {
             "main" => format!("'{key}': request.name"),
             constant => format!("'{key}': '{constant}'"),
         };
-        let selects_policy = policy["matchConstraints"]["objectSelector"]["matchLabels"][&key] == value;
+        let selects_policy =
+            policy["matchConstraints"]["objectSelector"]["matchLabels"][&key] == value;
         assert!(selects_policy || selected.contains(&entry), "add {entry} to {selected}");
     }
 }

@@ -1,6 +1,8 @@
 //! Mounts the Secrets for TLS and for tokens into the members' pods.
 
-use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, KeyToPath, SecretVolumeSource, Volume, VolumeMount};
+use k8s_openapi::api::core::v1::{
+    EmptyDirVolumeSource, KeyToPath, SecretVolumeSource, Volume, VolumeMount,
+};
 
 use crate::controller::render::Render;
 use crate::controller::render::container::{read_only_mount, writable_mount};
@@ -59,7 +61,8 @@ impl MountedSecret {
 
     /// Returns the volume for the pod.
     pub(super) fn volume(&self, render: Render<'_>) -> Volume {
-        let item = self.key.clone().map(|key| KeyToPath { key, path: CA_KEY.to_owned(), mode: None });
+        let item =
+            self.key.clone().map(|key| KeyToPath { key, path: CA_KEY.to_owned(), mode: None });
         let source = SecretVolumeSource {
             secret_name: Some(self.secret.clone()),
             // etcd runs with group 65532, which has to be able to read the files.
@@ -83,7 +86,8 @@ pub(super) struct CheckedCopies {
 }
 
 pub(super) fn checked_copies(render: Render<'_>) -> Option<CheckedCopies> {
-    let has_secrets = Port::ALL.iter().any(|port| render.target.protection.side(*port).secrets().is_some());
+    let has_secrets =
+        Port::ALL.iter().any(|port| render.target.protection.side(*port).secrets().is_some());
     if !has_secrets {
         return None;
     }
@@ -97,10 +101,13 @@ pub(super) fn checked_copies(render: Render<'_>) -> Option<CheckedCopies> {
 }
 
 fn port_secrets(names: &SecretNames, files: TlsFiles, volumes: &VolumeNames) -> Vec<MountedSecret> {
-    let ca =
-        MountedSecret { key: Some(names.ca_key.clone()), ..whole_secret(volumes.ca, files.ca, &names.ca) };
+    let ca = MountedSecret {
+        key: Some(names.ca_key.clone()),
+        ..whole_secret(volumes.ca, files.ca, &names.ca)
+    };
     let server = whole_secret(volumes.server, files.server, &names.server);
-    let client = names.client.as_ref().map(|secret| whole_secret(volumes.client, files.client, secret));
+    let client =
+        names.client.as_ref().map(|secret| whole_secret(volumes.client, files.client, secret));
     [ca, server].into_iter().chain(client).collect()
 }
 

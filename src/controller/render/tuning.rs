@@ -1,4 +1,5 @@
-//! Renders etcd's further settings and the health check as flags of the agent. Defaults add no flag, and so restart no member.
+//! Renders etcd's further settings and the health check as flags of the agent. Defaults add no
+//! flag, and so restart no member.
 
 use serde_json::Value;
 

@@ -1,7 +1,8 @@
 //! Serializes a pod, and adds the parts of the Etcd's spec that k8s-openapi's types would change.
 //!
-//! Those types drop a field that they don't know, and write `""` for a required field that is absent. Either would change the
-//! hash of the pods. So a user's volumes, mounts and environment variables stay JSON, and only this file puts them into a pod.
+//! Those types drop a field that they don't know, and write `""` for a required field that is
+//! absent. Either would change the hash of the pods. So a user's volumes, mounts and environment
+//! variables stay JSON, and only this file puts them into a pod.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar, PodSpec, Volume, VolumeMount};
@@ -31,7 +32,8 @@ pub(super) struct ContainerDraft {
     pub(super) typed: Container,
     pub(super) env: Vec<ListEntry<EnvVar>>,
     pub(super) volume_mounts: Vec<ListEntry<VolumeMount>>,
-    /// JSON, since the spec's numbers may exceed the `i32` of a typed probe. The API server must see and reject such a number.
+    /// JSON, since the spec's numbers may exceed the `i32` of a typed probe. The API server must
+    /// see and reject such a number.
     pub(super) readiness_probe: Option<Value>,
 }
 
@@ -84,7 +86,8 @@ mod tests {
         let own_volume = Volume { name: "own".to_owned(), ..Volume::default() };
         let volumes = join_entries([own_volume], [entry.clone()]);
 
-        let pod = PodDraft { typed: PodSpec::default(), containers: vec![container], volumes }.into_json();
+        let pod = PodDraft { typed: PodSpec::default(), containers: vec![container], volumes }
+            .into_json();
         assert_eq!(pod["volumes"], json!([{"name": "own"}, entry]));
         assert_eq!(pod["containers"][0]["env"], json!([entry]));
         assert_eq!(pod["containers"][0]["volumeMounts"], json!([entry]));

@@ -9,15 +9,22 @@ use crate::member::security::PASSWORD;
 use crate::member::users::{DeclaredUser, Users};
 use crate::text::quoted;
 
-/// Names the Secret of a binding at the source, if the source looks like an Etcd in the same namespace. That Secret has the password that the
-/// cluster knows.
-pub(in crate::controller) fn binding_of_source(etcd: &Etcd, binding: Binding<'_>) -> Option<String> {
+/// Names the Secret of a binding at the source, if the source looks like an Etcd in the same
+/// namespace. That Secret has the password that the cluster knows.
+pub(in crate::controller) fn binding_of_source(
+    etcd: &Etcd,
+    binding: Binding<'_>,
+) -> Option<String> {
     etcd.spec.source()?.client_endpoints.iter().find_map(|url| {
         let host = MemberUrl::read(url).host();
         let mut labels = host.split('.');
-        let source =
-            labels.find_map(|label| label.strip_suffix("-client").or_else(|| label.strip_suffix("-peer")))?;
-        labels.next().is_none_or(|namespace| namespace == etcd.namespace).then(|| binding.secret(source))
+        let source = labels.find_map(|label| {
+            label.strip_suffix("-client").or_else(|| label.strip_suffix("-peer"))
+        })?;
+        labels
+            .next()
+            .is_none_or(|namespace| namespace == etcd.namespace)
+            .then(|| binding.secret(source))
     })
 }
 
@@ -30,8 +37,12 @@ pub(in crate::controller) struct InvalidUser {
     why: String,
 }
 
-/// Returns the wanted users, without a revision. A list that admission would have rejected must delete no user.
-pub(in crate::controller) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Result<Users, InvalidUser> {
+/// Returns the wanted users, without a revision. A list that admission would have rejected must
+/// delete no user.
+pub(in crate::controller) fn wanted_users(
+    etcd: &Etcd,
+    root: &PasswordRef,
+) -> Result<Users, InvalidUser> {
     if let Some(fault) = faults(etcd.desired().users()).first() {
         return Err(InvalidUser {
             field: fault.field.clone(),

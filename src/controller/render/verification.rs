@@ -1,4 +1,5 @@
-//! Renders the `CronJob` that verifies the backups. The job's pods run apart from the members, and take none of their resources.
+//! Renders the `CronJob` that verifies the backups. The job's pods run apart from the members, and
+//! take none of their resources.
 
 use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
@@ -21,10 +22,11 @@ use crate::text::sha256;
 
 /// Longest name of a `CronJob`.
 const NAME_LENGTH_MAX: usize = 52;
-/// A run that takes longer has failed. Without a deadline, a run whose pod never starts would block all later runs.
+/// A run that takes longer has failed. Without a deadline, a run whose pod never starts would block
+/// all later runs.
 const DEADLINE_SECONDS: u32 = 6 * 3600;
-/// The labels of the spec that the job's pods get: for a workload identity on AKS, and to stay out of a service mesh, whose sidecar would
-/// keep the job running.
+/// The labels of the spec that the job's pods get: for a workload identity on AKS, and to stay out
+/// of a service mesh, whose sidecar would keep the job running.
 const INHERITED_LABELS: [&str; 4] = [
     "azure.workload.identity/use",
     "sidecar.istio.io/inject",
@@ -74,8 +76,9 @@ fn cron_job(
     schedule: &str,
 ) -> Result<Value, VerificationError> {
     let render = Render { etcd, installation, target, config: &config(etcd, target)? };
-    let schedule =
-        Schedule::read(schedule).filter(Schedule::is_ever_due).ok_or(VerificationError::NeverDue)?;
+    let schedule = Schedule::read(schedule)
+        .filter(Schedule::is_ever_due)
+        .ok_or(VerificationError::NeverDue)?;
 
     // Whatever selects the members must not select the job's pods.
     let mut labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
@@ -94,12 +97,18 @@ fn cron_job(
             "annotations": {BELONGS_TO: etcd.uid}, "ownerReferences": [owner(etcd)],
         },
         "spec": {
-            "schedule": schedule.for_kubernetes(), "timeZone": "Etc/UTC", "concurrencyPolicy": "Forbid",
+            "schedule": schedule.for_kubernetes(),
+            "timeZone": "Etc/UTC",
+            "concurrencyPolicy": "Forbid",
             "successfulJobsHistoryLimit": 1, "failedJobsHistoryLimit": 1,
             "jobTemplate": {
                 "metadata": {"labels": labels},
                 // An object in the store can expire while the job reads it.
-                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": DEADLINE_SECONDS, "template": template},
+                "spec": {
+                    "backoffLimit": 1,
+                    "activeDeadlineSeconds": DEADLINE_SECONDS,
+                    "template": template
+                },
             },
         },
     }))
@@ -135,7 +144,8 @@ fn verify_container(render: Render<'_>) -> Result<ContainerDraft, VerificationEr
         "verify".into(),
         format!("--scratch-dir={SCRATCH_DIRECTORY}"),
     ];
-    let mut own_mounts = vec![program_mount(render), writable_mount(SCRATCH_VOLUME, SCRATCH_DIRECTORY)];
+    let mut own_mounts =
+        vec![program_mount(render), writable_mount(SCRATCH_VOLUME, SCRATCH_DIRECTORY)];
     if store.secret.is_some() {
         command.push(format!("--credentials={CREDENTIALS_DIRECTORY}"));
         own_mounts.push(credentials_mount(render));
@@ -152,7 +162,10 @@ fn verify_container(render: Render<'_>) -> Result<ContainerDraft, VerificationEr
             ..base_container(render, "verify", image)
         },
         env: join_entries([], variables(&backup.env)),
-        volume_mounts: join_entries(own_mounts, platform::user_mounts(render, &backup.volume_mounts)),
+        volume_mounts: join_entries(
+            own_mounts,
+            platform::user_mounts(render, &backup.volume_mounts),
+        ),
         readiness_probe: None,
     })
 }

@@ -39,8 +39,9 @@ pub(super) fn etcd_mounts(render: Render<'_>) -> Vec<ListEntry<VolumeMount>> {
     own.extend(backup::restore_mounts(render));
 
     let spec = &render.etcd.spec;
-    let user =
-        backup::needed_for_restore(render, &spec.backup.volume_mounts).iter().chain(&spec.etcd.volume_mounts);
+    let user = backup::needed_for_restore(render, &spec.backup.volume_mounts)
+        .iter()
+        .chain(&spec.etcd.volume_mounts);
     join_entries(own, platform::user_mounts(render, user))
 }
 
@@ -58,21 +59,29 @@ pub(super) fn empty_dir(name: String) -> Volume {
     Volume { name, empty_dir: Some(EmptyDirVolumeSource::default()), ..Volume::default() }
 }
 
-/// Returns the volume claim template. An existing template keeps its size and class, since the API server rejects any change.
+/// Returns the volume claim template. An existing template keeps its size and class, since the API
+/// server rejects any change.
 pub(super) fn claim_template(render: Render<'_>) -> PersistentVolumeClaim {
     let target = render.target;
-    let size = target.storage.clone().unwrap_or_else(|| target.storage_capacity.as_text().into_owned());
+    let size =
+        target.storage.clone().unwrap_or_else(|| target.storage_capacity.as_text().into_owned());
     let class = target.storage_class.as_ref().or(render.etcd.spec.storage_class.as_ref());
 
     let requests = [("storage".to_owned(), Quantity(size))];
     let spec = PersistentVolumeClaimSpec {
         access_modes: Some(vec!["ReadWriteOnce".to_owned()]),
-        resources: Some(VolumeResourceRequirements { requests: Some(requests.into()), limits: None }),
+        resources: Some(VolumeResourceRequirements {
+            requests: Some(requests.into()),
+            limits: None,
+        }),
         storage_class_name: class.filter(|class| !class.is_empty()).cloned(),
         ..PersistentVolumeClaimSpec::default()
     };
     PersistentVolumeClaim {
-        metadata: ObjectMeta { name: Some(template(render.etcd).to_owned()), ..ObjectMeta::default() },
+        metadata: ObjectMeta {
+            name: Some(template(render.etcd).to_owned()),
+            ..ObjectMeta::default()
+        },
         spec: Some(spec),
         status: None,
     }

@@ -43,11 +43,16 @@ const CONDITIONS: [&str; 9] = [
     "Writable",
 ];
 
-/// Longest text of an event, in bytes. The API server takes 1,024, in which escaped characters count.
+/// Longest text of an event, in bytes. The API server takes 1,024, in which escaped characters
+/// count.
 const TEXT_MAX: usize = 900;
 
 /// Lists what is new in a status, and the steps that are news.
-pub(in crate::controller) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> Vec<EtcdEvent> {
+pub(in crate::controller) fn events(
+    observed: &Observed,
+    after: &OwnedStatus,
+    plan: &Plan,
+) -> Vec<EtcdEvent> {
     let before = &observed.etcd.status;
     let mut all = Vec::new();
     all.extend(CONDITIONS.iter().filter_map(|kind| condition_changed(before, after, kind)));
@@ -68,7 +73,9 @@ pub(in crate::controller) fn events(observed: &Observed, after: &OwnedStatus, pl
         all.push(EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
     }
 
-    all.extend(after.operations.iter().filter_map(|operation| operation_changed(before, operation)));
+    all.extend(
+        after.operations.iter().filter_map(|operation| operation_changed(before, operation)),
+    );
     all.extend(plan.writes().iter().filter_map(write_taken));
     all.extend(growth_requested(observed, plan));
     all.extend(quorum_given_up(observed, plan));
@@ -81,8 +88,9 @@ fn bootstrap_started(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEv
     }
 
     let attempt = after.bootstrap_attempt?;
-    let text =
-        format!("attempt {attempt} to bootstrap a cluster starts: every member is empty and waits for it");
+    let text = format!(
+        "attempt {attempt} to bootstrap a cluster starts: every member is empty and waits for it"
+    );
     Some(EtcdEvent::new("BootstrapStarted", "Bootstrap", text))
 }
 
@@ -100,15 +108,16 @@ fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
 
 fn quorum_given_up(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
     // The pods go with the StatefulSet, which is deleted once.
-    let deletes_pods = |write: &Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
+    let deletes_pods =
+        |write: &Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
     if !plan.writes().iter().any(deletes_pods) {
         return None;
     }
 
     let members = orphaned_members(observed)?;
     let text = format!(
-        "the quorum is given up: {members} stay in the cluster's list as dead members; if the cluster lives on, remove \
-         each: etcdctl member remove ID"
+        "the quorum is given up: {members} stay in the cluster's list as dead members; if the \
+         cluster lives on, remove each: etcdctl member remove ID"
     );
     Some(EtcdEvent::new("QuorumGivenUp", "Leave", text).warning())
 }
@@ -118,7 +127,8 @@ impl EtcdEvent {
         Self { reason: reason.to_owned(), text, is_warning: false, action, member: None }
     }
 
-    /// Returns the event about an operation that has reached a state. A queued operation is no news.
+    /// Returns the event about an operation that has reached a state. A queued operation is no
+    /// news.
     pub(in crate::controller) fn of_operation(state: State, text: String) -> Option<Self> {
         let reason = match state {
             State::Pending => return None,
@@ -139,7 +149,8 @@ impl EtcdEvent {
 
     pub(in crate::controller) fn cut(mut self) -> Self {
         while self.text.len() > TEXT_MAX {
-            let shorter = self.text.chars().count().saturating_sub(self.text.len() - TEXT_MAX).max(1);
+            let shorter =
+                self.text.chars().count().saturating_sub(self.text.len() - TEXT_MAX).max(1);
             self.text = shortened(&self.text, shorter);
         }
         self
@@ -156,7 +167,11 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
 
     // An obstacle that passes is no news either.
     let is_news = is_news && (kind != super::STALLED || is_bad);
-    let event = EtcdEvent::new(&now.reason, "Observe", format!("{kind} is {}: {}", now.status, now.message));
+    let event = EtcdEvent::new(
+        &now.reason,
+        "Observe",
+        format!("{kind} is {}: {}", now.status, now.message),
+    );
 
     // A join and a leave are `False` until they are done.
     let is_warning = is_bad && ![BOOTSTRAPPED, "Left", SCALE_OPERATION_COMPLETE].contains(&kind);
@@ -164,8 +179,10 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
 }
 
 fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<EtcdEvent> {
-    let is_known =
-        before.operations.iter().any(|known| known.id == operation.id && known.state == operation.state);
+    let is_known = before
+        .operations
+        .iter()
+        .any(|known| known.id == operation.id && known.state == operation.state);
     if is_known {
         return None;
     }
@@ -174,7 +191,10 @@ fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<Etcd
     EtcdEvent::of_operation(state, format!("{}: {}", operation.title(), operation.message))
 }
 
-fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus) -> Option<EtcdEvent> {
+fn member_changed(
+    before: Option<&OwnedMemberStatus>,
+    member: &OwnedMemberStatus,
+) -> Option<EtcdEvent> {
     let name = &member.name;
     let id = member.id.as_deref().unwrap_or_default();
     if before.is_none_or(|before| before.id != member.id) {
@@ -193,15 +213,17 @@ fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus
     Some(EtcdEvent::new("MemberPromoted", "Join", format!("{name} ({id}) votes")).about(name))
 }
 
-/// Returns the event about a member that has left. Names the command that deletes the PVC only after a scale-in, while the other members serve.
-/// When a cluster is replaced, all members leave the status, and one volume has the only copy of the new cluster.
+/// Returns the event about a member that has left. Names the command that deletes the PVC only
+/// after a scale-in, while the other members serve. When a cluster is replaced, all members leave
+/// the status, and one volume has the only copy of the new cluster.
 fn departed_event(observed: &Observed, after: &OwnedStatus, member: &str) -> EtcdEvent {
     let etcd = &observed.etcd;
-    let others_serve = observed.succession().is_none() && etcd.spec.replicas > 0 && after.is_true("Ready");
+    let others_serve =
+        observed.succession().is_none() && etcd.spec.replicas > 0 && after.is_true("Ready");
     let text = match etcd.ordinal(member) {
         Some(ordinal) if others_serve && ordinal >= etcd.spec.replicas => format!(
-            "{member} has left the cluster. Its volume stays, and is used again if you scale out. To delete it: kubectl delete pvc \
-             {} -n {}",
+            "{member} has left the cluster. Its volume stays, and is used again if you scale out. \
+             To delete it: kubectl delete pvc {} -n {}",
             claim_name(etcd, &etcd.pod_name(ordinal)),
             etcd.namespace
         ),
@@ -228,7 +250,8 @@ fn write_taken(write: &Write) -> Option<EtcdEvent> {
             EtcdEvent::new("RemovalRequested", "Leave", text).about(&pod.name)
         }
         Write::RequestEviction(pod, request) => {
-            let text = format!("{} is asked to remove {} ({})", pod.name, request.name, request.member);
+            let text =
+                format!("{} is asked to remove {} ({})", pod.name, request.name, request.member);
             EtcdEvent::new("EvictionRequested", "Leave", text).about(&pod.name)
         }
         Write::RequestTask(pod, request) => {
@@ -245,7 +268,8 @@ fn write_taken(write: &Write) -> Option<EtcdEvent> {
             EtcdEvent::new("SnapshotRequested", "Update", text)
         }
         Write::RevokeBootstrap(pod) => {
-            let text = format!("{} must not use its bootstrap permit: a new attempt follows", pod.name);
+            let text =
+                format!("{} must not use its bootstrap permit: a new attempt follows", pod.name);
             EtcdEvent::new("BootstrapRevoked", "Bootstrap", text).about(&pod.name)
         }
         Write::ClearQuorumLossPermission => {

@@ -1,4 +1,5 @@
-//! What a reason in a status means, and where the manual has the steps. `explain` prints the explanations, and the manual is generated from them.
+//! What a reason in a status means, and where the manual has the steps. `explain` prints the
+//! explanations, and the manual is generated from them.
 
 use serde::Serialize;
 
@@ -29,7 +30,14 @@ pub(crate) struct Explanation {
 impl Explanation {
     pub(super) fn new(reason: impl std::fmt::Debug, summary: &'static str, page: &str) -> Self {
         let steps = (!page.is_empty()).then(|| format!("docs/{page}"));
-        Self { id: format!("{reason:?}"), conditions: Vec::new(), status: None, summary, steps, alarm: None }
+        Self {
+            id: format!("{reason:?}"),
+            conditions: Vec::new(),
+            status: None,
+            summary,
+            steps,
+            alarm: None,
+        }
     }
 
     pub(super) fn for_conditions(self, conditions: &'static str, status: &'static str) -> Self {

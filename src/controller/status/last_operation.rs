@@ -8,10 +8,15 @@ use crate::text::{escaped, shortened};
 
 /// Describes whether every object matches the spec. The conditions describe the members.
 pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation {
-    let (kind, what) =
-        if observed.etcd.is_terminating { ("Delete", "deletion") } else { ("Reconcile", "reconciliation") };
+    let (kind, what) = if observed.etcd.is_terminating {
+        ("Delete", "deletion")
+    } else {
+        ("Reconcile", "reconciliation")
+    };
     let (state, description) = match (plan.problems.is_empty(), plan.is_applied) {
-        (false, _) => ("Error", format!("{what} failed, and is tried again: see status.lastErrors")),
+        (false, _) => {
+            ("Error", format!("{what} failed, and is tried again: see status.lastErrors"))
+        }
         (true, true) => ("Succeeded", "every object is as the spec wants it".to_owned()),
         (true, false) => ("Processing", format!("{what} is in progress")),
     };
@@ -39,7 +44,8 @@ pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
     for problem in &plan.problems {
         let code = problem.code.to_string();
         let description = escaped(&shortened(&problem.message, MESSAGE_MAX));
-        let known = before.iter().find(|error| error.code == code && error.description == description);
+        let known =
+            before.iter().find(|error| error.code == code && error.description == description);
         let error = known.cloned().unwrap_or_else(|| LastError {
             code,
             description,

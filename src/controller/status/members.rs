@@ -8,8 +8,9 @@ use crate::controller::observe::{Observed, Pod};
 use crate::etcd::OwnedMemberStatus;
 use crate::member::Role;
 
-/// Lists the members that have an id, by name. A member that isn't seen keeps only its id. A member is dropped
-/// only when it reports that it has left, or is outside of the cluster for good, because listed members forbid a new bootstrap.
+/// Lists the members that have an id, by name. A member that isn't seen keeps only its id. A member
+/// is dropped only when it reports that it has left, or is outside of the cluster for good, because
+/// listed members forbid a new bootstrap.
 pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
     let status = &observed.etcd.status;
     let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
@@ -39,7 +40,8 @@ fn member(
     let report = pod.and_then(Pod::report);
 
     // A member that somebody removed joins again, but not while the Etcd is being deleted.
-    let is_gone = |pod: &Pod| pod.has_left() || (observed.etcd.is_terminating && observed.is_outside(pod));
+    let is_gone =
+        |pod: &Pod| pod.has_left() || (observed.etcd.is_terminating && observed.is_outside(pod));
     if pod.is_some_and(is_gone) {
         return None;
     }
@@ -80,7 +82,9 @@ fn member(
     Some(OwnedMemberStatus {
         name,
         id,
-        role: pod.and_then(|pod| pod.role_among(&observed.pods)).map(|role| role_name(role).to_owned()),
+        role: pod
+            .and_then(|pod| pod.role_among(&observed.pods))
+            .map(|role| role_name(role).to_owned()),
         status: status.to_owned(),
         reason,
         last_transition_time,

@@ -1,6 +1,7 @@
 //! How the controller fills in `status`.
 //!
-//! This file assembles the status. `record_joined_at` writes `joinedAt`, and `is_ready` decides `status.ready`.
+//! This file assembles the status. `record_joined_at` writes `joinedAt`, and `is_ready` decides
+//! `status.ready`.
 
 mod conditions;
 mod events;
@@ -24,7 +25,9 @@ use super::render::protection::Level;
 use super::render::selector;
 use super::safeguard::Safeguard;
 use crate::etcd::desired::OwnSecret;
-use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, MEMBERS_AGREE, OwnedSnapshot, OwnedStatus};
+use crate::etcd::{
+    BOOTSTRAPPED, Binding, CrossVersionRef, MEMBERS_AGREE, OwnedSnapshot, OwnedStatus,
+};
 use crate::member::Authentication;
 #[cfg(test)]
 pub(super) use recommendations::recommend;
@@ -83,8 +86,8 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status
 }
 
-/// Writes `status.bootstrapWithExistingCluster`: `joinedAt` and the source's members. The field is written once, when the
-/// condition `BootstrappedWithExistingCluster` turns `True`.
+/// Writes `status.bootstrapWithExistingCluster`: `joinedAt` and the source's members. The field is
+/// written once, when the condition `BootstrappedWithExistingCluster` turns `True`.
 fn record_joined_at(observed: &Observed, status: &mut OwnedStatus) {
     if !status.is_true(BOOTSTRAPPED) || status.bootstrap_with_existing_cluster.is_some() {
         return;
@@ -112,9 +115,11 @@ fn describe_join(observed: &Observed, is_joined: bool) -> Option<String> {
 /// Writes which users and passwords the cluster has, and since when.
 fn record_authentication(observed: &Observed, status: &mut OwnedStatus) {
     status.authentication_revision = authentication_revision(observed, &status.operations);
-    let has_changed = status.authentication_revision != observed.etcd.status.authentication_revision;
+    let has_changed =
+        status.authentication_revision != observed.etcd.status.authentication_revision;
     if has_changed || status.passwords_changed_at.is_none() {
-        status.passwords_changed_at = status.authentication_revision.is_some().then(|| time(observed.now));
+        status.passwords_changed_at =
+            status.authentication_revision.is_some().then(|| time(observed.now));
     }
 }
 
@@ -137,20 +142,25 @@ fn record_replicas(observed: &Observed, status: &mut OwnedStatus) {
 
 /// Returns `status.ready`: whether the cluster is healthy, and matches the spec.
 fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase) -> bool {
-    let is_applied =
-        status.observed_generation == Some(observed.etcd.generation) && !plan.is_open(Mechanism::Objects);
+    let is_applied = status.observed_generation == Some(observed.etcd.generation)
+        && !plan.is_open(Mechanism::Objects);
     let is_current = is_applied && status.is_up_to_date();
 
     // Members can have a quorum a moment before their cluster is recorded.
     let has_cluster = phase != Phase::Bootstrapping && observed.succession().is_none();
     let serves = ["Ready", "AllMembersReady", "Writable"].iter().all(|kind| status.is_true(kind));
-    is_current && has_cluster && serves && is_secured(observed, status) && !has_endangered_data(status)
+    is_current
+        && has_cluster
+        && serves
+        && is_secured(observed, status)
+        && !has_endangered_data(status)
 }
 
 /// Whether TLS and authentication are as wanted.
 fn is_secured(observed: &Observed, status: &OwnedStatus) -> bool {
     let holds = |kind| status.condition(kind).is_none() || status.is_true(kind);
-    // The users can't change before the source has left, and a migration waits for `status.ready` before the source leaves.
+    // The users can't change before the source has left, and a migration waits for `status.ready`
+    // before the source leaves.
     let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
         && observed.security.wanted.authentication.is_some()
         && status
@@ -165,7 +175,9 @@ fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
     match (phase, status_of("Ready"), status_of("AllMembersReady")) {
         (Phase::Hibernated, ..) => "Halted",
         (Phase::Bootstrapping | Phase::Joining, ..) => "Provisioning",
-        _ if status_of("Writable") == Some("False") && Safeguard::PresentEvidence.is_on() => "NotReady",
+        _ if status_of("Writable") == Some("False") && Safeguard::PresentEvidence.is_on() => {
+            "NotReady"
+        }
         (_, Some("True"), Some("True")) if !has_endangered_data(status) => "Ready",
         (_, Some("True"), _) => "Critical",
         (_, Some("False"), _) => "NotReady",
@@ -174,7 +186,8 @@ fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
 }
 
 fn has_endangered_data(status: &OwnedStatus) -> bool {
-    let is_false = |kind| status.condition(kind).is_some_and(|condition| condition.status == "False");
+    let is_false =
+        |kind| status.condition(kind).is_some_and(|condition| condition.status == "False");
     is_false("DataVolumesReady") || is_false(MEMBERS_AGREE)
 }
 

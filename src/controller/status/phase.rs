@@ -7,7 +7,9 @@ use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::etcd::OwnedStatus;
 
 /// `status.phase`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::VariantNames)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::VariantNames,
+)]
 pub(in crate::controller) enum Phase {
     Deleting,
     Restoring,
@@ -33,7 +35,8 @@ impl Phase {
     pub(super) fn now(observed: &Observed, plan: &Plan, is_joined: bool) -> Self {
         // A member that fails in a cluster at rest is no update.
         let was_at_rest = Self::from_status(&observed.etcd.status) == Some(Self::Running);
-        let updates = updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_at_rest);
+        let updates =
+            updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_at_rest);
         if plan.is_open(Mechanism::Deletion) {
             Self::Deleting
         } else if observed.succession().is_some() {
@@ -50,7 +53,10 @@ impl Phase {
             Self::Maintaining
         } else if departure(observed, plan).is_some() || new_members(observed).next().is_some() {
             Self::Scaling
-        } else if updates || plan.is_open(Mechanism::Objects) || plan.is_open(Mechanism::Authentication) {
+        } else if updates
+            || plan.is_open(Mechanism::Objects)
+            || plan.is_open(Mechanism::Authentication)
+        {
             Self::Updating
         } else {
             Self::Running

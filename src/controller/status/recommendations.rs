@@ -1,4 +1,5 @@
-//! `status.recommendations`: what a person should do to prevent harm, each with evidence and a command.
+//! `status.recommendations`: what a person should do to prevent harm, each with evidence and a
+//! command.
 
 use std::collections::BTreeMap;
 
@@ -60,9 +61,13 @@ const CHECKS: [RecommendationCheck; 14] = [
     ("Memory", memory),
 ];
 
-/// The first releases of their minors without a known fault that damages data, each with that fault.
+/// The first releases of their minors without a known fault that damages data, each with that
+/// fault.
 const FIXED_RELEASES: [(Release, &str); 2] = [
-    (Release::new(3, 5, 26), "can bring removed members back, and lose promotions, in the update to 3.6"),
+    (
+        Release::new(3, 5, 26),
+        "can bring removed members back, and lose promotions, in the update to 3.6",
+    ),
     (Release::new(3, 6, 12), "can record a learner as a voter when its URL changes"),
 ];
 
@@ -71,7 +76,8 @@ const PASSWORD_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 /// Lists the recommendations that an Etcd and its pods show by themselves.
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod], now: Timestamp) -> Vec<Recommendation> {
     // Advice about nodes and usage needs the PVCs and the target, which only the controller has.
-    let pods = pods.iter().map(|pod| Pod { node: None, usage: Usage::default(), ..pod.clone() }).collect();
+    let pods =
+        pods.iter().map(|pod| Pod { node: None, usage: Usage::default(), ..pod.clone() }).collect();
     recommend(
         &Inputs { etcd: etcd.clone(), pods, now, ..Inputs::default() },
         &Target::from_etcd(etcd),
@@ -95,7 +101,10 @@ pub(in crate::controller) fn recommend(
 }
 
 /// Lists the recommendations for the status, including the operations that end an outage.
-pub(super) fn recommend_with_remedies(observed: &Observed, status: &OwnedStatus) -> Vec<Recommendation> {
+pub(super) fn recommend_with_remedies(
+    observed: &Observed,
+    status: &OwnedStatus,
+) -> Vec<Recommendation> {
     let inputs: &Inputs = observed;
     run_checks(AdviceInputs {
         etcd: &inputs.etcd,
@@ -144,7 +153,10 @@ impl AdviceInputs<'_> {
 
     fn patch(self, spec: &Value) -> String {
         let patch = json!({"spec": spec}).to_string().replace('\'', r"'\''");
-        format!("kubectl patch etcd {} -n {} --type=merge -p '{patch}'", self.etcd.name, self.etcd.namespace)
+        format!(
+            "kubectl patch etcd {} -n {} --type=merge -p '{patch}'",
+            self.etcd.name, self.etcd.namespace
+        )
     }
 
     /// Whether the spec names no source. During a migration, the source decides.
@@ -173,9 +185,10 @@ fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
             return Some(format!("the data of {} can't be read", pod.name));
         }
 
-        // An intact volume of a former Etcd has the same wait reason while it waits for the other members.
-        let is_intact =
-            matches!(pod.report()?.volume, Volume::Data { .. }) && facts.inputs.cluster_record().is_none();
+        // An intact volume of a former Etcd has the same wait reason while it waits for the other
+        // members.
+        let is_intact = matches!(pod.report()?.volume, Volume::Data { .. })
+            && facts.inputs.cluster_record().is_none();
         if !is_intact {
             return Some(format!("{} has lost its data", pod.name));
         }
@@ -195,31 +208,47 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
         return Some(Advice { action, evidence: evidence.to_owned(), command });
     }
 
-    let lost: Vec<String> =
-        facts.status.members.iter().filter_map(|member| describe_loss(facts, &member.name)).collect();
+    let lost: Vec<String> = facts
+        .status
+        .members
+        .iter()
+        .filter_map(|member| describe_loss(facts, &member.name))
+        .collect();
     let voters = facts.status.members.len();
-    let is_lost =
-        voters > 0 && voters.saturating_sub(lost.len()) < quorum(voters) && !facts.status.is_true("Ready");
+    let is_lost = voters > 0
+        && voters.saturating_sub(lost.len()) < quorum(voters)
+        && !facts.status.is_true("Ready");
     if !is_lost || !facts.status.other_voters.is_empty() || facts.inputs.succession().is_some() {
         return None;
     }
 
     let evidence = lost.join("; ");
     let may_lack_room = facts.pods.iter().any(|pod| facts.inputs.may_only_lack_room(pod));
-    let first =
-        if may_lack_room { "first lower spec.etcd.resources if a pod requests too much; " } else { "" };
+    let first = if may_lack_room {
+        "first lower spec.etcd.resources if a pod requests too much; "
+    } else {
+        ""
+    };
     let action = |step| format!("{first}if the lost members won't return, {step}");
     let (step, page) = if facts.pods.iter().any(Pod::keeps_deleted_claim) {
         // `recover` and `restore` refuse to end such a pod.
         ("first secure the data of the deleted PVC", "deleted-pvc.md#without-a-quorum")
     } else if lost.len() < voters {
-        return Some(facts.advise(Remedy::Recover, action("go on from a surviving member"), evidence));
+        return Some(facts.advise(
+            Remedy::Recover,
+            action("go on from a surviving member"),
+            evidence,
+        ));
     } else if backup_store(facts.etcd).is_ok() {
         return Some(facts.advise(Remedy::Restore, action("restore a backup"), evidence));
     } else {
         ("restore a snapshot or start empty, since there is no backup store", "recover.md")
     };
-    Some(Advice { action: action(step), evidence, command: format!("etcd-warden explain docs/{page}") })
+    Some(Advice {
+        action: action(step),
+        evidence,
+        command: format!("etcd-warden explain docs/{page}"),
+    })
 }
 
 fn node_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
@@ -227,12 +256,14 @@ fn node_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
         return None;
     }
 
-    let (pod, evidence) = facts.pods.iter().find_map(|pod| Some((pod, describe_stranded(facts, pod)?)))?;
+    let (pod, evidence) =
+        facts.pods.iter().find_map(|pod| Some((pod, describe_stranded(facts, pod)?)))?;
     let member = facts.etcd.member(pod.ordinal);
     if facts.inputs.may_only_lack_room(pod) {
         return Some(Advice {
             action: format!(
-                "find out whether {member} requests too much memory or CPU, and lower spec.etcd.resources"
+                "find out whether {member} requests too much memory or CPU, and lower \
+                 spec.etcd.resources"
             ),
             evidence,
             command: format!("kubectl describe pod {} -n {}", pod.name, facts.etcd.namespace),
@@ -275,7 +306,8 @@ fn update_etcd(facts: AdviceInputs<'_>, oldest: Release, fixed: Release, fault: 
     }
 }
 
-/// Returns the image of the spec with another release, if the image's tag names a release and the image has no digest.
+/// Returns the image of the spec with another release, if the image's tag names a release and the
+/// image has no digest.
 fn retagged_image(etcd: &Etcd, from: Release, to: Release) -> Option<String> {
     let image = etcd.spec.etcd.image.as_deref()?;
     if Minor::of_image(image).is_none() || image.contains('@') {
@@ -286,7 +318,8 @@ fn retagged_image(etcd: &Etcd, from: Release, to: Release) -> Option<String> {
 }
 
 fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
-    let expiring = facts.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
+    let expiring =
+        facts.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
     let (pod, first) = expiring.min_by_key(|(_, certificate)| &certificate.at)?;
     let evidence = format!("the one of {} is valid until {} ({})", pod.name, first.at, first.file);
     let config = &facts.etcd.spec.etcd;
@@ -298,17 +331,19 @@ fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
 
     let command = match own {
         Some(tls) => {
-            // The path is that of the mounted file, or of the file's checked copy. The copies of a port share one directory.
-            let is_of_client =
-                first.file.starts_with(TlsFiles::CLIENT.client) || first.file.ends_with("/client/client.crt");
+            // The path is that of the mounted file, or of the file's checked copy. The copies of a
+            // port share one directory.
+            let is_of_client = first.file.starts_with(TlsFiles::CLIENT.client)
+                || first.file.ends_with("/client/client.crt");
             let secret = match &tls.client_tls_secret_ref {
                 Some(client) if is_of_client => &client.name,
                 _ => &tls.server_tls_secret_ref.name,
             };
 
             format!(
-                "kubectl create secret generic {secret} --from-file=tls.crt --from-file=tls.key --dry-run=client -o json -n {0} | \
-                 kubectl patch secret {secret} -n {0} --patch-file=/dev/stdin",
+                "kubectl create secret generic {secret} --from-file=tls.crt --from-file=tls.key \
+                 --dry-run=client -o json -n {0} | kubectl patch secret {secret} -n {0} \
+                 --patch-file=/dev/stdin",
                 facts.etcd.namespace
             )
         }
@@ -326,7 +361,8 @@ fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
     let change = if spec.autoscaling.storage.is_some() {
         json!({"autoscaling": {"storage": {"maxQuota": quantity(quota)}}})
     } else {
-        let capacity = bytes(&facts.target.storage_capacity.as_text())?.max(quota.saturating_mul(2));
+        let capacity =
+            bytes(&facts.target.storage_capacity.as_text())?.max(quota.saturating_mul(2));
         json!({"etcd": {"quota": quantity(quota)}, "storageCapacity": quantity(capacity)})
     };
 
@@ -336,7 +372,8 @@ fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
             "raise spec.etcd.quota; or delete keys, compact, and run etcd-warden defragment {name}"
         ),
         evidence: format!(
-            "the database of {pod} uses {used} % of its quota, and when it is full, etcd rejects writes"
+            "the database of {pod} uses {used} % of its quota, and when it is full, etcd rejects \
+             writes"
         ),
         command: facts.patch(&change),
     })
@@ -349,17 +386,20 @@ fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
     }
 
     let voters = usize::try_from(facts.etcd.spec.replicas).ok()? + facts.status.other_voters.len();
-    let (node, pods) = nodes.iter().find(|(_, pods)| voters > 2 && voters - pods.len() < quorum(voters))?;
+    let (node, pods) =
+        nodes.iter().find(|(_, pods)| voters > 2 && voters - pods.len() < quorum(voters))?;
     let constraint = json!({
         "topologyKey": "kubernetes.io/hostname", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule",
         "labelSelector": {"matchLabels": {"app.kubernetes.io/part-of": facts.etcd.name}},
     });
 
     let others = facts.etcd.spec.scheduling_constraints.topology_spread_constraints.iter();
-    let others =
-        others.filter(|other| other.topology_key != "kubernetes.io/hostname").map(|other| json!(other));
+    let others = others
+        .filter(|other| other.topology_key != "kubernetes.io/hostname")
+        .map(|other| json!(other));
     let all: Value = others.chain([constraint]).collect();
-    let action = "spread the members over nodes, and give one whose volume is bound to its node a new volume";
+    let action = "spread the members over nodes, and give one whose volume is bound to its node a \
+                  new volume";
 
     Some(Advice {
         action: action.to_owned(),
@@ -390,8 +430,12 @@ fn no_backup(facts: AdviceInputs<'_>) -> Option<Advice> {
     }
 
     let prefix = format!("{}/{}", facts.etcd.namespace, facts.etcd.name);
-    let store =
-        json!({"provider": "aws", "container": "BUCKET", "prefix": prefix, "secretRef": {"name": "SECRET"}});
+    let store = json!({
+        "provider": "aws",
+        "container": "BUCKET",
+        "prefix": prefix,
+        "secretRef": {"name": "SECRET"}
+    });
     Some(Advice {
         action: "name a store in spec.backup.store".to_owned(),
         evidence: "there are no backups".to_owned(),
@@ -400,8 +444,8 @@ fn no_backup(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn backup_not_verified(facts: AdviceInputs<'_>) -> Option<Advice> {
-    let is_verified =
-        facts.etcd.spec.backup.verification_schedule.is_some() || facts.status.is_true("BackupVerified");
+    let is_verified = facts.etcd.spec.backup.verification_schedule.is_some()
+        || facts.status.is_true("BackupVerified");
     if backup_store(facts.etcd).is_err() || is_verified {
         return None;
     }
@@ -427,7 +471,8 @@ fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
         let change = json!({"tls": {}, "peerAutoTLS": null, "clientAutoTLS": null});
         ("replace automatic TLS by spec.security.tls", "it authenticates no one", change)
     } else if !has_peer_tls || !has_client_tls {
-        let evidence = "without TLS, every pod that reaches the members can read and write all data";
+        let evidence =
+            "without TLS, every pod that reaches the members can read and write all data";
         let change = json!({"tls": {}, "plainClients": !has_client_tls});
         ("set spec.security.tls", evidence, change)
     } else if security.plain_clients {
@@ -496,7 +541,8 @@ fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
     let request = request.or(limit).unwrap_or_default();
     let enough = (used / 2).saturating_mul(3).div_ceil(STEP_BYTES) * STEP_BYTES;
 
-    // A member that has just started, or hasn't got its data yet, shows nothing about its need for memory.
+    // A member that has just started, or hasn't got its data yet, shows nothing about its need for
+    // memory.
     let is_settled = |pod: &Pod| {
         pod.created.is_some_and(|created| facts.inputs.now.duration_since(created).as_hours() >= 24)
     };
@@ -504,7 +550,10 @@ fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
         Some(limit) if used > limit / 5 * 4 => ("raise the memory limit", "limits", limit),
         _ if is_scaled => return None,
         _ if used > request => ("request more memory", "requests", request),
-        _ if request / 4 > used && request - used > WASTED_BYTES && facts.pods.iter().all(is_settled) => {
+        _ if request / 4 > used
+            && request - used > WASTED_BYTES
+            && facts.pods.iter().all(is_settled) =>
+        {
             ("request less memory", "requests", request)
         }
         _ => return None,

@@ -23,12 +23,23 @@ pub(super) const fn condition_status(state: State) -> &'static str {
     if takeover_phase(state).is_none() { "True" } else { "False" }
 }
 
-pub(in crate::controller) fn takeover_status(observed: &Derived, plan: &Plan, state: State) -> OwnedStatus {
+pub(in crate::controller) fn takeover_status(
+    observed: &Derived,
+    plan: &Plan,
+    state: State,
+) -> OwnedStatus {
     let before = &observed.etcd.status;
     let mut status = plan.status.clone();
     let phase = takeover_phase(state);
     let condition = |kind, status, message| {
-        dated_condition(kind, status, state.to_string(), message, before.condition(kind), &time(observed.now))
+        dated_condition(
+            kind,
+            status,
+            state.to_string(),
+            message,
+            before.condition(kind),
+            &time(observed.now),
+        )
     };
 
     if let Some(phase) = phase {

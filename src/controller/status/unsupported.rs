@@ -15,12 +15,14 @@ use crate::etcd::extras::reserved;
 use crate::etcd::settings::faults;
 use crate::member::Scheme;
 
-/// Returns why the controller ignores a field, such as `spec.backup.port`. Returns `None` if the controller acts on the field.
+/// Returns why the controller ignores a field, such as `spec.backup.port`. Returns `None` if the
+/// controller acts on the field.
 pub fn why_ignored(path: &str) -> Option<&'static str> {
     effects::why_ignored(path)
 }
 
-/// Namespaces of references to Secrets. A pod mounts only Secrets of its own namespace, and admission accepts no other namespace.
+/// Namespaces of references to Secrets. A pod mounts only Secrets of its own namespace, and
+/// admission accepts no other namespace.
 #[cfg(test)]
 const OWN_NAMESPACE: &str = "ecretRef.namespace";
 
@@ -30,11 +32,12 @@ pub(in crate::controller) fn is_named(path: &str) -> bool {
     path.ends_with(OWN_NAMESPACE) || why_ignored(path).is_some()
 }
 
-/// Lists the fields that a spec asks for and the controller doesn't act on, each with the reason. The CRD's defaults don't
-/// count: nobody asked for the defaults.
+/// Lists the fields that a spec asks for and the controller doesn't act on, each with the reason.
+/// The CRD's defaults don't count: nobody asked for the defaults.
 pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
-    let written = |names: &[&str]| names.iter().try_fold(&spec, Value::get).cloned().unwrap_or_default();
+    let written =
+        |names: &[&str]| names.iter().try_fold(&spec, Value::get).cloned().unwrap_or_default();
     let provider = etcd.spec.backup.store.as_ref().and_then(|store| store.provider.as_deref());
     let ignored = effects::ignored_fields(written, provider);
     let ignored = ignored.into_iter().map(|(field, why)| (field, why.to_string()));
@@ -66,7 +69,8 @@ fn references(etcd: &Etcd) -> Vec<String> {
             ("serverTLSSecretRef", Some(&tls.server_tls_secret_ref)),
             ("clientTLSSecretRef", tls.client_tls_secret_ref.as_ref()),
         ];
-        references.extend(named.map(|(name, secret)| (format!("spec.etcd.{block}.{name}"), secret)));
+        references
+            .extend(named.map(|(name, secret)| (format!("spec.etcd.{block}.{name}"), secret)));
     }
 
     let credentials = etcd.spec.backup.store.as_ref().and_then(|store| store.secret_ref.as_ref());
@@ -74,10 +78,13 @@ fn references(etcd: &Etcd) -> Vec<String> {
     references.push(("spec.etcd.authSecretRef".to_owned(), etcd_spec.auth_secret_ref.as_ref()));
     let mut found = Vec::new();
     for (reference, secret) in references {
-        let Some(namespace) = secret.and_then(|secret| secret.namespace.as_deref()) else { continue };
+        let Some(namespace) = secret.and_then(|secret| secret.namespace.as_deref()) else {
+            continue;
+        };
         if !namespace.is_empty() && namespace != etcd.namespace {
             found.push(format!(
-                "{reference}.namespace: pods mount Secrets of their own namespace, not of {namespace:?}"
+                "{reference}.namespace: pods mount Secrets of their own namespace, not of \
+                 {namespace:?}"
             ));
         }
     }
@@ -91,7 +98,9 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     let registered = &frozen.config.endpoints;
     let mut found = Vec::new();
     let mut add = |field: &str, kept: String| {
-        found.push(format!("spec.{field}: stays {kept}, which can't be changed once there are members"));
+        found.push(format!(
+            "spec.{field}: stays {kept}, which can't be changed once there are members"
+        ));
     };
     if etcd.desired().peer_port() != registered.peer_port {
         add("etcd.serverPort", registered.peer_port.to_string());
@@ -100,7 +109,8 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     let plain = |url: &String| Scheme::Http.applied_to(url);
     for member in (0..frozen.config.replicas).map(|ordinal| frozen.config.member(ordinal)) {
         let mut entries = etcd.spec.etcd.additional_advertise_peer_urls.iter();
-        let wanted = entries.find(|entry| entry.member_name == member).map_or(&[][..], |entry| &entry.urls);
+        let wanted =
+            entries.find(|entry| entry.member_name == member).map_or(&[][..], |entry| &entry.urls);
         let kept = registered.additional_peer_urls.get(&member).cloned().unwrap_or_default();
         if !wanted.iter().map(plain).eq(kept.iter().map(plain)) {
             add("etcd.additionalAdvertisePeerURLs", format!("{kept:?} for {member}"));
@@ -112,8 +122,10 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
 
 /// Lists what the spec asks of TLS and authentication in vain.
 pub(super) fn unsupported_security(security: &Security) -> Vec<String> {
-    let dormant = "an earlier release ignored it, so it stays without effect until you set spec.security.authentication: {}";
-    let shared = "spec.etcd.peerUrlTls: peers keep their scheme while the cluster has members of others";
+    let dormant = "an earlier release ignored it, so it stays without effect until you set \
+                   spec.security.authentication: {}";
+    let shared =
+        "spec.etcd.peerUrlTls: peers keep their scheme while the cluster has members of others";
     let mut found = Vec::new();
     if security.next.is_dormant {
         found.push(format!("{DORMANT}{dormant}"));
@@ -152,11 +164,12 @@ fn explain_larger_volume(observed: &Observed, pod: &Pod) -> Option<String> {
     let requested = &claim.requested;
     Some(match &claim.capacity {
         Some(capacity) if claim.is_growing() => format!(
-            "the volume of {name} has {capacity}, and its PVC goes on requesting {requested}, which Kubernetes \
-                 lets be lowered only to more than {capacity}"
+            "the volume of {name} has {capacity}, and its PVC goes on requesting {requested}, \
+             which Kubernetes lets be lowered only to more than {capacity}"
         ),
         _ => format!(
-            "the volume of {name} stays {requested}: volumes can't shrink without spec.replaceVolumes"
+            "the volume of {name} stays {requested}: volumes can't shrink without \
+             spec.replaceVolumes"
         ),
     })
 }
@@ -178,14 +191,18 @@ mod tests {
     #[test]
     fn what_the_crd_fills_in_is_not_held_against_anybody() {
         let schema = schema(Strength::Structural, false).unwrap();
-        let default = |path: &str| schema.pointer(path).and_then(|field| field.get("default")).cloned();
-        let timeout = default("/properties/spec/properties/etcd/properties/etcdDefragTimeout").unwrap();
+        let default =
+            |path: &str| schema.pointer(path).and_then(|field| field.get("default")).cloned();
+        let timeout =
+            default("/properties/spec/properties/etcd/properties/etcdDefragTimeout").unwrap();
         let retained_image =
-            default("/properties/spec/properties/backup/properties/maxBackupsLimitBasedGC").unwrap();
+            default("/properties/spec/properties/backup/properties/maxBackupsLimitBasedGC")
+                .unwrap();
         assert_eq!(
-            said(
-                &json!({"etcd": {"etcdDefragTimeout": timeout}, "backup": {"maxBackupsLimitBasedGC": retained_image}})
-            ),
+            said(&json!({
+                "etcd": {"etcdDefragTimeout": timeout},
+                "backup": {"maxBackupsLimitBasedGC": retained_image}
+            })),
             Vec::<String>::new()
         );
     }
@@ -205,7 +222,12 @@ mod tests {
             Vec::<String>::new()
         );
 
-        let more = json!({"etcd": {"heartbeatDuration": "7m", "peerUrlTls": {"serverTLSSecretRef": {"name": "x", "namespace": "other"}}}});
+        let more = json!({
+            "etcd": {
+                "heartbeatDuration": "7m",
+                "peerUrlTls": {"serverTLSSecretRef": {"name": "x", "namespace": "other"}}
+            }
+        });
         let said = said(&more);
         assert!(said[0].contains("heartbeatDuration"), "{said:?}");
         assert!(said[1].contains("\"other\""), "{said:?}");

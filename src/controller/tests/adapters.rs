@@ -15,7 +15,12 @@ fn writes_arrive_in_their_released_places() {
         let facts = Facts {
             etcd: &world.etcd,
             objects: &world.objects,
-            pods: &world.pods.iter().cloned().map(crate::controller::Pod::from_observed).collect::<Vec<_>>(),
+            pods: &world
+                .pods
+                .iter()
+                .cloned()
+                .map(crate::controller::Pod::from_observed)
+                .collect::<Vec<_>>(),
             last_reports: &[],
             namespace_ends: false,
             ops_tasks: None,
@@ -26,7 +31,8 @@ fn writes_arrive_in_their_released_places() {
             now: world.now,
         };
 
-        let all = reconcile(&facts, &MoreFacts { tasks: world.tasks.clone(), ..MoreFacts::default() });
+        let all =
+            reconcile(&facts, &MoreFacts { tasks: world.tasks.clone(), ..MoreFacts::default() });
         assert_eq!(all.decision.status, status);
         assert!(all.is_disruptive(), "{all:?}");
         assert!(all.has_deadline, "{all:?}");

@@ -23,9 +23,11 @@ impl World {
 }
 
 fn with_storage() -> World {
-    at_rest(
-        &json!({"replicas": 3, "etcd": {"quota": "6Gi"}, "autoscaling": {"storage": {"maxQuota": "10Gi"}}}),
-    )
+    at_rest(&json!({
+        "replicas": 3,
+        "etcd": {"quota": "6Gi"},
+        "autoscaling": {"storage": {"maxQuota": "10Gi"}}
+    }))
 }
 
 #[test]
@@ -34,7 +36,10 @@ fn quota_rises_after_the_volumes_and_up_to_its_bound() {
     world.has_database(3000, 3000);
     assert_eq!(world.etcd.status.autoscaling, None);
     world.has_database(3700, 3600);
-    assert_eq!((world.scaled().quota, world.scaled().storage_capacity), (None, Some("21Gi".to_owned())));
+    assert_eq!(
+        (world.scaled().quota, world.scaled().storage_capacity),
+        (None, Some("21Gi".to_owned()))
+    );
     assert!(
         world
             .decide()
@@ -89,7 +94,10 @@ fn unused_space_is_defragmented_first() {
 }
 
 fn with_compute() -> World {
-    at_rest(&json!({"replicas": 3, "autoscaling": {"compute": {"maxAllowed": {"cpu": 8, "memory": "16Gi"}}}}))
+    at_rest(&json!({
+        "replicas": 3,
+        "autoscaling": {"compute": {"maxAllowed": {"cpu": 8, "memory": "16Gi"}}}
+    }))
 }
 
 /// Five busy days with spikes, and a quiet weekend. Members report the peak of the last hour.
@@ -99,13 +107,18 @@ fn a_week_has_few_changes_and_none_is_undone_at_once() {
         let (mut world, mut dice) = (with_compute(), fastrand::Rng::with_seed(seed));
         let (mut load, mut changes, mut short) = (Vec::new(), Vec::new(), 0);
         let requests = |world: &World| {
-            [world.scaled().cpu, world.scaled().memory].map(|it| Quantity::read(&it.unwrap()).unwrap())
+            [world.scaled().cpu, world.scaled().memory]
+                .map(|it| Quantity::read(&it.unwrap()).unwrap())
         };
 
         for step in 0..7 * 72_u64 {
             let daytime = 36_u64.saturating_sub((step % 72).abs_diff(40) * 2);
             let spike = if dice.u8(..40) == 0 { dice.u64(2..5) } else { 1 };
-            load.push(if step < 5 * 72 { (60 + 20 * daytime) * spike + dice.u64(..30) } else { 40 });
+            load.push(if step < 5 * 72 {
+                (60 + 20 * daytime) * spike + dice.u64(..30)
+            } else {
+                40
+            });
             let peak = *load.iter().rev().take(3).max().unwrap();
             world.uses(&json!({"cpuMillicores": peak, "memoryBytes": (200 + peak) * MI}));
 
@@ -113,26 +126,34 @@ fn a_week_has_few_changes_and_none_is_undone_at_once() {
             world.scale();
             world.etcd.status.ready = Some(true);
             let after = requests(&world);
-            changes.extend(
-                (after != before)
-                    .then_some((step, after.iter().zip(before).any(|(after, before)| *after < before))),
-            );
+            changes.extend((after != before).then_some((
+                step,
+                after.iter().zip(before).any(|(after, before)| *after < before),
+            )));
             short += u32::from(after[0].thousandths() < Some(peak));
             world.pass(20 * 60);
         }
 
         assert!(changes.windows(5).all(|five| five[4].0 - five[0].0 >= 72), "{changes:?}");
-        assert!(changes.windows(2).all(|two| two[0].1 == two[1].1 || two[1].0 - two[0].0 > 3), "{changes:?}");
+        assert!(
+            changes.windows(2).all(|two| two[0].1 == two[1].1 || two[1].0 - two[0].0 > 3),
+            "{changes:?}"
+        );
         assert!(changes.last().is_some_and(|(_, fell)| *fell), "{short}: {changes:?}");
         assert!(short < 72, "{short}: {changes:?}");
-        println!("seed {seed}: {} changes, too little CPU for {} minutes", changes.len(), short * 20);
+        println!(
+            "seed {seed}: {} changes, too little CPU for {} minutes",
+            changes.len(),
+            short * 20
+        );
     }
 }
 
 #[test]
 fn lower_requests_wait_for_the_window_and_a_vpa_wins() {
     let mut world = with_compute();
-    world.etcd.spec.maintenance_window = serde_json::from_value(json!({"schedule": "0 3 * * *"})).unwrap();
+    world.etcd.spec.maintenance_window =
+        serde_json::from_value(json!({"schedule": "0 3 * * *"})).unwrap();
     world.uses(&json!({"cpuMillicores": 400, "memoryBytes": MI}));
     world.settle();
 

@@ -26,7 +26,10 @@ fn permit_is_granted_after_attempt_is_recorded() {
 
     let steps = world.settle();
     let token = "5d1c/1".to_owned();
-    assert_eq!(given(&steps), ["main-0", "main-1", "main-2"].map(|pod| (pod.to_owned(), token.clone())));
+    assert_eq!(
+        given(&steps),
+        ["main-0", "main-1", "main-2"].map(|pod| (pod.to_owned(), token.clone()))
+    );
 
     let Write::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
     assert_eq!(permit.initial_cluster.split(',').count(), 3);
@@ -68,7 +71,10 @@ fn unready_pod_blocks_permit_and_is_named() {
         assert_eq!(given(&world.settle()), [], "{expected}");
         assert_eq!(world.etcd.status.bootstrap_attempt, None, "{expected}");
         let ConditionState { message, .. } = world.condition("Ready");
-        assert!(message.contains(expected) || message.contains("no member"), "{expected}: {message}");
+        assert!(
+            message.contains(expected) || message.contains("no member"),
+            "{expected}: {message}"
+        );
     }
 }
 
@@ -82,7 +88,8 @@ fn no_permit_if_cluster_exists_or_existed() {
             world.etcd.status.members = vec![crate::etcd::OwnedMemberStatus::default()];
         }),
         ("joined once, source cleared", three(), |world| {
-            world.etcd.status.bootstrap_with_existing_cluster = Some(crate::etcd::OwnedSnapshot::default());
+            world.etcd.status.bootstrap_with_existing_cluster =
+                Some(crate::etcd::OwnedSnapshot::default());
         }),
         ("terminating", three(), |world| world.etcd.is_terminating = true),
     ];
@@ -113,7 +120,8 @@ fn used_permit_blocks_next_attempt() {
     assert_eq!(world.decide().status.bootstrap_attempt, Some(2));
 }
 
-/// Otherwise a member could use an earlier permit after the next attempt has begun, and would stay alone forever.
+/// Otherwise a member could use an earlier permit after the next attempt has begun, and would stay
+/// alone forever.
 #[test]
 fn no_attempt_begins_before_earlier_permits_are_revoked() {
     let (mut world, _) = World::with_the_word();
@@ -145,7 +153,8 @@ fn started_with(permit: &BootstrapPermit) -> Pod {
     Pod { permit: Some(HeldPermit::Valid(permit.clone())), ..pod(0, report) }
 }
 
-/// Two of the three writes conflicted with writes of the kubelet, and the first member has started since.
+/// Two of the three writes conflicted with writes of the kubelet, and the first member has started
+/// since.
 #[test]
 fn permit_is_granted_again_to_members_that_missed_it() {
     let (mut world, permit) = World::with_the_word();
@@ -155,15 +164,19 @@ fn permit_is_granted_again_to_members_that_missed_it() {
     }
 
     let steps = world.settle();
-    assert_eq!(given(&steps), ["main-1", "main-2"].map(|pod| (pod.to_owned(), permit.token.clone())));
-
-    // They don't wait for the ConfigMap, which gets the first member's start in the same reconciliation.
-    assert!(
-        matches!(&steps[..2], [Write::Apply { kind: Kind::ConfigMap, .. }, Write::GrantBootstrap(_, again)] if *again == permit)
+    assert_eq!(
+        given(&steps),
+        ["main-1", "main-2"].map(|pod| (pod.to_owned(), permit.token.clone()))
     );
 
-    // The controller grants it again although the pod that held it is gone and another pod is new: their volumes are
-    // the same.
+    // They don't wait for the ConfigMap, which gets the first member's start in the same
+    // reconciliation.
+    assert!(matches!(&steps[..2], [Write::Apply {
+            kind: Kind::ConfigMap, ..
+        }, Write::GrantBootstrap(_, again)] if *again == permit));
+
+    // The controller grants it again although the pod that held it is gone and another pod is new:
+    // their volumes are the same.
     world.pods[0].permit = None;
     world.pods[1].uid = "another".to_owned();
 
@@ -175,7 +188,8 @@ fn permit_is_granted_again_to_members_that_missed_it() {
     assert_eq!(given(&world.settle()), []);
     (world.pods[1].claim, world.pods[2].claim) = claims.into();
 
-    // main-1 may have started on its previous volume, so it must not start as the same member on a new one.
+    // main-1 may have started on its previous volume, so it must not start as the same member on a
+    // new one.
     world.pods[1].claim = Some(claim("another"));
     assert_eq!(given(&world.settle()), [("main-2".to_owned(), permit.token.clone())]);
 
@@ -206,8 +220,8 @@ fn members_start_without_first_one_after_its_disk_loss() {
     );
 }
 
-/// A quorum started, accepted writes, and lost its disks before the cluster was recorded. No new cluster may replace
-/// it.
+/// A quorum started, accepted writes, and lost its disks before the cluster was recorded. No new
+/// cluster may replace it.
 #[test]
 fn members_lost_with_their_disks_block_new_cluster() {
     let (mut world, _) = World::with_the_word();
@@ -219,7 +233,10 @@ fn members_lost_with_their_disks_block_new_cluster() {
     }
 
     let steps = world.settle();
-    assert!(given(&steps).iter().all(|(pod, token)| pod == "main-2" && token == "5d1c/1"), "{steps:?}");
+    assert!(
+        given(&steps).iter().all(|(pod, token)| pod == "main-2" && token == "5d1c/1"),
+        "{steps:?}"
+    );
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
 
     let message = world.condition("Ready").message;
@@ -233,7 +250,11 @@ fn attempt_is_valid_only_for_its_volumes() {
     world.pods[1].claim = Some(claim("another"));
     world.revoke();
 
-    assert_eq!(world.decide().status.bootstrap_attempt, Some(2), "its member may have voted by the first");
+    assert_eq!(
+        world.decide().status.bootstrap_attempt,
+        Some(2),
+        "its member may have voted by the first"
+    );
     world.pods[1].claim = None;
     assert_eq!(given(&world.settle()), []);
     assert!(world.condition("Ready").message.contains("the PVC of main-1 is not seen yet"));
@@ -256,13 +277,15 @@ fn bootstrap_without_quorum_names_how_to_restart() {
 
     for ordinal in [1, 2] {
         let waiting = Report { waiting: waits(WaitReason::AwaitingBootstrap), ..report(ordinal) };
-        world.pods[ordinal as usize] = Pod { claim: Some(claim("another")), ..pod(ordinal, waiting) };
+        world.pods[ordinal as usize] =
+            Pod { claim: Some(claim("another")), ..pod(ordinal, waiting) };
     }
 
     assert_eq!(given(&world.settle()), [], "nobody knows who has followed it");
     let message = ready_message(&world);
     assert!(message.contains("the PVCs of main-1, main-2 were replaced"), "{message}");
-    assert!(message.contains("kubectl delete pvc -n shop -l app.kubernetes.io/managed-by=etcd-warden,app.kubernetes.io/part-of=main,"), "{message}");
+    assert!(message.contains("kubectl delete pvc -n shop -l \
+                              app.kubernetes.io/managed-by=etcd-warden,app.kubernetes.io/part-of=main,"), "{message}");
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Bootstrapping"));
 
     world.record("9");
@@ -289,14 +312,21 @@ fn deletion_of_an_earlier_etcds_data_is_never_advised() {
 fn used_permit_is_never_granted_again() {
     let mut world = World::new(&three());
     world.etcd.status.bootstrap_attempt = Some(1);
-    let permit =
-        BootstrapPermit { token: "5d1c/1".to_owned(), initial_cluster: "old".to_owned(), restore: None };
+    let permit = BootstrapPermit {
+        token: "5d1c/1".to_owned(),
+        initial_cluster: "old".to_owned(),
+        restore: None,
+    };
     world.pods[0].permit = Some(HeldPermit::Valid(permit));
     report_mut(&mut world.pods[2]).used_permit = Some("5d1c/4".to_owned());
 
-    // The permit was granted for another cluster. The next attempt gets a number above all known ones.
+    // The permit was granted for another cluster. The next attempt gets a number above all known
+    // ones.
     let steps = world.settle();
-    assert!(matches!(&steps[..], [Write::RevokeBootstrap(pod)] if pod.name == "main-0"), "{steps:?}");
+    assert!(
+        matches!(&steps[..], [Write::RevokeBootstrap(pod)] if pod.name == "main-0"),
+        "{steps:?}"
+    );
 
     world.pods[0].permit = None;
     assert_eq!(world.decide().status.bootstrap_attempt, Some(5));
@@ -326,13 +356,20 @@ fn prefix_of_the_original_counts_for_the_first_start_alone() {
     let Write::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
 
     assert_eq!(permit.restore.as_ref().unwrap().store, "s3://backups/original");
-    assert_eq!(crate::controller::render::backup_store(&world.etcd).unwrap().url, "s3://backups/copy");
+    assert_eq!(
+        crate::controller::render::backup_store(&world.etcd).unwrap().url,
+        "s3://backups/copy"
+    );
 }
 
 #[test]
 fn backup_is_recovered_by_the_first_member_alone() {
-    let store =
-        json!({"provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "s"}});
+    let store = json!({
+        "provider": "aws",
+        "container": "backups",
+        "prefix": "shop/main",
+        "secretRef": {"name": "s"}
+    });
     let mut world = restoring("2026-11-29T14:05:00Z", &store);
     let steps = world.settle();
     assert_eq!(given(&steps), [("main-0".to_owned(), "5d1c/1".to_owned())]);
@@ -360,7 +397,8 @@ fn backup_is_recovered_by_the_first_member_alone() {
     world.pods[0] = voter(0);
     report_mut(&mut world.pods[0]).members = list(&["main-0"]);
     let steps = world.decide().writes;
-    let bootstraps = |step: &Write| matches!(step, Write::GrantBootstrap(..) | Write::RevokeBootstrap(_));
+    let bootstraps =
+        |step: &Write| matches!(step, Write::GrantBootstrap(..) | Write::RevokeBootstrap(_));
     assert!(steps.contains(&Write::RecordCluster(ClusterId(9))), "{steps:?}");
     assert!(!steps.iter().any(bootstraps), "{steps:?}");
 }
@@ -371,7 +409,11 @@ fn no_empty_cluster_begins_in_place_of_a_backup_that_is_not_named_well() {
     for (moment, store, words) in [
         ("yesterday", store, "is \"yesterday\": write latest"),
         ("latest", json!({"prefix": ""}), "spec.backup.store of main names no store"),
-        ("latest", json!({"provider": "swift", "prefix": ""}), "spec.backup.store of main names no store"),
+        (
+            "latest",
+            json!({"provider": "swift", "prefix": ""}),
+            "spec.backup.store of main names no store",
+        ),
     ] {
         let mut world = restoring(moment, &store);
         assert_eq!(world.settle(), []);
@@ -382,8 +424,12 @@ fn no_empty_cluster_begins_in_place_of_a_backup_that_is_not_named_well() {
 
 #[test]
 fn members_keep_the_access_to_a_backup_until_they_change_anyway() {
-    let store =
-        json!({"provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "s"}});
+    let store = json!({
+        "provider": "aws",
+        "container": "backups",
+        "prefix": "shop/main",
+        "secretRef": {"name": "s"}
+    });
     let mut world = restoring("latest", &store);
     world.pods = (0..3).map(voter).collect();
     world.record("9");
@@ -412,12 +458,17 @@ fn members_keep_the_access_to_a_backup_until_they_change_anyway() {
 /// A member may have started by its permit, and not have reported that yet.
 #[test]
 fn peer_urls_stay_once_a_permit_is_granted() {
-    let changes = [json!({"etcd": {"serverPort": 12380}}), json!({"security": {"peerAutoTLS": true}})];
+    let changes =
+        [json!({"etcd": {"serverPort": 12380}}), json!({"security": {"peerAutoTLS": true}})];
     for mut spec in changes {
         let (mut world, _) = World::with_the_word();
         spec["replicas"] = 3.into();
         world.etcd.spec = etcd(&spec).spec;
         world.make();
-        assert_eq!(world.config().unwrap().peer_urls(0), ["http://main-0.main-peer.shop.svc:2380"], "{spec}");
+        assert_eq!(
+            world.config().unwrap().peer_urls(0),
+            ["http://main-0.main-peer.shop.svc:2380"],
+            "{spec}"
+        );
     }
 }

@@ -83,7 +83,9 @@ proptest! {
             prop_assert_eq!(&report.volume, &Volume::Empty);
             prop_assert!(report.role.is_none() && !pod.is_terminating && is_idle(pod));
             for token in permits.values() {
-                prop_assert_ne!(report.used_permit.as_ref(), Some(token), "a new attempt has a new token");
+                prop_assert_ne!(
+                    report.used_permit.as_ref(), Some(token), "a new attempt has a new token"
+                );
                 prop_assert_eq!(token, &BootstrapPermit::token(UID, attempt.unwrap()));
                 if let Some(HeldPermit::Valid(held)) = &pod.permit {
                     prop_assert_eq!(&held.token, token, "no two attempts at once");
@@ -116,7 +118,10 @@ proptest! {
             }
         }
         let decision = world.decide();
-        let replaced: Vec<&Pod> = world.pods.iter().filter(|pod| decision.writes.iter().any(|step| matches!(step, Write::ReplacePod { pod: seen, .. } if seen.name == pod.name))).collect();
+        let replaced: Vec<&Pod> = world.pods.iter().filter(|pod| decision.writes.iter().any(|step| matches!(
+            step,
+            Write::ReplacePod { pod: seen, .. } if seen.name == pod.name
+        ))).collect();
         prop_assert!(replaced.len() <= 1);
         if let [pod] = replaced[..] {
             prop_assert!(outdated[pod.ordinal as usize] && world.pods.len() == 3);

@@ -31,7 +31,10 @@ impl World {
         let writes = self.settle();
         let [Write::RequestTask(asked, request)] = &writes[..] else { panic!("{writes:?}") };
         assert_eq!(request.task, Action::CompareMembers);
-        agree(self.pods.iter_mut().find(|pod| pod.name == asked.name).unwrap(), request.occasion.clone());
+        agree(
+            self.pods.iter_mut().find(|pod| pod.name == asked.name).unwrap(),
+            request.occasion.clone(),
+        );
     }
 
     /// Names the member that is removed or stopped next.
@@ -51,14 +54,17 @@ impl World {
 
 fn with_two_sources() -> World {
     let mut spec = joining();
-    let member = |name| json!({"name": name, "peerUrls": [format!("http://{name}.src.shop.svc:2380")]});
-    spec["etcd"]["bootstrapWithExistingCluster"]["members"] = json!([member("src-0"), member("src-1")]);
+    let member =
+        |name| json!({"name": name, "peerUrls": [format!("http://{name}.src.shop.svc:2380")]});
+    spec["etcd"]["bootstrapWithExistingCluster"]["members"] =
+        json!([member("src-0"), member("src-1")]);
     let mut world = World::running(&spec);
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&MEMBERS));
     world
 }
 
-/// Returns a joined Etcd whose spec keeps these source members, after a comparison with this result.
+/// Returns a joined Etcd whose spec keeps these source members, after a comparison with this
+/// result.
 fn compared(kept: &[&str], verdict: Verdict, groups: &[&[u64]]) -> World {
     let mut world = with_two_sources();
     world.record("9");
@@ -157,9 +163,11 @@ fn difference_lasts_until_the_members_are_found_equal() {
 #[test]
 fn stateful_set_stops_no_held_member_on_the_way() {
     let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
-    let metadata = json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
+    let metadata =
+        json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
     let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
-    let set = |ordinal| SourceSet { member: format!("src-{ordinal}"), ordinal, object: object.clone() };
+    let set =
+        |ordinal| SourceSet { member: format!("src-{ordinal}"), ordinal, object: object.clone() };
     world.source_sets = vec![set(0), set(1)];
     world.allow("src-0");
 
@@ -183,7 +191,9 @@ fn learner_that_differs_stalls_the_join_at_once() {
 
 #[test]
 fn member_with_an_alias_is_known_by_its_url_alone() {
-    for (url, joined) in [("http://src-0.src.shop.svc:2380", "True"), ("http://other:2380", "False")] {
+    for (url, joined) in
+        [("http://src-0.src.shop.svc:2380", "True"), ("http://other:2380", "False")]
+    {
         let mut world = with_two_sources();
         world.record("9");
         for pod in &mut world.pods {
@@ -234,7 +244,10 @@ fn join_without_a_hash_of_one_source_is_not_green() {
 fn difference_does_not_hide_the_advice_for_no_hash() {
     let mut world = compared(&[], Verdict::Different, &[&[3], &[0, 1, 2]]);
     world.settle();
-    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.retain(|member| member.name != "src-0"));
+    world
+        .pods
+        .iter_mut()
+        .for_each(|pod| report_mut(pod).members.retain(|member| member.name != "src-0"));
     answer(&mut world.pods[2], Verdict::NoHash, &[&[0, 1, 2]]);
     world.settle();
     let stalled = world.condition("Stalled");
@@ -278,7 +291,8 @@ fn rollout_goes_on_during_a_difference() {
 #[test]
 fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
     let mut world = compared(&["src-1"], Verdict::Different, SRC_0_DIFFERS);
-    let metadata = json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
+    let metadata =
+        json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
     let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
     world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
     world.allow("src-0,src-1");
@@ -339,13 +353,16 @@ fn request_survives_the_pause_of_its_own_member() {
 
 #[test]
 fn annotation_requests_a_comparison_and_allows_its_pause() {
-    for (value, action) in [("keys", Action::CompareMembers), ("allow-pause", Action::HashMembers)] {
+    for (value, action) in [("keys", Action::CompareMembers), ("allow-pause", Action::HashMembers)]
+    {
         let mut world = with_two_sources();
         world.record("9");
         world.settle();
         world.etcd.annotations.insert("etcd-warden.dev/compare".to_owned(), value.to_owned());
 
-        let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!("nothing is requested") };
+        let [Write::RequestTask(_, request)] = &world.settle()[..] else {
+            panic!("nothing is requested")
+        };
         assert_eq!(request.task, action);
         assert_eq!(world.condition("ScaleOperationComplete").reason, "NoScaleOperation");
         agree(&mut world.pods[2], request.occasion.clone());
@@ -357,7 +374,10 @@ fn annotation_requests_a_comparison_and_allows_its_pause() {
 const ALL_EQUAL: &[&[u64]] = &[&[0, 1, 2, 3, 4]];
 
 fn unlist(world: &mut World, name: &str) {
-    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.retain(|member| member.name != name));
+    world
+        .pods
+        .iter_mut()
+        .for_each(|pod| report_mut(pod).members.retain(|member| member.name != name));
 }
 
 /// Sets the annotation, and lets main-2 hold the request that follows from it.

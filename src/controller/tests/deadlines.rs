@@ -34,7 +34,9 @@ fn member_that_stops_answering_stalls_its_etcd() {
 fn only_a_new_milestone_renews_the_deadline() {
     let mut world = at_rest(&three());
     world.pods[1].is_ready = false;
-    for (is_ready, reason) in [(false, "NotStalled"), (true, "NotStalled"), (false, "DeadlineExceeded")] {
+    for (is_ready, reason) in
+        [(false, "NotStalled"), (true, "NotStalled"), (false, "DeadlineExceeded")]
+    {
         world.pods[2].is_ready = is_ready;
         assert_eq!(after(&mut world, 6), reason);
     }
@@ -79,7 +81,9 @@ fn deletion_names_the_lost_node_that_it_waits_for() {
 #[test]
 fn restore_is_named_only_with_a_store_and_without_any_data() {
     let store = json!({"store": {"provider": "aws", "container": "backups"}});
-    for (backup, empty_volumes, is_named) in [(&store, 3, true), (&store, 2, false), (&json!({}), 3, false)] {
+    for (backup, empty_volumes, is_named) in
+        [(&store, 3, true), (&store, 2, false), (&json!({}), 3, false)]
+    {
         let mut world = at_rest(&json!({"replicas": 3, "backup": backup}));
         for pod in &mut world.pods[..empty_volumes] {
             pod.is_ready = false;

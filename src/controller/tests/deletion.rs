@@ -57,7 +57,8 @@ fn standalone_etcd_is_deleted_pods_first() {
     assert_eq!(world.decide().writes, [Write::RemoveFinalizer]);
 }
 
-/// Returns an Etcd whose members have all joined another cluster. It is being deleted, and the members know that.
+/// Returns an Etcd whose members have all joined another cluster. It is being deleted, and the
+/// members know that.
 fn joined() -> World {
     let mut world = World::running(&joining());
     world.record("9");
@@ -92,7 +93,8 @@ fn joined_etcd_whose_sources_left_keeps_its_members() {
 #[test]
 fn members_leave_only_after_joins_have_stopped() {
     let mut world = World::running(&joining());
-    // One member is in the cluster, one is about to add itself, and the container of one doesn't run yet.
+    // One member is in the cluster, one is about to add itself, and the container of one doesn't
+    // run yet.
     let (empty, learner) = (Volume::Empty, Some(Role::Learner));
     let report = report_mut(&mut world.pods[1]);
     (report.volume, report.id, report.cluster, report.role) = (empty, None, None, None);
@@ -109,9 +111,9 @@ fn members_leave_only_after_joins_have_stopped() {
     world.make();
     world.etcd.is_terminating = true;
 
-    assert!(
-        matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::ConfigMap, name, .. }] if name == "main-config")
-    );
+    assert!(matches!(&world.decide().writes[..], [Write::Apply {
+            kind: Kind::ConfigMap, name, ..
+        }] if name == "main-config"));
 
     world.make();
     assert_eq!(world.decide().writes, []);
@@ -165,7 +167,10 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
         assert_eq!(world.decide().writes, [], "one at a time");
 
         let message = world.condition("Left").message;
-        assert!(message.ends_with(" is leaving"), "it is on its way, and nothing else is advised: {message}");
+        assert!(
+            message.ends_with(" is leaving"),
+            "it is on its way, and nothing else is advised: {message}"
+        );
 
         // The pod keeps running, without etcd.
         world.pods[at].is_ready = false;
@@ -179,7 +184,8 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
-/// A pod was lost together with its volume, and no other pod can tell whose member the unnamed entry is.
+/// A pod was lost together with its volume, and no other pod can tell whose member the unnamed
+/// entry is.
 #[test]
 fn unnamed_member_waits_for_missing_pod() {
     let mut world = joined();
@@ -187,16 +193,22 @@ fn unnamed_member_waits_for_missing_pod() {
     let empty = Report { waiting: waits(WaitReason::Terminating), ..report(0) };
     let mut members = list(&["src-0", ""]);
     members[1].learner = true;
-    world.pods =
-        (0..2).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty.clone() })).collect();
+    world.pods = (0..2)
+        .map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty.clone() }))
+        .collect();
 
     assert_eq!(world.decide().writes, []);
-    assert!(world.condition("Left").message.contains("main-2 has no pod"), "{:?}", world.condition("Left"));
+    assert!(
+        world.condition("Left").message.contains("main-2 has no pod"),
+        "{:?}",
+        world.condition("Left")
+    );
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(1));
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
-/// Its volume was exchanged right after it had reported its id for the first time, before the status had it.
+/// Its volume was exchanged right after it had reported its id for the first time, before the
+/// status had it.
 #[test]
 fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     let mut world = joined();
@@ -205,8 +217,9 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     members[1].id = MemberId(0x102);
 
     let empty = |ordinal| Report { waiting: waits(WaitReason::Terminating), ..report(ordinal) };
-    world.pods =
-        (0..3).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty(ordinal) })).collect();
+    world.pods = (0..3)
+        .map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty(ordinal) }))
+        .collect();
     assert!(!world.decide().writes.is_empty(), "a namesake in another Kubernetes cluster");
 
     let seen = SeenStarts { member: MemberId(0x102), starts: 0, committed: 0 };
@@ -226,7 +239,10 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     report_mut(&mut world.pods[2]).id = Some(MemberId(0x102));
     let steps = world.decide().writes;
     assert!(
-        matches!(&steps[..], [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]),
+        matches!(
+            &steps[..],
+            [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]
+        ),
         "{steps:?}"
     );
 
@@ -235,7 +251,8 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
-/// Its join failed at that moment, and it added itself again before it learned that no member joins any more.
+/// Its join failed at that moment, and it added itself again before it learned that no member joins
+/// any more.
 #[test]
 fn member_with_new_id_is_asked_to_leave_again() {
     let mut world = joined();
@@ -250,13 +267,16 @@ fn member_with_new_id_is_asked_to_leave_again() {
 
     let steps = world.decide().writes;
     assert!(
-        matches!(&steps[..], [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x104) })]),
+        matches!(
+            &steps[..],
+            [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x104) })]
+        ),
         "{steps:?}"
     );
 }
 
-/// A member whose etcd doesn't start removes itself in order to join again, and then learns that no member joins any
-/// more.
+/// A member whose etcd doesn't start removes itself in order to join again, and then learns that no
+/// member joins any more.
 #[test]
 fn self_removed_member_is_skipped_once_it_is_unlisted() {
     let mut world = joined();
@@ -264,15 +284,17 @@ fn self_removed_member_is_skipped_once_it_is_unlisted() {
     let report = report_mut(&mut world.pods[2]);
     let id = report.id.unwrap();
     report.volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
-    (report.role, report.waiting, report.members) = (None, waits(WaitReason::Terminating), Vec::new());
+    (report.role, report.waiting, report.members) =
+        (None, waits(WaitReason::Terminating), Vec::new());
     assert_eq!(asked_to_leave(&world), None, "who sees no list may be a member still");
     report_mut(&mut world.pods[2]).members = list(&["main-0", "main-1"]);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
     (0..3).for_each(|at| report_mut(&mut world.pods[at]).left = true);
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 
-    // An agent with an empty volume and no member list may still have a member, under an id that it doesn't know. If
-    // the list shows the name with another id, that member belongs to another Kubernetes cluster.
+    // An agent with an empty volume and no member list may still have a member, under an id that it
+    // doesn't know. If the list shows the name with another id, that member belongs to another
+    // Kubernetes cluster.
     let lost = Report { waiting: waits(WaitReason::Terminating), ..super::report(2) };
     let (own, other) = (Some(id), Some(MemberId(0xff)));
     for (main_2, members, is_outside) in [
@@ -286,12 +308,15 @@ fn self_removed_member_is_skipped_once_it_is_unlisted() {
         world.pods[2] = pod(2, Report { members: members.clone(), ..lost.clone() });
         let deletes = matches!(&world.decide().writes[..], [Write::Delete { .. }]);
         assert_eq!(deletes, is_outside, "{members:?}");
-        assert_eq!(world.decide().status.members.iter().any(|member| member.name == "main-2"), !is_outside);
+        assert_eq!(
+            world.decide().status.members.iter().any(|member| member.name == "main-2"),
+            !is_outside
+        );
     }
 }
 
-/// The member is out of the cluster already. The others don't depend on it, and it only has to record that it has
-/// left.
+/// The member is out of the cluster already. The others don't depend on it, and it only has to
+/// record that it has left.
 #[test]
 fn member_removed_by_others_leaves_at_once() {
     let mut world = joined();
@@ -312,8 +337,8 @@ fn member_removed_by_others_leaves_at_once() {
     world.pods[1].is_ready = true;
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
 
-    // If the member's volume was emptied then, as its message advises, it has nothing to record. It doesn't come back
-    // once its pod is gone.
+    // If the member's volume was emptied then, as its message advises, it has nothing to record. It
+    // doesn't come back once its pod is gone.
     (1..3).for_each(|at| report_mut(&mut world.pods[at]).left = true);
     world.etcd.status.members = joined().etcd.status.members;
     let lost = Report { waiting: waits(WaitReason::Terminating), ..super::report(0) };
@@ -350,7 +375,10 @@ fn hibernated_members_wake_up_to_leave() {
 
     assert!(kinds.contains(&Kind::Role), "{kinds:?}");
     assert!(kinds.contains(&Kind::StatefulSet), "{kinds:?}");
-    assert!(!kinds.contains(&Kind::PodDisruptionBudget), "what is owned may be on its way out: {kinds:?}");
+    assert!(
+        !kinds.contains(&Kind::PodDisruptionBudget),
+        "what is owned may be on its way out: {kinds:?}"
+    );
 
     world.make();
     assert_eq!(world.decide().writes, []);
@@ -377,8 +405,10 @@ fn unsafe_leave_waits_and_names_the_reason() {
     let cases: [(&str, Change); 5] = [
         ("main-0 can't start its container etcd: ErrImagePull", |world| {
             for pod in &mut world.pods {
-                (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Stale);
-                pod.trouble = Some("can't start its container etcd: ErrImagePull: no such image".to_owned());
+                (pod.is_running, pod.is_ready, pod.report_state) =
+                    (false, false, ReportState::Stale);
+                pod.trouble =
+                    Some("can't start its container etcd: ErrImagePull: no such image".to_owned());
             }
         }),
         ("main-1 is not ready", |world| world.pods[1].is_ready = false),
@@ -442,16 +472,23 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     let mut further = world.clone();
     report_mut(&mut further.pods[2]).committed = Some(77);
     let written = further.decide();
-    assert!(matches!(&written.writes[..], [Write::Apply { kind: Kind::ConfigMap, .. }]), "{written:?}");
+    assert!(
+        matches!(&written.writes[..], [Write::Apply { kind: Kind::ConfigMap, .. }]),
+        "{written:?}"
+    );
     assert_eq!(written.status.condition("Left"), world.etcd.status.condition("Left"));
     let later = at("2026-11-29T20:11:00Z");
-    assert!(matches!(&later.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]), "{later:?}");
+    assert!(
+        matches!(&later.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]),
+        "{later:?}"
+    );
     let message = given_up(&later);
     assert!(message.contains("main-1 (1) stay"), "{message}");
     assert!(!message.contains("main-0"), "{message}");
     assert!(message.contains("lives on, remove each: etcdctl member remove ID"), "{message}");
 
-    // The pods terminate together with their StatefulSet. None is created again to remove its member.
+    // The pods terminate together with their StatefulSet. None is created again to remove its
+    // member.
     world.etcd.status = later.status;
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
     assert_eq!(world.decide().writes, []);
@@ -535,11 +572,14 @@ fn pod_without_member_does_not_block_others() {
         ("no image", |world| {
             let pod = &mut world.pods[2];
             (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
-            pod.trouble = Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
+            pod.trouble =
+                Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
         }),
         ("no volume that it may write", |world| {
-            let volume = Volume::Unreadable("user 65532 may not read and write /var/etcd/data".to_owned());
-            world.pods[2] = pod(2, Report { volume, waiting: waits(WaitReason::Configuration), ..report(2) });
+            let volume =
+                Volume::Unreadable("user 65532 may not read and write /var/etcd/data".to_owned());
+            world.pods[2] =
+                pod(2, Report { volume, waiting: waits(WaitReason::Configuration), ..report(2) });
         }),
     ];
     for (expected, hinder) in cases {
@@ -566,22 +606,30 @@ fn stuck_pod_is_replaced_after_spec_is_corrected() {
     let mut world = joined();
     let stuck = &mut world.pods[2];
     (stuck.is_running, stuck.is_ready, stuck.report_state) = (false, false, ReportState::Stale);
-    stuck.trouble = Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
+    stuck.trouble =
+        Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
     assert_eq!(world.decide().writes, []);
     let ConditionState { message, .. } = world.condition("Left");
-    assert!(message.contains("main-2 can't start its container etcd: ImagePullBackOff"), "{message}");
+    assert!(
+        message.contains("main-2 can't start its container etcd: ImagePullBackOff"),
+        "{message}"
+    );
 
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
     assert!(matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]));
     world.make();
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
-    assert!(matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2"));
+    assert!(
+        matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2")
+    );
     // The pod is also replaced if its agent runs and reports that it can't run etcd.
     world.pods[2] = voter(2);
     (world.pods[2].is_ready, world.pods[2].revision) = (false, "main-old".to_owned());
     let report = report_mut(&mut world.pods[2]);
     (report.role, report.waiting) = (None, waits(WaitReason::Configuration));
-    assert!(matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2"));
+    assert!(
+        matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2")
+    );
     // The member comes back and leaves. The others leave without being replaced first.
     world.pods[2] = voter(2);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
@@ -601,7 +649,9 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
         .map(|untried| {
             (
                 untried.template,
-                Err(crate::controller::observe::quota::TrialError::RequestFailed("it is denied".to_owned())),
+                Err(crate::controller::observe::quota::TrialError::RequestFailed(
+                    "it is denied".to_owned(),
+                )),
             )
         })
         .collect();
@@ -609,8 +659,8 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
     assert!(world.condition("Left").message.ends_with("new ones wouldn't start: it is denied"));
 }
 
-/// When the definition is deleted, the API server deletes its Etcds without calling a webhook. A controller that
-/// starts later finds all of them being deleted.
+/// When the definition is deleted, the API server deletes its Etcds without calling a webhook. A
+/// controller that starts later finds all of them being deleted.
 #[test]
 fn clusters_outlive_crd_until_deletion_is_confirmed() {
     for mut world in [joined(), at_rest(&three())] {
@@ -620,9 +670,9 @@ fn clusters_outlive_crd_until_deletion_is_confirmed() {
 
         let ConditionState { status, message, .. } = world.condition("Left");
         assert_eq!(status, "False");
-        assert!(
-            message.contains("annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true")
-        );
+        assert!(message.contains(
+            "annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true"
+        ));
 
         world.definition_ends = false;
         assert_ne!(world.decide().writes, []);

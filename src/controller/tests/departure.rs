@@ -1,4 +1,5 @@
-//! Tests how members leave a cluster that goes on: when fewer are wanted, and at the end of a migration.
+//! Tests how members leave a cluster that goes on: when fewer are wanted, and at the end of a
+//! migration.
 
 use super::*;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
@@ -79,7 +80,9 @@ fn departure_is_in_the_configuration_until_it_is_withdrawn() {
         config.departed.into_keys().collect::<Vec<_>>()
     };
     let mut world = shrinking();
-    let [Write::RequestRemoval(_, request)] = &world.settle()[..] else { panic!("no member is to leave") };
+    let [Write::RequestRemoval(_, request)] = &world.settle()[..] else {
+        panic!("no member is to leave")
+    };
 
     assert_eq!(departed(&world), ["main-1", "main-2"]);
     world.pods[2].removal_requested = Some(request.member);
@@ -146,7 +149,8 @@ fn dead_member_is_removed_by_one_that_remains() {
     world.pods[1].is_ready = false;
     let evicted = MemberId(1);
     let steps = world.settle();
-    let [Write::RequestEviction(pod, EvictionRequest { member, name, peer_urls })] = &steps[..] else {
+    let [Write::RequestEviction(pod, EvictionRequest { member, name, peer_urls })] = &steps[..]
+    else {
         panic!("{steps:?}")
     };
 
@@ -162,7 +166,10 @@ fn dead_member_is_removed_by_one_that_remains() {
     unlist(&mut world, evicted);
 
     let steps = world.settle();
-    assert!(matches!(&steps[..], [Write::RequestRemoval(pod, _)] if pod.name == "main-2"), "{steps:?}");
+    assert!(
+        matches!(&steps[..], [Write::RequestRemoval(pod, _)] if pod.name == "main-2"),
+        "{steps:?}"
+    );
 
     // That of the dead member goes when the last one does: pods can only be removed from the end.
     assert_eq!(replicas(&world), 3);
@@ -183,7 +190,8 @@ fn requests_are_taken_back_when_members_are_wanted_again() {
     assert_eq!(world.settle().iter().map(revoked).collect::<Vec<_>>(), ["main-0", "main-2"]);
 }
 
-/// A pod that never became a member: its node pool is too small, and that is why a person goes back.
+/// A pod that never became a member: its node pool is too small, and that is why a person goes
+/// back.
 #[test]
 fn pod_without_a_member_goes_once_no_agent_can_add_one() {
     let mut world = shrinking();
@@ -194,7 +202,10 @@ fn pod_without_a_member_goes_once_no_agent_can_add_one() {
     world.etcd.status.members.truncate(1);
     report_mut(&mut world.pods[0]).members.truncate(1);
     let steps = world.decide().writes;
-    assert!(matches!(&steps[..], [Write::Apply { name, .. }] if name == "main-config"), "{steps:?}");
+    assert!(
+        matches!(&steps[..], [Write::Apply { name, .. }] if name == "main-config"),
+        "{steps:?}"
+    );
     assert_eq!(world.settle(), []);
     assert_eq!(replicas(&world), 1);
 }
@@ -280,7 +291,8 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     assert!(!world.etcd.status.is_true("SourcesLeft"));
 
     world.pods[0].eviction_requested = Some(request.member);
-    report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: request.member, waiting: None });
+    report_mut(&mut world.pods[0]).eviction =
+        Some(Eviction { member: request.member, waiting: None });
     unlist(&mut world, request.member);
     assert!(
         matches!(&world.settle()[..], [Write::RevokeRequests(pod), Write::RevokeTask(_)] if pod.name == "main-0")
@@ -294,7 +306,8 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     assert_eq!(scaling(&world).reason, "NoScaleOperation");
 }
 
-/// An address that leads nowhere, or to another cluster later, is no reason for a restart, but isn't kept for ever either.
+/// An address that leads nowhere, or to another cluster later, is no reason for a restart, but
+/// isn't kept for ever either.
 #[test]
 fn endpoints_of_a_source_that_has_left_go_with_the_next_change() {
     let mut world = after_migration();
@@ -302,7 +315,10 @@ fn endpoints_of_a_source_that_has_left_go_with_the_next_change() {
     let set = world.objects[at].clone();
     assert!(set.object.to_string().contains("http://10.0.0.1:2379"));
 
-    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "main-2"]));
+    world
+        .pods
+        .iter_mut()
+        .for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "main-2"]));
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
 
@@ -355,7 +371,10 @@ fn replacing(members: &[&str]) -> World {
     world.settle();
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
 
-    let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
+    let object = json!({
+        "metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}},
+        "spec": {"replicas": 1}
+    });
     world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
     world.find_members_equal();
     world
@@ -363,9 +382,15 @@ fn replacing(members: &[&str]) -> World {
 
 #[test]
 fn source_member_is_stopped_only_if_a_quorum_remains() {
-    for (members, is_stopped) in [(&["main-0", "src-0"][..], false), (&["main-0", "main-1", "src-0"], true)] {
+    for (members, is_stopped) in
+        [(&["main-0", "src-0"][..], false), (&["main-0", "main-1", "src-0"], true)]
+    {
         let mut world = replacing(members);
-        assert_eq!(matches!(world.settle()[..], [Write::StopSource(..)]), is_stopped, "{members:?}");
+        assert_eq!(
+            matches!(world.settle()[..], [Write::StopSource(..)]),
+            is_stopped,
+            "{members:?}"
+        );
         assert_eq!(
             scaling(&world).message.contains("raise spec.replicas"),
             !is_stopped,

@@ -63,7 +63,11 @@ fn evictions_are_held_back_before_a_voter_is_taken() {
     world.budget()["status"] = json!({"disruptedPods": {"main-0": "2026-11-29T20:10:00Z"}});
     assert_eq!(world.settle(), []);
     assert_eq!(world.operation("restart").message, "waits: main-0 is being evicted");
-    assert_eq!(world.budget()["spec"]["minAvailable"], 2, "what waits keeps no node from being drained");
+    assert_eq!(
+        world.budget()["spec"]["minAvailable"],
+        2,
+        "what waits keeps no node from being drained"
+    );
 }
 
 #[test]
@@ -84,7 +88,8 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
     other.etcd.namespace = "other".to_owned();
     let relate = |world: &mut World, other: &mut World| {
         let budget = other.budget().clone();
-        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
+        world.related_etcds =
+            vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
     };
 
     relate(&mut world, &mut other);
@@ -104,7 +109,8 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
     assert!(is_restart(&world.settle()));
 }
 
-/// Returns a cluster with a full database, whose last member has lost its disk and waits for the alarm to clear.
+/// Returns a cluster with a full database, whose last member has lost its disk and waits for the
+/// alarm to clear.
 fn full_with_a_lost_disk() -> World {
     let mut world = at_rest(&three());
     world.pods[2] = pod(2, Report { waiting: waits(WaitReason::Unhealthy), ..report(2) });
@@ -139,9 +145,16 @@ fn restart_waits_only_for_a_rejected_write_that_it_needs() {
         world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
 
         let Outcome { status, writes: mut steps, .. } = world.decide();
-        assert!(matches!(steps.remove(0), Write::Apply { kind: Kind::Service, .. }), "it is tried again");
+        assert!(
+            matches!(steps.remove(0), Write::Apply { kind: Kind::Service, .. }),
+            "it is tried again"
+        );
         assert_eq!(is_restart(&steps), restarts, "{field}");
-        assert_eq!(status.operations[0].message.contains("denied by a policy"), !restarts, "{status:?}");
+        assert_eq!(
+            status.operations[0].message.contains("denied by a policy"),
+            !restarts,
+            "{status:?}"
+        );
         assert_eq!(status.last_errors.len(), 1);
     }
 }
@@ -173,7 +186,10 @@ fn rollout_waits_for_clients_and_a_repair_does_not() {
     let mut world = with_new_pod();
     world.pods[1].revision = "main-old".to_owned();
     assert_eq!(world.settle(), []);
-    assert_eq!(world.condition("AllMembersUpdated").message, "waits: clients get 30 s to connect to main-2");
+    assert_eq!(
+        world.condition("AllMembersUpdated").message,
+        "waits: clients get 30 s to connect to main-2"
+    );
 
     let mut broken = world.clone();
     broken.pods[1].is_ready = false;

@@ -7,7 +7,8 @@ use crate::etcd::{ALLOW_QUORUM_LOSS, SCALE_OPERATION_COMPLETE};
 /// Returns three members in a cluster with so many voters of others.
 fn shared_with(others: usize) -> World {
     let mut world = at_rest(&three());
-    let names = ["main-0", "main-1", "main-2", "other-0", "other-1", "other-2", "other-3", "other-4"];
+    let names =
+        ["main-0", "main-1", "main-2", "other-0", "other-1", "other-2", "other-3", "other-4"];
     for pod in &mut world.pods {
         report_mut(pod).members = list(&names[..3 + others]);
     }
@@ -39,8 +40,9 @@ fn hibernation_needs_a_quorum_of_the_others() {
 fn hibernation_says_why_it_waits_until_it_is_allowed() {
     let mut world = shared_with(3);
     assert!(!hibernates(&mut world));
-    let why = "the members keep running: the other 3 of 6 voters would be no quorum: set spec.replicas to 3, or let the \
-               cluster stop: kubectl annotate etcd main -n shop etcd-warden.dev/allow-quorum-loss=true";
+    let why = "the members keep running: the other 3 of 6 voters would be no quorum: set \
+               spec.replicas to 3, or let the cluster stop: kubectl annotate etcd main -n shop \
+               etcd-warden.dev/allow-quorum-loss=true";
     let expected = ConditionState {
         status: "False".to_owned(),
         reason: "VotesNeeded".to_owned(),
@@ -52,7 +54,11 @@ fn hibernation_says_why_it_waits_until_it_is_allowed() {
         (why, "True")
     );
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Hibernating"));
-    assert_eq!(world.budget()["spec"]["minAvailable"], 2, "what waits keeps no node from being drained");
+    assert_eq!(
+        world.budget()["spec"]["minAvailable"],
+        2,
+        "what waits keeps no node from being drained"
+    );
 
     world.etcd.annotations.insert(ALLOW_QUORUM_LOSS.to_owned(), "true".to_owned());
     assert!(hibernates(&mut world));
@@ -78,7 +84,8 @@ fn hibernation_counts_on_no_pod_that_is_about_to_go() {
         "other".clone_into(&mut other.etcd.name);
         other.etcd.status.members.clear();
         let set = live_object(Kind::StatefulSet, "other", json!({"spec": {"replicas": kept}}));
-        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, None, Some(&set))];
+        world.related_etcds =
+            vec![RelatedEtcd::new(&other.etcd, None, &other.pods, None, Some(&set))];
         assert_eq!(hibernates(&mut world), is_granted, "{kept}");
     }
 }
@@ -138,8 +145,11 @@ fn source_outlasts_a_joiner_in_its_deleted_namespace() {
         let mut world = shared_with(4);
         world.etcd.is_terminating = true;
         world.namespace_ends = true;
-        world.related_etcds =
-            vec![RelatedEtcd { namespace: namespace.to_owned(), is_joiner: true, ..RelatedEtcd::default() }];
+        world.related_etcds = vec![RelatedEtcd {
+            namespace: namespace.to_owned(),
+            is_joiner: true,
+            ..RelatedEtcd::default()
+        }];
         assert_eq!(matches!(world.decide().writes[..], [Write::Delete { .. }]), is_deleted);
     }
 }

@@ -36,7 +36,9 @@ use super::decide::{Outcome, decide};
 use super::diff::with_hash;
 use super::etcd::Etcd;
 use super::kind::Kind;
-use super::observe::{Claim, Derived, HeldPermit, Inputs, LiveObject, Pod, RelatedEtcd, ReportState};
+use super::observe::{
+    Claim, Derived, HeldPermit, Inputs, LiveObject, Pod, RelatedEtcd, ReportState,
+};
 use super::ops_task::OpsTask;
 use super::plan::Write;
 use super::problem::{Problem, ProblemCode};
@@ -44,8 +46,8 @@ use super::render::{Hold, Installation, Settings, Target, config, render_for};
 use crate::etcd::LEAVE_FINALIZER;
 use crate::long::{by_depth, stride};
 use crate::member::{
-    BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts, Volume,
-    WaitReason, Waiting,
+    BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts,
+    Volume, WaitReason, Waiting,
 };
 
 const UID: &str = "5d1c";
@@ -69,12 +71,22 @@ fn etcd(spec: &Value) -> Etcd {
 }
 
 fn live_object(kind: Kind, name: &str, object: Value) -> LiveObject {
-    LiveObject { kind, name: name.to_owned(), uid: format!("uid-{name}"), is_terminating: false, object }
+    LiveObject {
+        kind,
+        name: name.to_owned(),
+        uid: format!("uid-{name}"),
+        is_terminating: false,
+        object,
+    }
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "it stands where there may be none")]
 fn waits(why: WaitReason) -> Option<Waiting> {
-    Some(Waiting { why, message: format!("because of {why:?}"), since: "2026-11-29T20:00:00Z".to_owned() })
+    Some(Waiting {
+        why,
+        message: format!("because of {why:?}"),
+        since: "2026-11-29T20:00:00Z".to_owned(),
+    })
 }
 
 fn report(ordinal: u32) -> Report {
@@ -160,7 +172,8 @@ impl World {
         };
 
         world.make();
-        world.pods = (0..world.etcd.spec.replicas).map(|ordinal| pod(ordinal, report(ordinal))).collect();
+        world.pods =
+            (0..world.etcd.spec.replicas).map(|ordinal| pod(ordinal, report(ordinal))).collect();
         world
     }
 
@@ -168,7 +181,9 @@ impl World {
     fn with_the_word() -> (Self, BootstrapPermit) {
         let mut world = Self::new(&three());
         let steps = world.settle();
-        let Some(Write::GrantBootstrap(_, permit)) = steps.first().cloned() else { panic!("{steps:?}") };
+        let Some(Write::GrantBootstrap(_, permit)) = steps.first().cloned() else {
+            panic!("{steps:?}")
+        };
 
         for pod in &mut world.pods {
             pod.permit = Some(HeldPermit::Valid(permit.clone()));
@@ -183,7 +198,8 @@ impl World {
         world
     }
 
-    /// Replaces the objects with those that the controller renders now. Keeps the record of the cluster.
+    /// Replaces the objects with those that the controller renders now. Keeps the record of the
+    /// cluster.
     fn make(&mut self) {
         let observed = super::change::shape(Derived::new(self.clone()));
         let budget = self.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget);
@@ -227,19 +243,27 @@ impl World {
     fn revoke(&mut self) {
         let revoked = self.settle();
         assert!(!revoked.is_empty(), "{revoked:?}");
-        assert!(revoked.iter().all(|step| matches!(step, Write::RevokeBootstrap(_))), "{revoked:?}");
+        assert!(
+            revoked.iter().all(|step| matches!(step, Write::RevokeBootstrap(_))),
+            "{revoked:?}"
+        );
         self.pods.iter_mut().for_each(|pod| pod.permit = None);
     }
 
     fn record(&mut self, cluster: &str) {
-        let object = json!({"metadata": {"annotations": {crate::controller::render::BELONGS_TO: UID}}, "data": {"cluster-id": cluster}});
+        let object = json!({
+            "metadata": {"annotations": {crate::controller::render::BELONGS_TO: UID}},
+            "data": {"cluster-id": cluster}
+        });
         self.objects.push(live_object(Kind::ConfigMap, "main-cluster", object));
     }
 
     /// Returns a text from a ConfigMap.
     fn object_text(&self, name: &str, key: &str) -> &str {
-        let map =
-            self.objects.iter().find(|object| (object.kind, object.name.as_str()) == (Kind::ConfigMap, name));
+        let map = self
+            .objects
+            .iter()
+            .find(|object| (object.kind, object.name.as_str()) == (Kind::ConfigMap, name));
         map.unwrap().object["data"][key].as_str().unwrap()
     }
 
@@ -251,10 +275,10 @@ impl World {
     /// Does the same, and keeps the budget.
     fn reconcile(&mut self) -> Outcome {
         let decided = self.reconcile_once();
-        let Some(Write::Apply { kind: Kind::PodDisruptionBudget, uid: Some(_), object, .. }) = decided
-            .writes
-            .iter()
-            .find(|write| matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. }))
+        let Some(Write::Apply { kind: Kind::PodDisruptionBudget, uid: Some(_), object, .. }) =
+            decided.writes.iter().find(|write| {
+                matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. })
+            })
         else {
             return decided;
         };
@@ -273,7 +297,12 @@ impl World {
     }
 
     fn budget(&mut self) -> &mut Value {
-        &mut self.objects.iter_mut().find(|object| object.kind == Kind::PodDisruptionBudget).unwrap().object
+        &mut self
+            .objects
+            .iter_mut()
+            .find(|object| object.kind == Kind::PodDisruptionBudget)
+            .unwrap()
+            .object
     }
 
     /// Creates an `EtcdOpsTask`, a second after the last one.
@@ -282,7 +311,12 @@ impl World {
         let created = format!("2026-11-29T20:09:{:02}Z", tasks.len());
         let task = json!({
             "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "EtcdOpsTask",
-            "metadata": {"name": name, "namespace": "shop", "uid": name, "creationTimestamp": created},
+            "metadata": {
+                "name": name,
+                "namespace": "shop",
+                "uid": name,
+                "creationTimestamp": created
+            },
             "spec": {"etcdName": "main", "config": config},
         });
         tasks.push(OpsTask::read(&serde_json::from_value(task).unwrap()));
@@ -290,7 +324,8 @@ impl World {
 
     /// Returns state and message of the operation of a task.
     fn operation(&self, name: &str) -> OperationState<'_> {
-        let operation = self.etcd.status.operations.iter().find(|operation| operation.id == name).unwrap();
+        let operation =
+            self.etcd.status.operations.iter().find(|operation| operation.id == name).unwrap();
         OperationState { state: &operation.state, message: &operation.message }
     }
 
@@ -305,14 +340,15 @@ impl World {
         self.now += jiff::SignedDuration::from_secs(seconds);
     }
 
-    /// Decides repeatedly. Stores the status and applies objects in between. Stops when the controller plans another
-    /// kind of step, or nothing is left to write.
+    /// Decides repeatedly. Stores the status and applies objects in between. Stops when the
+    /// controller plans another kind of step, or nothing is left to write.
     fn settle(&mut self) -> Vec<Write> {
         for _ in 0..5 {
             let decision = self.reconcile();
             let is_settled = decision.status == self.etcd.status && decision.writes.is_empty();
             self.etcd.status = decision.status;
-            if is_settled || !decision.writes.iter().all(|step| matches!(step, Write::Apply { .. })) {
+            if is_settled || !decision.writes.iter().all(|step| matches!(step, Write::Apply { .. }))
+            {
                 return decision.writes;
             }
             self.make();
@@ -361,7 +397,8 @@ fn three() -> Value {
 
 fn joining() -> Value {
     json!({"replicas": 3, "etcd": {"bootstrapWithExistingCluster": {
-        "members": [{"name": "src-0", "peerUrls": ["http://10.0.0.1:2380"]}], "clientEndpoints": ["http://10.0.0.1:2379"]}}})
+        "members": [{"name": "src-0", "peerUrls": ["http://10.0.0.1:2380"]}],
+        "clientEndpoints": ["http://10.0.0.1:2379"]}}})
 }
 
 fn given(steps: &[Write]) -> Vec<(String, String)> {

@@ -16,7 +16,11 @@ fn every_secret_that_the_policies_name_is_listed() {
     };
     let mut world = World::new(&json!({
         "replicas": 1, "security": {"tls": {"caSecretName": "caSecretName"}},
-        "etcd": {"authSecretRef": {"name": "authSecretRef"}, "clientUrlTls": tls("client"), "peerUrlTls": tls("peer")},
+        "etcd": {
+            "authSecretRef": {"name": "authSecretRef"},
+            "clientUrlTls": tls("client"),
+            "peerUrlTls": tls("peer")
+        },
         "backup": {"store": {"prefix": "a", "secretRef": {"name": "secretRef"}}},
     }));
 
@@ -24,8 +28,8 @@ fn every_secret_that_the_policies_name_is_listed() {
 
     assert!(needs.contains("secret/client-serverTLS"), "{needs}");
     assert!(needs.contains("secret/peer-serverTLS"), "{needs}");
-    let words =
-        include_str!("../../../manifests/base/data-deletion.yaml").split(|it: char| !it.is_alphabetic());
+    let words = include_str!("../../../manifests/base/data-deletion.yaml")
+        .split(|it: char| !it.is_alphabetic());
     for field in words.filter(|word| word.ends_with("ecretRef") || word.ends_with("ecretName")) {
         assert!(needs.contains(field), "{field}");
     }
@@ -38,7 +42,10 @@ fn hand_made_pvc_is_spare_only_with_a_quorum_of_others() {
         world.pods[0].set_claim(Some(Claim { is_unlabelled: true, ..claim("claim-0") }));
         world.pods[..unready].iter_mut().for_each(|pod| pod.is_ready = false);
 
-        assert_eq!(read_annotation(&mut world, "needs").to_string().contains("pvc/main-main-0"), is_listed);
+        assert_eq!(
+            read_annotation(&mut world, "needs").to_string().contains("pvc/main-main-0"),
+            is_listed
+        );
     }
 }
 
@@ -49,6 +56,9 @@ fn hibernated_etcd_keeps_its_pvcs_and_its_protection() {
     world.hibernate();
     world.pods.clear();
 
-    assert_eq!(read_annotation(&mut world, "needs"), "pvc/main-main-0,pvc/main-main-1,pvc/main-main-2");
+    assert_eq!(
+        read_annotation(&mut world, "needs"),
+        "pvc/main-main-0,pvc/main-main-1,pvc/main-main-2"
+    );
     assert_eq!(read_annotation(&mut world, "deletion-protection"), "true");
 }

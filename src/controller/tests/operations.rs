@@ -8,7 +8,8 @@ fn world() -> World {
     at_rest(&three())
 }
 
-/// Lets every member do what it is asked to. Returns who was asked, in this order, and the task of the last one.
+/// Lets every member do what it is asked to. Returns who was asked, in this order, and the task of
+/// the last one.
 fn carried_out(world: &mut World) -> (Vec<String>, Option<ActionRequest>) {
     let (mut asked, mut last) = (Vec::new(), None);
     while let [Write::RequestTask(pod, request)] = &world.settle()[..] {
@@ -18,8 +19,11 @@ fn carried_out(world: &mut World) -> (Vec<String>, Option<ActionRequest>) {
 
         let (occasion, message) = (request.occasion.clone(), "done".to_owned());
         let kind = request.task.kind().to_owned();
-        report_mut(&mut world.pods[at]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
-        assert!(matches!(&world.settle()[..], [Write::RevokeRequests(done)] if done.name == pod.name));
+        report_mut(&mut world.pods[at]).tasks =
+            vec![TaskResult { kind, occasion, message, failed: false }];
+        assert!(
+            matches!(&world.settle()[..], [Write::RevokeRequests(done)] if done.name == pod.name)
+        );
 
         world.pods[at].task_requested = None;
         asked.push(pod.name.clone());
@@ -39,16 +43,21 @@ fn databases_are_defragmented_on_schedule_and_on_request() {
     let mut world = world();
 
     // It is 20:10.
-    for (schedule, is_due) in [("30 20 * * *", false), ("0 20 * * *", true), ("0 19 * * *", false)] {
+    for (schedule, is_due) in [("30 20 * * *", false), ("0 20 * * *", true), ("0 19 * * *", false)]
+    {
         world.etcd.spec.etcd.defragmentation_schedule = Some(schedule.to_owned());
         let (asked, last) = carried_out(&mut world);
         assert_eq!(asked, if is_due { &all[..] } else { &[] }, "{schedule}");
-        assert!(last.is_none_or(|last| last.task == Action::Task(Task::Defragment { seconds: 900 })));
+        assert!(
+            last.is_none_or(|last| last.task == Action::Task(Task::Defragment { seconds: 900 }))
+        );
     }
 
-    for (time, is_due) in
-        [("2026-11-29T20:09:00Z", true), ("2026-11-29T19:09:00Z", false), ("2026-11-29T20:11:00Z", false)]
-    {
+    for (time, is_due) in [
+        ("2026-11-29T20:09:00Z", true),
+        ("2026-11-29T19:09:00Z", false),
+        ("2026-11-29T20:11:00Z", false),
+    ] {
         annotate(&mut world, DEFRAGMENT, time);
         assert_eq!(carried_out(&mut world).0.len(), if is_due { 3 } else { 0 }, "{time}");
     }
@@ -102,7 +111,10 @@ fn members_restart_on_request() {
     let [Write::ReplacePod { pod, because }] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!((pod.name.as_str(), *because), ("main-2", "a restart was requested"));
 
-    world.pods.iter_mut().for_each(|pod| pod.created = Some("2026-11-29T20:06:00Z".parse().unwrap()));
+    world
+        .pods
+        .iter_mut()
+        .for_each(|pod| pod.created = Some("2026-11-29T20:06:00Z".parse().unwrap()));
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.operations[0].state, "Succeeded");
 
@@ -114,9 +126,12 @@ fn members_restart_on_request() {
 #[test]
 fn unusable_requests_are_named() {
     let mut world = world();
-    for (annotation, value) in
-        [(RESTART, "now"), (DEFRAGMENT, "yes"), (LEAD, "main-7 2026-11-29T20:09:00Z"), (LEAD, "main-1")]
-    {
+    for (annotation, value) in [
+        (RESTART, "now"),
+        (DEFRAGMENT, "yes"),
+        (LEAD, "main-7 2026-11-29T20:09:00Z"),
+        (LEAD, "main-1"),
+    ] {
         annotate(&mut world, annotation, value);
         let ConditionState { status, message, .. } = world.condition("Supported");
         assert_eq!(status, "False", "{message}");
@@ -133,7 +148,10 @@ fn operation_is_stored_before_any_member_is_asked() {
     for _ in 0..2 {
         // As with a CRD that drops the field.
         let decided = world.reconcile_once();
-        assert_eq!((decided.writes, decided.status.operations[0].state.as_str()), (vec![], "Pending"));
+        assert_eq!(
+            (decided.writes, decided.status.operations[0].state.as_str()),
+            (vec![], "Pending")
+        );
     }
 
     assert!(matches!(&world.settle()[..], [Write::RequestTask(..)]));
@@ -177,7 +195,8 @@ fn cancelled_operation_ends_after_the_member_at_work() {
     assert_eq!(world.operation("a").state, "InProgress");
 
     let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
-    report_mut(&mut world.pods[1]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
+    report_mut(&mut world.pods[1]).tasks =
+        vec![TaskResult { kind, occasion, message, failed: false }];
     assert!(matches!(&world.settle()[..], [Write::RevokeRequests(_)]));
     assert_eq!(world.operation("a").state, "Cancelled");
 }
@@ -242,11 +261,15 @@ fn history_is_short_and_forgets_nothing_that_would_repeat() {
 fn replacement_goes_on_once_the_removal_has_begun() {
     let mut world = world();
     world.request("a", &json!({"replaceMember": {"member": "main-1", "newVolume": true}}));
-    assert!(matches!(&world.settle()[..], [Write::RequestEviction(pod, _)] if pod.name == "main-1"));
+    assert!(
+        matches!(&world.settle()[..], [Write::RequestEviction(pod, _)] if pod.name == "main-1")
+    );
 
     world.pods[1].eviction_requested = Some(MemberId(1));
     (world.pods[1].is_ready, world.pods[1].is_running) = (false, false);
-    assert!(world.reconcile_once().writes.iter().any(|write| matches!(write, Write::RevokeRequests(_))));
+    assert!(
+        world.reconcile_once().writes.iter().any(|write| matches!(write, Write::RevokeRequests(_)))
+    );
 
     world.pods[1].eviction_requested = None;
     let [Write::RequestEviction(pod, request)] = &world.settle()[..] else { panic!() };
@@ -255,7 +278,10 @@ fn replacement_goes_on_once_the_removal_has_begun() {
     world.pods[0].eviction_requested = Some(MemberId(1));
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
-    assert!(!world.operation("a").message.contains("kubectl delete"), "its data may still be needed");
+    assert!(
+        !world.operation("a").message.contains("kubectl delete"),
+        "its data may still be needed"
+    );
 
     report_mut(&mut world.pods[0]).eviction =
         Some(crate::member::Eviction { member: MemberId(1), waiting: None });
@@ -270,7 +296,8 @@ fn replacement_goes_on_once_the_removal_has_begun() {
 fn definition_of_tasks_has_every_kind_and_no_other() {
     let definition: Value =
         serde_saphyr::from_str(include_str!("../../../manifests/crd/etcdopstasks.yaml")).unwrap();
-    let spec = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    let spec =
+        &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let kinds: Vec<&String> =
         spec["properties"]["config"]["properties"].as_object().unwrap().keys().collect();
     assert_eq!(kinds, crate::controller::operation_kinds().collect::<Vec<_>>());
@@ -279,9 +306,11 @@ fn definition_of_tasks_has_every_kind_and_no_other() {
 #[test]
 fn failed_defragmentation_of_a_full_database_is_repeated_once() {
     let mut world = world();
-    report_mut(&mut world.pods[0]).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(0) }];
+    report_mut(&mut world.pods[0]).alarms =
+        vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(0) }];
     for _ in 0..20 {
-        let Some(Write::RequestTask(seen, ActionRequest { occasion, task })) = world.settle().pop() else {
+        let Some(Write::RequestTask(seen, ActionRequest { occasion, task })) = world.settle().pop()
+        else {
             continue;
         };
 
@@ -317,5 +346,8 @@ fn leader_of_an_earlier_term_is_shown_as_a_voter() {
     for (pod, term) in pods.iter_mut().zip([7, 8]) {
         (report_mut(pod).role, pod.stamp.term) = (Some(Role::Leader), Some(term));
     }
-    assert_eq!(pods.each_ref().map(|pod| pod.role_among(&pods)), [Some(Role::Voter), Some(Role::Leader)]);
+    assert_eq!(
+        pods.each_ref().map(|pod| pod.role_among(&pods)),
+        [Some(Role::Voter), Some(Role::Leader)]
+    );
 }

@@ -15,7 +15,8 @@ fn backed_up() -> Value {
     spec
 }
 
-/// Settles, and writes the next request for a snapshot to its pod. Returns the pod with the request.
+/// Settles, and writes the next request for a snapshot to its pod. Returns the pod with the
+/// request.
 fn ask(world: &mut World) -> Option<(String, SnapshotRequest)> {
     world.settle();
     let (seen, asked) = world.reconcile().writes.into_iter().find_map(|write| match write {
@@ -28,7 +29,8 @@ fn ask(world: &mut World) -> Option<(String, SnapshotRequest)> {
 }
 
 fn answer(world: &mut World, pod: usize, occasion: &str, failed: bool) {
-    let (kind, occasion, message) = ("full".to_owned(), occasion.to_owned(), "so it was".to_owned());
+    let (kind, occasion, message) =
+        ("full".to_owned(), occasion.to_owned(), "so it was".to_owned());
     let requested = Some(TaskResult { kind, occasion, message, failed });
     world.pods[pod].backup = Some(BackupReport { requested, ..BackupReport::default() });
     world.settle();
@@ -40,7 +42,9 @@ struct Stored(Value);
 impl Stored {
     fn new(etcd: &str) -> Self {
         Self(json!({
-            "apiVersion": "v", "kind": "EtcdOpsTask", "metadata": {"name": "a", "namespace": "shop", "uid": "a"},
+            "apiVersion": "v",
+            "kind": "EtcdOpsTask",
+            "metadata": {"name": "a", "namespace": "shop", "uid": "a"},
             "spec": {"etcdName": etcd, "ttlSecondsAfterFinished": 60, "config": full()},
         }))
     }
@@ -67,7 +71,8 @@ fn finished_restore_never_expires() {
     {
         let mut task = Stored::new("main");
         task.0["spec"]["config"] = config;
-        task.0["status"] = json!({"state": "Succeeded", "lastTransitionTime": "2026-01-01T00:00:00Z"});
+        task.0["status"] =
+            json!({"state": "Succeeded", "lastTransitionTime": "2026-01-01T00:00:00Z"});
         assert_eq!(matches!(task.update(&world, true), Some(TaskStep::Delete)), expires);
     }
 }
@@ -79,7 +84,10 @@ fn restored_task_is_rejected() {
         let mut task = Stored::new("main");
         task.0["metadata"]["annotations"] = json!({"etcd-warden.dev/task-uid": handled_as});
         task.update(&world, true);
-        assert_eq!((task.read().state(), task.read().is_new_to(&world.etcd)), (state, state.is_none()));
+        assert_eq!(
+            (task.read().state(), task.read().is_new_to(&world.etcd)),
+            (state, state.is_none())
+        );
     }
 }
 
@@ -94,14 +102,21 @@ fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
 
         answer(&mut world, 1, "EtcdOpsTask a (earlier)", failed);
         task.update(&world, true);
-        assert_eq!(task.read().state(), Some(State::InProgress), "that was another task of this name");
+        assert_eq!(
+            task.read().state(),
+            Some(State::InProgress),
+            "that was another task of this name"
+        );
         assert_eq!(task.update(&world, true), None);
 
         answer(&mut world, 1, &request.occasion, failed);
         assert!(matches!(&world.reconcile().writes[..], [Write::RequestSnapshot(_, None)]));
         task.update(&world, true);
         let state = if failed { State::Failed } else { State::Succeeded };
-        assert_eq!((task.read().state(), task.read().message()), (Some(state), "main-1: so it was"));
+        assert_eq!(
+            (task.read().state(), task.read().message()),
+            (Some(state), "main-1: so it was")
+        );
         assert_eq!(task.0["status"]["lastErrors"].is_array(), failed);
 
         world.pass(59);
@@ -130,7 +145,8 @@ fn snapshots_of_an_etcd_wait_for_each_other() {
 #[test]
 fn another_member_is_asked_if_the_first_one_fails_or_goes() {
     let fail = |world: &mut World, pod: usize| {
-        world.pods[pod].backup.as_mut().unwrap().fault = Some("the store doesn't answer".to_owned());
+        world.pods[pod].backup.as_mut().unwrap().fault =
+            Some("the store doesn't answer".to_owned());
     };
     let mut world = backed_up_world();
     world.request("a", &json!({"onDemandSnapshot": {"type": "delta"}}));
@@ -201,7 +217,10 @@ fn backed_up_world() -> World {
 fn set(world: &World) -> (u64, &str) {
     let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
     let spec = &set.object["spec"];
-    (spec["replicas"].as_u64().unwrap(), spec["template"]["spec"]["containers"][0]["image"].as_str().unwrap())
+    (
+        spec["replicas"].as_u64().unwrap(),
+        spec["template"]["spec"]["containers"][0]["image"].as_str().unwrap(),
+    )
 }
 
 #[test]
@@ -218,8 +237,9 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
         writes.retain(|write| !matches!(write, Write::Apply { kind: Kind::ConfigMap, .. }));
 
         assert_eq!(writes, [Write::CreateOpsTask(name.to_owned())]);
-        let task =
-            |created: &str, has_ended| Some(vec![OpsTask::named(name, created.parse().unwrap(), has_ended)]);
+        let task = |created: &str, has_ended| {
+            Some(vec![OpsTask::named(name, created.parse().unwrap(), has_ended)])
+        };
         world.tasks = task("2026-11-29T20:00:00Z", false);
 
         assert_eq!(world.settle(), []);
@@ -231,7 +251,9 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
         );
 
         // Whatever becomes of it.
-        for (created, has_ended) in [("2026-11-29T20:00:00Z", true), ("2026-11-29T19:54:00Z", false)] {
+        for (created, has_ended) in
+            [("2026-11-29T20:00:00Z", true), ("2026-11-29T19:54:00Z", false)]
+        {
             let (etcd, objects) = (world.etcd.clone(), world.objects.clone());
             world.tasks = task(created, has_ended);
             if let [Write::Hibernate { .. }] = world.settle()[..] {
@@ -251,7 +273,9 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
         ("the task can't be created", |world| {
             world.failures = vec![Problem::new(ProblemCode::CreateOpsTask, "forbidden")];
         }),
-        ("the cluster has no quorum", |world| world.pods.iter_mut().for_each(|pod| pod.is_ready = false)),
+        ("the cluster has no quorum", |world| {
+            world.pods.iter_mut().for_each(|pod| pod.is_ready = false)
+        }),
         ("the store doesn't answer", |world| {
             let fault = Some("no answer".to_owned());
             let backup = Some(BackupReport { fault, ..BackupReport::default() });
@@ -265,7 +289,8 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
         change(&mut world);
 
         // The task is tried again, and nothing waits for it.
-        let is_awaited = |step: &Write| matches!(step, Write::CreateOpsTask(_)) && world.failures.is_empty();
+        let is_awaited =
+            |step: &Write| matches!(step, Write::CreateOpsTask(_)) && world.failures.is_empty();
         let steps = world.decide().writes;
         assert!(!steps.iter().any(is_awaited), "{why}");
 
@@ -295,6 +320,9 @@ fn no_snapshot_is_taken_while_another_minor_cannot_read_a_log() {
     world.etcd.spec.etcd.image = Some("etcd:v3.7.1".to_owned());
     assert_eq!(world.settle(), []);
     assert!(
-        world.condition("AllMembersUpdated").message.contains("the log of main-1 holds what etcd 3.5 wrote")
+        world
+            .condition("AllMembersUpdated")
+            .message
+            .contains("the log of main-1 holds what etcd 3.5 wrote")
     );
 }

@@ -9,7 +9,8 @@ fn each_recommendation_needs_its_evidence() {
     let store = json!({"provider": "aws", "container": "all", "prefix": "main"});
     let mut sound = at_rest(&json!({"replicas": 3, "backup": {"store": store}}));
     sound.etcd.spec.backup.verification_schedule = Some("0 4 * * *".to_owned());
-    sound.etcd.spec.security = serde_json::from_value(json!({"tls": {}, "authentication": {}})).unwrap();
+    sound.etcd.spec.security =
+        serde_json::from_value(json!({"tls": {}, "authentication": {}})).unwrap();
     sound.uses(&json!({"memoryBytes": 100 << 20}));
 
     for pod in &mut sound.pods {
@@ -17,12 +18,15 @@ fn each_recommendation_needs_its_evidence() {
         pod.node = Some(pod.name.clone());
     }
 
-    let found = |world: &World| recommend(world, &Target::from_etcd(&world.etcd), &world.etcd.status);
+    let found =
+        |world: &World| recommend(world, &Target::from_etcd(&world.etcd), &world.etcd.status);
     assert_eq!(found(&sound), []);
     let cases: [(&str, &str, Change); 10] = [
         ("UsersNotIsolated", "etcd:v3.6.14", |world| {
-            let users =
-                json!({"tls": {}, "authentication": {"users": [{"name": "shop", "read": ["/shop/"]}]}});
+            let users = json!({
+                "tls": {},
+                "authentication": {"users": [{"name": "shop", "read": ["/shop/"]}]}
+            });
             world.etcd.spec.security = serde_json::from_value(users).unwrap();
         }),
         ("KnownDataFault", "etcd:v3.5.26", |world| {
@@ -64,7 +68,11 @@ fn each_recommendation_needs_its_evidence() {
 #[test]
 fn expiring_certificate_leads_to_its_own_secret() {
     let mut world = at_rest(&json!({"replicas": 1}));
-    let tls = json!({"tlsCASecretRef": {"name": "ca"}, "serverTLSSecretRef": {"name": "server"}, "clientTLSSecretRef": {"name": "client"}});
+    let tls = json!({
+        "tlsCASecretRef": {"name": "ca"},
+        "serverTLSSecretRef": {"name": "server"},
+        "clientTLSSecretRef": {"name": "client"}
+    });
     world.etcd.spec.etcd.client_url_tls = serde_json::from_value(tls).unwrap();
     for (file, secret) in [
         ("ssl/server/tls", "server"),
@@ -72,8 +80,10 @@ fn expiring_certificate_leads_to_its_own_secret() {
         ("ssl-checked/client/tls", "server"),
         ("ssl-checked/client/client", "client"),
     ] {
-        report_mut(&mut world.pods[0]).expiring =
-            Some(crate::member::Expiring { file: format!("/var/etcd/{file}.crt"), at: String::new() });
+        report_mut(&mut world.pods[0]).expiring = Some(crate::member::Expiring {
+            file: format!("/var/etcd/{file}.crt"),
+            at: String::new(),
+        });
         let found = recommend(&world, &Target::from_etcd(&world.etcd), &world.etcd.status);
         assert!(
             found.iter().any(|it| it.command.contains(&format!("patch secret {secret} "))),

@@ -1,4 +1,5 @@
-//! What controllers and agents of releases have stored is read whole. The files are in `tests/compat/*/controller`.
+//! What controllers and agents of releases have stored is read whole. The files are in
+//! `tests/compat/*/controller`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,10 +29,12 @@ const SECURITY: &str = "security.json";
 
 /// Returns the lines of the files with this name, of all releases.
 fn read_stored(name: &str) -> Vec<Value> {
-    let releases = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat")).unwrap();
+    let releases =
+        fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat")).unwrap();
     let files = releases.map(|release| release.unwrap().path().join("controller").join(name));
     let texts = files.filter(|file| file.exists()).map(|file| fs::read_to_string(file).unwrap());
-    let all: Vec<Value> = texts.flat_map(|text| text.lines().map(parse).collect::<Vec<_>>()).collect();
+    let all: Vec<Value> =
+        texts.flat_map(|text| text.lines().map(parse).collect::<Vec<_>>()).collect();
     assert!(!all.is_empty(), "no release has {name}");
     all
 }
@@ -56,7 +59,8 @@ fn is_part_of(part: &Value, whole: &Value) -> bool {
             fields.iter().all(|(key, field)| is_part_of(field, &whole[key]))
         }
         (Value::Array(items), Value::Array(all)) => {
-            items.len() == all.len() && items.iter().zip(all).all(|(item, other)| is_part_of(item, other))
+            items.len() == all.len()
+                && items.iter().zip(all).all(|(item, other)| is_part_of(item, other))
         }
         _ => part == whole,
     }
@@ -79,8 +83,12 @@ fn each_kind_of_operation_is_stored_in_each_phase() {
     let all = read_operations();
     for kind in operation_kinds() {
         for state in [State::Pending, State::InProgress, State::Succeeded] {
-            let is_stored = all.iter().any(|operation| operation.kind == kind && operation.is(state));
-            assert!(is_stored, "add {kind} in the state {state:?} to this release's operations.jsonl");
+            let is_stored =
+                all.iter().any(|operation| operation.kind == kind && operation.is(state));
+            assert!(
+                is_stored,
+                "add {kind} in the state {state:?} to this release's operations.jsonl"
+            );
         }
     }
 }
@@ -121,7 +129,8 @@ fn each_parameter_of_an_operation_is_read() {
     }
 }
 
-/// Checks that each pattern matches one of the actions. It only compiles if the patterns are exhaustive.
+/// Checks that each pattern matches one of the actions. It only compiles if the patterns are
+/// exhaustive.
 macro_rules! assert_each_occurs {
     ($actions:expr, $($kind:pat_param),+ $(,)?) => {
         let found: Vec<_> = $actions.map(|action| match action { $($kind => stringify!($kind)),+ }).collect();
@@ -168,7 +177,9 @@ fn reports_keep_results_security_and_usage() {
             .unwrap();
         assert_kept(&stored, &parse(&written));
 
-        for result in report.tasks.iter().filter(|result| result.kind == "inspect" && !result.failed) {
+        for result in
+            report.tasks.iter().filter(|result| result.kind == "inspect" && !result.failed)
+        {
             assert!(result.message.parse::<LastEntry>().is_ok(), "{result:?}");
         }
     }
@@ -250,7 +261,12 @@ fn open_cluster(stored: &Value) -> World {
         let report = member["report"].as_str().unwrap();
         let pod = pod(ordinal, Report::read(report).unwrap());
         let security = SecurityReport::read(report);
-        world.pods.push(Pod { is_ready: true, security, revision: typed(&member["revision"]), ..pod });
+        world.pods.push(Pod {
+            is_ready: true,
+            security,
+            revision: typed(&member["revision"]),
+            ..pod
+        });
     }
     world
 }
@@ -276,7 +292,8 @@ fn cluster_record_names_the_present_and_former_clusters() {
         let present = ClusterRecord::read(Some(&data)).unwrap().cluster;
         assert_eq!(Some(present), world.pods[0].report().unwrap().cluster);
 
-        let former: Vec<String> = read_former(Some(&data)).iter().map(ToString::to_string).collect();
+        let former: Vec<String> =
+            read_former(Some(&data)).iter().map(ToString::to_string).collect();
         let in_status = world.decide().status.former_clusters;
         assert!(!former.is_empty());
         assert_eq!(former, in_status.into_iter().map(|former| former.id).collect::<Vec<_>>());

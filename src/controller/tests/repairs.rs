@@ -78,7 +78,10 @@ fn carry_out_eviction(world: &mut World) {
 }
 
 fn restarts(world: &mut World, name: &str) -> bool {
-    world.settle().iter().any(|write| matches!(write, Write::ReplacePod { pod, .. } if pod.name == name))
+    world
+        .settle()
+        .iter()
+        .any(|write| matches!(write, Write::ReplacePod { pod, .. } if pod.name == name))
 }
 
 fn evicts(world: &mut World) -> bool {
@@ -108,7 +111,8 @@ fn restart_waits_for_the_links_of_another_etcd() {
     let budget = other.budget().clone();
 
     let mut world = among(1, &["main-0", "old-0", "old-1"]);
-    world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
+    world.related_etcds =
+        vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
     outdate(&mut world, 0);
     assert!(!restarts(&mut world, "main-0"), "the two other voters can't reach each other");
 }
@@ -165,8 +169,11 @@ fn pvc_deletion_is_not_advised_for_the_last_lasting_copy() {
     let mut world = among(1, &["main-0", "old-0", "old-1"]);
     silence_node(&mut world, 0);
     let others = || ["old-0", "old-1"].map(str::to_owned);
-    world.related_etcds =
-        vec![RelatedEtcd { serving: others().into(), endangered: others().into(), ..RelatedEtcd::default() }];
+    world.related_etcds = vec![RelatedEtcd {
+        serving: others().into(),
+        endangered: others().into(),
+        ..RelatedEtcd::default()
+    }];
     let message = world.condition("Stalled").message;
     assert!(!message.contains("kubectl delete pvc"), "{message}");
 }
@@ -274,7 +281,9 @@ fn member_without_room_discards_only_while_others_serve() {
     let mut world = at_rest(&three());
     stop_etcd(&mut world, 0, WaitReason::Space);
     world.request("a", &json!({"discard": {}}));
-    assert!(matches!(&world.clone().settle()[..], [Write::RequestTask(pod, _)] if pod.name == "main-0"));
+    assert!(
+        matches!(&world.clone().settle()[..], [Write::RequestTask(pod, _)] if pod.name == "main-0")
+    );
     world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
     assert_eq!(world.settle(), []);
 }
@@ -314,7 +323,10 @@ fn full_disk_grows_although_a_lost_volume_does_not() {
     full.capacity = Some("8Gi".to_owned());
     world.pass(3600);
     let writes = world.settle();
-    assert!(writes.iter().any(|write| matches!(write, Write::GrowVolume { ordinal: 2, .. })), "{writes:?}");
+    assert!(
+        writes.iter().any(|write| matches!(write, Write::GrowVolume { ordinal: 2, .. })),
+        "{writes:?}"
+    );
 }
 
 #[test]
@@ -335,13 +347,17 @@ fn deleted_joiner_has_a_way_past_a_lost_node() {
 fn new_volume_is_advised_only_if_the_scheduler_is_clear() {
     let selector = "1 node(s) didn't match Pod's node affinity/selector";
     let volume = "2 node(s) had volume node affinity conflict";
-    let named_taint = "1 node(s) had untolerated taint {node.kubernetes.io/out-of-service: nodeshutdown}";
+    let named_taint =
+        "1 node(s) had untolerated taint {node.kubernetes.io/out-of-service: nodeshutdown}";
     let unnamed_taint = "1 node(s) had untolerated taint(s)";
     for (reasons, advice) in [
         ([selector, "2 Insufficient cpu"], "Insufficient cpu"),
         ([selector, volume], "spec.schedulingConstraints"),
         (["1 node(s) didn't match pod anti-affinity rules", volume], "spec.schedulingConstraints"),
-        (["1 node(s) didn't match pod topology spread constraints", volume], "spec.schedulingConstraints"),
+        (
+            ["1 node(s) didn't match pod topology spread constraints", volume],
+            "spec.schedulingConstraints",
+        ),
         (["1 Insufficient memory", volume], "lower the memory"),
         (["1 Insufficient memory", named_taint], "docs/lost-nodes.md"),
         (["1 Insufficient memory", unnamed_taint], "docs/lost-nodes.md"),
@@ -353,7 +369,8 @@ fn new_volume_is_advised_only_if_the_scheduler_is_clear() {
         pod.is_ready = false;
         pod.report_state = ReportState::Missing;
         pod.placement = Placement::Unschedulable;
-        pod.trouble = Some(format!("can't be scheduled: 0/3 nodes are available: {}.", reasons.join(", ")));
+        pod.trouble =
+            Some(format!("can't be scheduled: 0/3 nodes are available: {}.", reasons.join(", ")));
 
         let status = json!(world.decide().status).to_string();
         assert!(status.contains(advice), "{status}");
@@ -445,7 +462,8 @@ fn further_pvcs_are_tried_before_a_backup() {
     }
 }
 
-/// Returns an Etcd that was created again. main-0 waits with data that lists `stored` voters, and the other volumes are empty.
+/// Returns an Etcd that was created again. main-0 waits with data that lists `stored` voters, and
+/// the other volumes are empty.
 fn created_over(spec: &Value, stored: u32) -> World {
     let mut world = World::new(spec);
     let pod = &mut world.pods[0];
@@ -483,7 +501,11 @@ fn missing_pod_is_no_proof_of_an_empty_volume() {
     world.settle();
     world.pods.truncate(1);
     world.etcd.spec.replicas = 1;
-    assert_eq!(settled_pods(&mut world), Some(3), "main-0 would start alone, perhaps on older data");
+    assert_eq!(
+        settled_pods(&mut world),
+        Some(3),
+        "main-0 would start alone, perhaps on older data"
+    );
 }
 
 #[test]
@@ -561,7 +583,10 @@ fn scaling_is_named_before_an_agents_advice_to_recover() {
     world.settle();
     world.pass(120);
     let message = world.condition("Stalled").message;
-    assert!(message.split("etcd-warden recover").next().unwrap().contains("--replicas=3"), "{message}");
+    assert!(
+        message.split("etcd-warden recover").next().unwrap().contains("--replicas=3"),
+        "{message}"
+    );
 }
 
 #[test]

@@ -40,7 +40,10 @@ fn pods_are_replaced_one_at_a_time_and_the_leader_last() {
     assert_eq!(world.condition("AllMembersUpdated").status, "True");
     world.pods.remove(1);
     let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
-    assert_eq!((status.as_str(), message.as_str()), ("False", "2 of 3 pods exist as the spec wants them"));
+    assert_eq!(
+        (status.as_str(), message.as_str()),
+        ("False", "2 of 3 pods exist as the spec wants them")
+    );
 }
 
 #[test]
@@ -76,7 +79,8 @@ fn rollout_waits_if_quorum_is_at_risk() {
             report_mut(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned());
         }),
         ("has not been seen by its controller", |world| {
-            let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
+            let set =
+                world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
             set.object["metadata"]["generation"] = 2.into();
         }),
     ];
@@ -124,15 +128,16 @@ fn leader_with_changed_ca_is_restarted_last() {
     assert!(message.contains("main-0 leads"), "{message}");
     assert!(message.contains("after main-1"), "{message}");
 
-    // Only this condition stores since when the rollout has been waiting. So it has to stay `False` even while the
-    // ConfigMap is missing.
+    // Only this condition stores since when the rollout has been waiting. So it has to stay `False`
+    // even while the ConfigMap is missing.
     let config = world.objects.iter().position(|object| object.name == "main-config").unwrap();
     let config = world.objects.remove(config);
 
     assert_eq!(world.condition("AllMembersUpdated").status, "False");
     world.objects.push(config);
 
-    // The wait is limited: a member that has started since the Secret changed has no change to report.
+    // The wait is limited: a member that has started since the Secret changed has no change to
+    // report.
     let later = World { now: "2026-11-29T20:13:01Z".parse().unwrap(), ..world.clone() }.decide();
     assert!(
         matches!(&later.writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-0"),
@@ -242,8 +247,8 @@ fn pod_with_permit_is_replaced_only_if_etcd_fails() {
     assert_eq!(replaced(&mut world).as_deref(), Some("main-1"));
 }
 
-/// etcd 3.7 exits on a log that holds entries of 3.5, and can't be downgraded: a cluster with one member would be
-/// lost.
+/// etcd 3.7 exits on a log that holds entries of 3.5, and can't be downgraded: a cluster with one
+/// member would be lost.
 #[test]
 fn image_is_kept_until_next_one_can_read_all_logs() {
     let mut world = World::running(&three());
@@ -251,7 +256,10 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     world.etcd.status = world.decide().status;
     let image = |world: &World| {
         let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-        set.object["spec"]["template"]["spec"]["containers"][0]["image"].as_str().unwrap().to_owned()
+        set.object["spec"]["template"]["spec"]["containers"][0]["image"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     };
     world.etcd.spec.etcd.image = Some("etcd:v3.7.3".to_owned());
     let report_v2_entries = |pods: &mut [Pod], holds: [Option<bool>; 3]| {

@@ -21,10 +21,13 @@ fn secured(security: &Value) -> World {
 /// Stores what the controller writes, and returns the names.
 fn write_secrets(world: &mut World) -> Vec<String> {
     let secret = |write| if let Write::PutSecret(secret) = write { Some(secret) } else { None };
-    let written: Vec<Secret> = world.reconcile_once().writes.into_iter().filter_map(secret).collect();
+    let written: Vec<Secret> =
+        world.reconcile_once().writes.into_iter().filter_map(secret).collect();
     let stored = world.secrets.get_or_insert_default();
     stored.retain(|stored| written.iter().all(|secret| secret.name != stored.name));
-    stored.extend(written.iter().map(|secret| Secret { version: Some("1".to_owned()), ..secret.clone() }));
+    stored.extend(
+        written.iter().map(|secret| Secret { version: Some("1".to_owned()), ..secret.clone() }),
+    );
     written.into_iter().map(|secret| secret.name).collect()
 }
 
@@ -34,7 +37,8 @@ const LEAVES: [&str; 4] = ["main-peer-tls", "main-server-tls", "main-agent-tls",
 fn certificates_and_cas_are_renewed_when_due_and_not_before() {
     let mut world = secured(&json!({"tls": {"certificateLifetime": "10h", "caLifetime": "18h"}}));
     let all = [&["main-ca"][..], &LEAVES].concat();
-    for (hours, expected) in [(0, &all[..]), (4, &[]), (1, &LEAVES), (4, &[]), (3, &all), (0, &[])] {
+    for (hours, expected) in [(0, &all[..]), (4, &[]), (1, &LEAVES), (4, &[]), (3, &all), (0, &[])]
+    {
         world.now += SignedDuration::from_hours(hours);
         assert_eq!(write_secrets(&mut world), expected, "{}", world.now);
     }
@@ -45,8 +49,10 @@ fn idle_etcd_wakes_when_a_renewal_is_due() {
     let security = json!({"tls": {"certificateLifetime": "47m", "caLifetime": "95m"}});
     let mut new = secured(&security);
     write_secrets(&mut new);
-    let mut world =
-        World { secrets: new.secrets, ..World::running(&json!({"replicas": 3, "security": security})) };
+    let mut world = World {
+        secrets: new.secrets,
+        ..World::running(&json!({"replicas": 3, "security": security}))
+    };
     world.record("9");
     world.make();
 
@@ -85,7 +91,8 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
 
     let mut world = World::new(&spec);
     (world.objects, world.pods) = Default::default();
-    world.secrets = Some(source.secrets.into_iter().flatten().filter(|it| it.name == "old-ca").collect());
+    world.secrets =
+        Some(source.secrets.into_iter().flatten().filter(|it| it.name == "old-ca").collect());
     assert_eq!(write_secrets(&mut world), ["main-binding"]);
     assert!(!creates_pods(&world));
 
@@ -95,7 +102,8 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
         assert!(message.contains("caSecretName"), "{message}");
     }
 
-    world.etcd.spec.security = serde_json::from_value(json!({"tls": {"caSecretName": "old-ca"}})).unwrap();
+    world.etcd.spec.security =
+        serde_json::from_value(json!({"tls": {"caSecretName": "old-ca"}})).unwrap();
     assert_eq!(write_secrets(&mut world), LEAVES);
     assert!(creates_pods(&world));
 }
@@ -105,8 +113,10 @@ fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
     let mut world = secured(&json!({"tls": {}, "authentication": {}}));
     write_secrets(&mut world);
     let secrets = world.secrets.clone();
-    let mut world =
-        World { secrets, ..World::running(&json!({"replicas": 3, "security": world.etcd.spec.security})) };
+    let mut world = World {
+        secrets,
+        ..World::running(&json!({"replicas": 3, "security": world.etcd.spec.security}))
+    };
     world.record("9");
     world.make();
 
@@ -116,7 +126,10 @@ fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
     world.secrets = other.secrets;
     world.pods[0].security.rejected = Some("another CA".to_owned());
     let ConditionState { status, message, .. } = world.condition("TLSReady");
-    assert_eq!((&*status, &*message), ("False", "main-0 keeps its former certificates: another CA"));
+    assert_eq!(
+        (&*status, &*message),
+        ("False", "main-0 keeps its former certificates: another CA")
+    );
 }
 
 #[test]
@@ -129,8 +142,14 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
         let [own, other] = [(); 2].map(|()| {
             let mut world = secured(&security);
             write_secrets(&mut world);
-            let peers = world.secrets.iter().flatten().find(|secret| secret.name == "main-peer-tls").unwrap();
-            let cas: Vec<String> = fingerprints(peers.text("ca.crt")).map(|(hash, _)| hash).collect();
+            let peers = world
+                .secrets
+                .iter()
+                .flatten()
+                .find(|secret| secret.name == "main-peer-tls")
+                .unwrap();
+            let cas: Vec<String> =
+                fingerprints(peers.text("ca.crt")).map(|(hash, _)| hash).collect();
             (world.secrets, cas)
         });
 
@@ -147,15 +166,24 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
                     .copied()
                     .collect::<Vec<_>>(),
             );
-            pod.security.peer_cas = [&own.1[..], if at < trusting { &other.1 } else { &[] }].concat();
+            pod.security.peer_cas =
+                [&own.1[..], if at < trusting { &other.1 } else { &[] }].concat();
         }
 
         assert_eq!(world.condition("TLSReady").status, "True");
         world.secrets = other.0;
         let ConditionState { status, message, .. } = world.condition("TLSReady");
         assert_eq!(status == "False", is_held, "{replicas} {trusting}: {message}");
-        assert_eq!(message.contains("main-peer-tls: put back the former Secrets"), is_held, "{message}");
-        assert_eq!(message.contains("kubectl delete pods"), is_held && members == replicas, "{message}");
+        assert_eq!(
+            message.contains("main-peer-tls: put back the former Secrets"),
+            is_held,
+            "{message}"
+        );
+        assert_eq!(
+            message.contains("kubectl delete pods"),
+            is_held && members == replicas,
+            "{message}"
+        );
 
         world.secrets = own.0;
         assert_eq!(world.condition("TLSReady").status, "True");
@@ -163,7 +191,11 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
 }
 
 fn creates_pods(world: &World) -> bool {
-    world.decide().writes.iter().any(|write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. }))
+    world
+        .decide()
+        .writes
+        .iter()
+        .any(|write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. }))
 }
 
 #[test]
@@ -192,7 +224,10 @@ fn each_field_changes_the_objects_or_the_secrets() {
         let writes = |world: &World| {
             let decided = world.reconcile_once();
             let applies = decided.writes.iter().filter(|step| {
-                matches!(step, Write::Apply { .. } | Write::PutSecret(_) | Write::ApplyCertificate(_))
+                matches!(
+                    step,
+                    Write::Apply { .. } | Write::PutSecret(_) | Write::ApplyCertificate(_)
+                )
             });
             applies.count()
         };
@@ -205,7 +240,8 @@ fn each_field_changes_the_objects_or_the_secrets() {
 
 #[test]
 fn a_reference_that_was_ignored_enables_nothing_by_an_upgrade() {
-    let mut world = World::new(&json!({"replicas": 3, "etcd": {"authSecretRef": {"name": "root"}}}));
+    let mut world =
+        World::new(&json!({"replicas": 3, "etcd": {"authSecretRef": {"name": "root"}}}));
     let message = format!("{DORMANT}no credentials are read");
     world.etcd.status.conditions =
         vec![OwnedCondition { kind: "Supported".to_owned(), message, ..OwnedCondition::default() }];
@@ -229,7 +265,10 @@ fn reserved_user_gets_no_certificate_without_admission() {
     assert_eq!(bindings, ["main-binding", "main-binding-b"]);
 
     let status = world.decide().status;
-    assert!(status.condition("AuthenticationReady").unwrap().message.contains("are reserved"), "{status:?}");
+    assert!(
+        status.condition("AuthenticationReady").unwrap().message.contains("are reserved"),
+        "{status:?}"
+    );
 }
 
 #[test]
@@ -251,7 +290,9 @@ fn shared_cluster_says_that_authentication_is_off() {
 
 #[test]
 fn only_an_etcd_with_members_keeps_authentication_off() {
-    for (members, is_enabled) in [([].into(), true), ([("next-0".to_owned(), Vec::new())].into(), false)] {
+    for (members, is_enabled) in
+        [([].into(), true), ([("next-0".to_owned(), Vec::new())].into(), false)]
+    {
         let mut world = World::running(&json!({"replicas": 3, "security": {"authentication": {}}}));
         world.record("9");
         world.secrets = Some(Vec::new());
@@ -265,7 +306,10 @@ fn only_an_etcd_with_members_keeps_authentication_off() {
         world.related_etcds = vec![super::RelatedEtcd { members, ..Default::default() }];
         let status = world.decide().status;
         assert_eq!(status.operations.iter().any(|it| it.kind == "syncAuthentication"), is_enabled);
-        assert_eq!(status.condition("AuthenticationReady").unwrap().reason != "SharedCluster", is_enabled);
+        assert_eq!(
+            status.condition("AuthenticationReady").unwrap().reason != "SharedCluster",
+            is_enabled
+        );
     }
 }
 
@@ -297,9 +341,14 @@ fn peers_get_no_certificate_that_etcd_would_reject() {
         ("main-peer.shop.svc", false, true),
     ] {
         let mut world = super::at_rest(&super::three());
-        let secret = signed("peer", "ca", [WILDCARD, other_name].map(str::to_owned).into_iter(), world.now);
+        let secret =
+            signed("peer", "ca", [WILDCARD, other_name].map(str::to_owned).into_iter(), world.now);
         world.secrets = Some(vec![secret]);
-        let tls = json!({"tlsCASecretRef": {"name": "peer"}, "serverTLSSecretRef": {"name": "peer"}, "skipClientSANVerification": skips_names});
+        let tls = json!({
+            "tlsCASecretRef": {"name": "peer"},
+            "serverTLSSecretRef": {"name": "peer"},
+            "skipClientSANVerification": skips_names
+        });
         world.etcd.spec.etcd.peer_url_tls = serde_json::from_value(tls).unwrap();
 
         assert_eq!(!world.decide().writes.is_empty(), is_used, "{other_name}");
@@ -326,14 +375,23 @@ fn gateway_needs_a_server_certificate_for_clients_too() {
         secret(name, &[("ca.crt", &ca), ("tls.crt", &leaf), ("tls.key", &key.serialize_pem())])
     };
 
-    let tls = json!({"tlsCASecretRef": {"name": "server"}, "serverTLSSecretRef": {"name": "server"}, "clientTLSSecretRef": {"name": "client"}});
+    let tls = json!({
+        "tlsCASecretRef": {"name": "server"},
+        "serverTLSSecretRef": {"name": "server"},
+        "clientTLSSecretRef": {"name": "client"}
+    });
     for (has_gateway, expected) in [(false, "clients use TLS"), (true, "the JSON gateway fails")] {
-        let mut world = World::running(
-            &json!({"replicas": 3, "etcd": {"clientUrlTls": tls, "enableGRPCGateway": has_gateway}}),
-        );
+        let mut world = World::running(&json!({
+            "replicas": 3,
+            "etcd": {"clientUrlTls": tls, "enableGRPCGateway": has_gateway}
+        }));
         world.secrets = Some(vec![issue("server", ServerAuth), issue("client", ClientAuth)]);
         world.record("9");
         world.make();
-        assert!(world.condition("TLSReady").message.contains(expected), "{:?}", world.condition("TLSReady"));
+        assert!(
+            world.condition("TLSReady").message.contains(expected),
+            "{:?}",
+            world.condition("TLSReady")
+        );
     }
 }

@@ -18,7 +18,10 @@ fn a_cluster_is_recorded_once_it_has_quorum() {
     }
 
     assert_eq!(world.condition("ClusterIDMismatch").status, "False");
-    assert_eq!((world.etcd.status.ready, world.etcd.status.observed_generation), (Some(true), Some(2)));
+    assert_eq!(
+        (world.etcd.status.ready, world.etcd.status.observed_generation),
+        (Some(true), Some(2))
+    );
     assert_eq!(world.etcd.status.members.len(), 3);
     assert_eq!(
         (world.etcd.status.phase.as_deref(), world.etcd.status.join.as_deref()),
@@ -51,7 +54,9 @@ fn join_completes_only_with_proof() {
         ("2/3 joined; main-1: because of Unreachable", |world| {
             world.pods[1] = pod(1, Report { waiting: waits(WaitReason::Unreachable), ..report(1) });
         }),
-        ("main-1 is being joined", |world| report_mut(&mut world.pods[1]).role = Some(Role::Learner)),
+        ("main-1 is being joined", |world| {
+            report_mut(&mut world.pods[1]).role = Some(Role::Learner)
+        }),
         ("main-1 is being joined", |world| world.pods[1].is_ready = false),
         ("main-1 has no pod yet", |world| drop(world.pods.remove(1))),
         ("the members don't report one cluster", |world| {
@@ -81,7 +86,10 @@ fn join_completes_only_with_proof() {
         assert!(message.contains(expected), "{expected}: {message}");
 
         let join = world.etcd.status.join.as_deref();
-        assert!(join.is_some_and(|join| message.starts_with(join)), "{expected}: {join:?}, {message}");
+        assert!(
+            join.is_some_and(|join| message.starts_with(join)),
+            "{expected}: {join:?}, {message}"
+        );
         assert_eq!(world.etcd.status.phase.as_deref(), Some("Joining"));
         assert_eq!(world.etcd.status.bootstrap_with_existing_cluster, None);
     }
@@ -93,9 +101,17 @@ fn join_completes_only_with_proof() {
     world.record("9");
     let decision = world.decide();
     assert!(decision.status.is_true(crate::etcd::BOOTSTRAPPED));
-    assert_eq!(decision.status.bootstrap_with_existing_cluster.as_ref().unwrap().members[0].name, "src-0");
+    assert_eq!(
+        decision.status.bootstrap_with_existing_cluster.as_ref().unwrap().members[0].name,
+        "src-0"
+    );
     assert_eq!(decision.status.join.as_deref(), Some("joined"));
-    assert!(decision.events.iter().any(|event| event.reason == "BootstrapSucceeded" && !event.is_warning));
+    assert!(
+        decision
+            .events
+            .iter()
+            .any(|event| event.reason == "BootstrapSucceeded" && !event.is_warning)
+    );
 
     // The condition stays `True`, even if members are lost or the spec changes.
     world.etcd.status = decision.status;
@@ -186,7 +202,9 @@ fn etcd_is_hibernated_once_all_pods_are_gone() {
     assert_eq!(phase(&world), "Hibernating");
 
     world.hibernate();
-    assert!(world.condition("AllMembersUpdated").message.contains("there are 3 pods, of which 0 stay"));
+    assert!(
+        world.condition("AllMembersUpdated").message.contains("there are 3 pods, of which 0 stay")
+    );
     world.pods.clear();
     assert_eq!(phase(&world), "Hibernated");
 }
@@ -234,7 +252,8 @@ fn dead_other_voters_are_named_and_count_as_lost() {
     world.record("9");
     world.settle();
     let least = |world: &World| {
-        let budget = world.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget).unwrap();
+        let budget =
+            world.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget).unwrap();
         budget.object["spec"]["minAvailable"].clone()
     };
 
@@ -255,7 +274,8 @@ fn a_pod_that_starts_is_not_updated_yet() {
     world.settle();
     assert_eq!(world.condition("AllMembersUpdated").status, "True");
 
-    world.pods[2] = Pod { is_running: false, is_ready: false, report_state: ReportState::Stale, ..voter(2) };
+    world.pods[2] =
+        Pod { is_running: false, is_ready: false, report_state: ReportState::Stale, ..voter(2) };
     let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
     assert_eq!((status.as_str(), message.as_str()), ("False", "main-2 is starting"));
 
@@ -269,7 +289,8 @@ fn a_pod_that_starts_is_not_updated_yet() {
     assert_eq!(world.decide().status.ready, Some(false));
 }
 
-/// A configuration that can't be read may hold ports and URLs with which running members are registered.
+/// A configuration that can't be read may hold ports and URLs with which running members are
+/// registered.
 #[test]
 fn nothing_is_applied_over_a_configuration_of_a_later_release() {
     let mut world = World::running(&three());
@@ -280,7 +301,9 @@ fn nothing_is_applied_over_a_configuration_of_a_later_release() {
 
     let decision = world.decide();
     assert_eq!(decision.writes, []);
-    let [error] = &decision.status.last_errors[..] else { panic!("{:?}", decision.status.last_errors) };
+    let [error] = &decision.status.last_errors[..] else {
+        panic!("{:?}", decision.status.last_errors)
+    };
 
     assert_eq!(error.code, "ERR_CONFIG_MAP", "{error:?}");
     assert!(error.description.contains("format 2"), "{error:?}");
@@ -319,7 +342,10 @@ fn event_omits_member_role_while_it_is_unknown() {
     report_mut(&mut world.pods[1]).role = Some(Role::Learner);
     report_mut(&mut world.pods[2]).role = None;
     let events = world.decide().events;
-    let added = events.iter().filter(|event| event.reason == "MemberAdded").map(|event| event.text.as_str());
+    let added = events
+        .iter()
+        .filter(|event| event.reason == "MemberAdded")
+        .map(|event| event.text.as_str());
     let added: Vec<&str> = added.collect();
     assert!(added[1].starts_with("main-1 is a learner with id "), "{added:?}");
     assert!(added[2].starts_with("main-2 has id "), "{added:?}");
@@ -330,8 +356,9 @@ fn event_omits_member_role_while_it_is_unknown() {
 fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     let mut world = World::running(&three());
     assert!(world.decide().status.condition("BackupReady").is_none());
-    let store =
-        |provider: &str| Some(OwnedStore { provider: Some(provider.to_owned()), ..OwnedStore::default() });
+    let store = |provider: &str| {
+        Some(OwnedStore { provider: Some(provider.to_owned()), ..OwnedStore::default() })
+    };
     world.etcd.spec.backup.store = store("openstack");
 
     let ConditionState { status, reason, message } = world.condition("BackupReady");
@@ -351,7 +378,8 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
 
     // Another member has taken its place.
     let (from, until) = (text("2026-11-29T18:00:00Z"), text("2026-11-29T20:00:00Z"));
-    world.pods[1].backup = Some(BackupReport { from: from.clone(), until, ..BackupReport::default() });
+    world.pods[1].backup =
+        Some(BackupReport { from: from.clone(), until, ..BackupReport::default() });
     let ConditionState { status, message, .. } = world.condition("BackupReady");
     assert_eq!(status, "True", "{message}");
     assert!(message.contains("from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z"), "{message}");
@@ -371,8 +399,11 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     assert!(message.contains("answer"), "{message}");
     assert!(world.decide().status.condition("BackupVerified").is_none());
 
-    for (verified, expected) in [("2026-11-22T21:00:00Z", "True"), ("2026-11-21T20:00:00Z", "False")] {
-        world.pods[0].backup = Some(BackupReport { verified: text(verified), ..BackupReport::default() });
+    for (verified, expected) in
+        [("2026-11-22T21:00:00Z", "True"), ("2026-11-21T20:00:00Z", "False")]
+    {
+        world.pods[0].backup =
+            Some(BackupReport { verified: text(verified), ..BackupReport::default() });
         let ConditionState { status, message, .. } = world.condition("BackupVerified");
         assert_eq!(status, expected, "{message}");
         assert!(message.contains(verified), "{message}");
@@ -465,7 +496,8 @@ fn members_of_other_joining_etcds_are_listed() {
     world.make();
 
     let config = world.objects.iter().find(|object| object.name == "main-config").unwrap();
-    let config: Config = serde_json::from_str(config.object["data"][Config::KEY].as_str().unwrap()).unwrap();
+    let config: Config =
+        serde_json::from_str(config.object["data"][Config::KEY].as_str().unwrap()).unwrap();
     let listed = config.source.unwrap().members;
     assert_eq!(listed["other-0"], ["http://o:2380"]);
     assert_eq!(listed["src-0"], ["http://10.0.0.1:2380"], "the spec's word counts");
@@ -485,9 +517,15 @@ fn object_of_another_owner_is_kept_and_reported() {
     let decision = world.decide();
     assert_eq!(decision.writes, []);
 
-    let [error] = &decision.status.last_errors[..] else { panic!("{:?}", decision.status.last_errors) };
+    let [error] = &decision.status.last_errors[..] else {
+        panic!("{:?}", decision.status.last_errors)
+    };
     assert_eq!(error.code, "ERR_FOREIGN_OBJECT");
-    assert!(error.description.contains("kubectl delete service main-peer -n shop"), "{}", error.description);
+    assert!(
+        error.description.contains("kubectl delete service main-peer -n shop"),
+        "{}",
+        error.description
+    );
     assert!(decision.events.iter().any(|event| event.is_warning));
     assert_eq!(decision.status.observed_generation, None);
 }
@@ -500,9 +538,9 @@ fn a_foreign_change_is_fixed_by_uid() {
     world.objects[at].object["spec"]["ports"][0]["port"] = 1.into();
 
     let steps = world.decide().writes;
-    assert!(
-        matches!(&steps[..], [Write::Apply { kind: Kind::Service, uid: Some(uid), .. }] if uid == "uid-main-client")
-    );
+    assert!(matches!(&steps[..], [Write::Apply {
+            kind: Kind::Service, uid: Some(uid), ..
+        }] if uid == "uid-main-client"));
 }
 
 /// For example those that are left because their Etcd was deleted without its finalizer.
@@ -512,7 +550,8 @@ fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
     world.record("9");
     world.etcd.uid = "later".to_owned();
     for object in &mut world.objects {
-        object.object["metadata"]["labels"] = json!(crate::controller::render::common_labels("main"));
+        object.object["metadata"]["labels"] =
+            json!(crate::controller::render::common_labels("main"));
     }
     let writes = world.decide().writes;
     assert_eq!(writes.len(), world.objects.len());
@@ -521,7 +560,8 @@ fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
     world.etcd.spec.volume_claim_template = Some("other".to_owned());
     let Outcome { writes, status, .. } = world.decide();
     assert_eq!(writes, []);
-    let errors: Vec<&str> = status.last_errors.iter().map(|error| error.description.as_str()).collect();
+    let errors: Vec<&str> =
+        status.last_errors.iter().map(|error| error.description.as_str()).collect();
     assert!(errors[0].contains(r#"which had spec.volumeClaimTemplate "main""#), "{errors:?}");
 }
 
@@ -531,7 +571,8 @@ fn restored_role_binding_gets_its_missing_role_first() {
     world.record("9");
     world.objects.retain(|object| object.kind != Kind::Role);
     let binding = world.objects.iter_mut().find(|object| object.kind == Kind::RoleBinding).unwrap();
-    binding.object["metadata"]["annotations"][crate::controller::render::BELONGS_TO] = "earlier".into();
+    binding.object["metadata"]["annotations"][crate::controller::render::BELONGS_TO] =
+        "earlier".into();
     binding.object["metadata"]["labels"] = json!(crate::controller::render::common_labels("main"));
     let writes = world.decide().writes;
     assert!(matches!(writes[0], Write::Apply { kind: Kind::Role, .. }), "{writes:?}");

@@ -18,7 +18,9 @@ fn without_status() -> World {
     world.settle();
     world.request("later", &json!({"restart": {}}));
 
-    let Some(Write::RecordStatus { text, .. }) = world.decide().record else { panic!("nothing is recorded") };
+    let Some(Write::RecordStatus { text, .. }) = world.decide().record else {
+        panic!("nothing is recorded")
+    };
     world.put_status_record(&text);
     assert_eq!(world.decide().record, None);
 
@@ -49,6 +51,7 @@ fn restored_spec_without_the_source_removes_no_member() {
 #[test]
 fn copy_takes_no_member_of_its_original() {
     let mut world = without_status();
-    world.etcd = Etcd { uid: "copied".to_owned(), namespace: "staging".to_owned(), ..etcd(&joining()) };
+    world.etcd =
+        Etcd { uid: "copied".to_owned(), namespace: "staging".to_owned(), ..etcd(&joining()) };
     assert_eq!(world.recall_status(), None);
 }

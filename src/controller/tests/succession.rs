@@ -4,7 +4,8 @@ use super::*;
 use crate::etcd::FormerCluster;
 use crate::member::{Action, ActionRequest, LastEntry, TaskResult};
 
-/// Lets the members answer with these terms and indices. Returns the pod that is asked to prepare the new cluster.
+/// Lets the members answer with these terms and indices. Returns the pod that is asked to prepare
+/// the new cluster.
 #[allow(clippy::unwrap_in_result, reason = "`None` is no error")]
 fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
     for _ in 0..20 {
@@ -16,14 +17,17 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
         }
 
         for write in decided.writes {
-            let Write::RequestTask(seen, ActionRequest { occasion, task }) = write else { continue };
+            let Write::RequestTask(seen, ActionRequest { occasion, task }) = write else {
+                continue;
+            };
             let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
             pod.task_requested = Some(occasion.clone());
             if matches!(task, Action::Prepare(_)) {
                 return Some(pod.name.clone());
             }
 
-            let last = logs[pod.ordinal as usize].map(|(term, index)| LastEntry { term, index }.to_string());
+            let last = logs[pod.ordinal as usize]
+                .map(|(term, index)| LastEntry { term, index }.to_string());
             let (kind, failed) = (task.kind().to_owned(), last.is_none());
             report_mut(pod).tasks =
                 vec![TaskResult { kind, occasion, message: last.unwrap_or_default(), failed }];
@@ -50,11 +54,18 @@ fn later_term_counts_before_a_longer_log() {
 fn recovery_ends_if_the_quorum_or_more_data_returns() {
     for (has_quorum, words) in [(true, "has a quorum"), (false, "main-2 has returned")] {
         let mut world = without_quorum();
-        assert_eq!(inspect(&mut world, [Some((2, 90)), Some((2, 80)), None]).as_deref(), Some("main-0"));
+        assert_eq!(
+            inspect(&mut world, [Some((2, 90)), Some((2, 80)), None]).as_deref(),
+            Some("main-0")
+        );
         world.pods[1].is_ready = has_quorum;
         let occasion = world.pods[0].task_requested.clone().unwrap();
-        report_mut(&mut world.pods[0]).tasks =
-            vec![TaskResult { kind: "prepare".to_owned(), occasion, message: String::new(), failed: false }];
+        report_mut(&mut world.pods[0]).tasks = vec![TaskResult {
+            kind: "prepare".to_owned(),
+            occasion,
+            message: String::new(),
+            failed: false,
+        }];
 
         assert!(
             matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-0"),

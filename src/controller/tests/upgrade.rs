@@ -65,7 +65,10 @@ fn member_that_does_not_return_stalls_the_upgrade() {
         assert_eq!(world.etcd.status.upgrade.as_ref().unwrap().state, state);
     }
 
-    world.pods.iter_mut().for_each(|pod| (pod.revision, pod.is_ready) = (TEMPLATE.to_owned(), true));
+    world
+        .pods
+        .iter_mut()
+        .for_each(|pod| (pod.revision, pod.is_ready) = (TEMPLATE.to_owned(), true));
     world.settle();
     assert_eq!(world.etcd.status.upgrade, None);
 }

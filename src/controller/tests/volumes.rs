@@ -83,7 +83,8 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
     };
 
     assert_eq!(ordinals(&world.decide().writes), [2, 1], "the next, and the rejected one again");
-    world.failures = (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
+    world.failures =
+        (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
     let ConditionState { status, message, .. } = world.condition("Supported");
     assert_eq!(status, "False", "{message}");
     assert!(message.contains("main-1 stays 16Gi: only dynamically"), "{message}");
@@ -106,7 +107,12 @@ fn driver_that_fails_harms_one_member() {
     failing.fault = Some("resize2fs has failed".to_owned());
 
     assert_eq!(world.decide().writes, [], "neither another volume nor another pod");
-    assert!(world.condition("AllMembersUpdated").message.ends_with("grows to 32Gi: resize2fs has failed"));
+    assert!(
+        world
+            .condition("AllMembersUpdated")
+            .message
+            .ends_with("grows to 32Gi: resize2fs has failed")
+    );
 }
 
 #[test]
@@ -120,7 +126,9 @@ fn too_large_request_can_be_lowered_until_the_volume_has_grown() {
         claim_of(&mut world, ordinal).capacity = Some("20Gi".to_owned());
     }
     assert_eq!(grown(&world), None);
-    assert!(world.condition("Supported").message.contains("main-2 stays 10Ti: volumes can't shrink"));
+    assert!(
+        world.condition("Supported").message.contains("main-2 stays 10Ti: volumes can't shrink")
+    );
 
     // A request that can't be lowered any more keeps nothing waiting.
     claim_of(&mut world, 2).capacity = Some("20Gi".to_owned());
@@ -201,7 +209,8 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
 
         edit(&mut world, ordinal, |pod| {
             pod["spec"]["containers"][0]["resources"] = wanted.clone();
-            pod["status"]["conditions"] = json!([{"type": "PodResizeInProgress", "status": "True"}]);
+            pod["status"]["conditions"] =
+                json!([{"type": "PodResizeInProgress", "status": "True"}]);
         });
 
         assert_eq!(world.decide().writes, [], "one at a time");
@@ -231,12 +240,14 @@ fn pod_that_can_not_be_resized_is_replaced() {
             pod["spec"]["containers"][0]["resources"]["limits"] = json!({"memory": "2Gi"});
         }),
         ("no room on its node", |pod| {
-            pod["spec"]["containers"][0]["resources"] = json!({"requests": {"cpu": "2", "memory": "1Gi"}});
+            pod["spec"]["containers"][0]["resources"] =
+                json!({"requests": {"cpu": "2", "memory": "1Gi"}});
             pod["status"]["conditions"] =
                 json!([{"type": "PodResizePending", "status": "True", "reason": "Infeasible"}]);
         }),
         ("a node that has waited for long", |pod| {
-            pod["spec"]["containers"][0]["resources"] = json!({"requests": {"cpu": "2", "memory": "1Gi"}});
+            pod["spec"]["containers"][0]["resources"] =
+                json!({"requests": {"cpu": "2", "memory": "1Gi"}});
             pod["status"]["conditions"] = json!([{"type": "PodResizePending", "status": "True", "reason": "Deferred",
                 "lastTransitionTime": "2026-11-29T20:04:00Z"}]);
         }),
@@ -247,7 +258,8 @@ fn pod_that_can_not_be_resized_is_replaced() {
     for (at, (why, change)) in cases.into_iter().enumerate() {
         let mut world = resized(&more, change);
         if at == 6 {
-            let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
+            let set =
+                world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
             set.object["spec"]["template"]["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] =
                 "now".into();
         }
@@ -278,10 +290,12 @@ fn pod_is_replaced_only_if_the_api_server_never_resizes_it() {
 /// The API server derives a request from a limit only when it creates a pod.
 #[test]
 fn raised_limit_raises_the_request_that_it_implies() {
-    let mut world = resized(&json!({"requests": {"cpu": "1"}, "limits": {"memory": "2Gi"}}), |pod| {
-        let implied = json!({"requests": {"cpu": "1", "memory": "1Gi"}, "limits": {"memory": "1Gi"}});
-        pod["spec"]["containers"][0]["resources"] = implied;
-    });
+    let mut world =
+        resized(&json!({"requests": {"cpu": "1"}, "limits": {"memory": "2Gi"}}), |pod| {
+            let implied =
+                json!({"requests": {"cpu": "1", "memory": "1Gi"}, "limits": {"memory": "1Gi"}});
+            pod["spec"]["containers"][0]["resources"] = implied;
+        });
     world.pods.iter_mut().for_each(|pod| pod.revision = "resizing".to_owned());
 
     let steps = world.decide().writes;

@@ -1,6 +1,8 @@
 //! Searches the pages that no tree leads to, for the changes in the gaps.
 //!
-//! Those pages are the leaves below a lost branch, and damaged, misplaced and free pages. A change is never rewritten, so each copy is as good as the original. But a compaction may have removed the change since, together with the key's tombstone.
+//! Those pages are the leaves below a lost branch, and damaged, misplaced and free pages. A change
+//! is never rewritten, so each copy is as good as the original. But a compaction may have removed
+//! the change since, together with the key's tombstone.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::BuildHasher as _;
@@ -18,7 +20,8 @@ use crate::data_dir::page::{self, BRANCH, BucketRoot, DEPTH_MAX, Entry, LEAF};
 pub(super) struct DetachedChanges {
     /// The changes that were found, sorted by revision.
     pub(super) runs: Vec<Run>,
-    /// The parts of the gaps in which the runs leave out a revision, or may leave out the end of a transaction.
+    /// The parts of the gaps in which the runs leave out a revision, or may leave out the end of a
+    /// transaction.
     pub(super) holes: Vec<Range<Revision>>,
     /// The small buckets of the newest copy of a root page.
     pub(super) buckets: Option<Buckets>,
@@ -51,7 +54,8 @@ struct DetachedSearch<'a> {
     pages: &'a Pages,
     gaps: &'a [Range<Revision>],
     candidates: Vec<ChangeCopy>,
-    /// For each run, the range of revisions in which the run has every change that existed when the page was written. With the page's number, if the run is the whole page.
+    /// For each run, the range of revisions in which the run has every change that existed when the
+    /// page was written. With the page's number, if the run is the whole page.
     spans: Vec<(Range<Revision>, Option<u64>)>,
     /// For each child of a branch, the first revision of the next child.
     ends: HashMap<PageIdentity, Revision>,
@@ -117,7 +121,8 @@ impl Coverage {
     fn hole(&self, due: Revision, next: Revision) -> Option<Range<Revision>> {
         let end = Revision::begin(due.main + 1).min(next);
         // After a compaction, a run can span `due` although the transaction goes on in a lost leaf.
-        let has_ended = due < next && due.sub > 0 && self.at(Revision { sub: end.sub - 1, ..end }) > 0;
+        let has_ended =
+            due < next && due.sub > 0 && self.at(Revision { sub: end.sub - 1, ..end }) > 0;
         let start = if has_ended { end } else { due };
         (start < next).then_some(start..next)
     }
@@ -131,7 +136,8 @@ impl DetachedSearch<'_> {
 
     fn add_branch(&mut self, number: u64, page: &[u8]) {
         let entries = page::entries(page).unwrap_or_default();
-        let children: Option<Vec<_>> = entries.iter().map(PageIdentity::from_branch_entry).collect();
+        let children: Option<Vec<_>> =
+            entries.iter().map(PageIdentity::from_branch_entry).collect();
         let children = children.unwrap_or_default();
 
         for (&child, next) in children.iter().zip(children.iter().skip(1)) {
@@ -144,14 +150,17 @@ impl DetachedSearch<'_> {
         if let Some(first_child) = children.first()
             && let Some(last_child) = children.last()
         {
-            self.last_children.insert(PageIdentity { number, first: first_child.first }, *last_child);
+            self.last_children
+                .insert(PageIdentity { number, first: first_child.first }, *last_child);
         }
     }
 
     fn add_leaf(&mut self, extent: Extent, page: &[u8], number: Option<u64>) {
         let revisions: Vec<_> = self.pages.check_leaf(page).into_iter().enumerate().collect();
         for run in revisions.split(|(_, revision)| revision.is_none()) {
-            let (Some((_, Some(first))), Some((_, Some(last)))) = (run.first(), run.last()) else { continue };
+            let (Some((_, Some(first))), Some((_, Some(last)))) = (run.first(), run.last()) else {
+                continue;
+            };
             let whole_page = if run.len() == page::count(page) { number } else { None };
             self.spans.push((*first..last.next(), whole_page));
 
@@ -171,8 +180,9 @@ impl DetachedSearch<'_> {
     fn coverage(&mut self) -> Coverage {
         // The last child of a branch ends where the branch does.
         let inherited = self.ends.iter().filter_map(|(page, end)| {
-            let below =
-                std::iter::successors(self.last_children.get(page), |child| self.last_children.get(child));
+            let below = std::iter::successors(self.last_children.get(page), |child| {
+                self.last_children.get(child)
+            });
             Some((*below.take(DEPTH_MAX).last()?, *end))
         });
 
@@ -181,8 +191,8 @@ impl DetachedSearch<'_> {
         }
 
         let spans = std::mem::take(&mut self.spans).into_iter().map(|(span, number)| {
-            let by_branch =
-                number.and_then(|number| self.ends.get(&PageIdentity { number, first: span.start }));
+            let by_branch = number
+                .and_then(|number| self.ends.get(&PageIdentity { number, first: span.start }));
             (span.start, by_branch.map_or(span.end, |end| span.end.max(*end)))
         });
         let (mut starts, mut ends): (Vec<_>, Vec<_>) = spans.unzip();
@@ -196,14 +206,16 @@ impl DetachedSearch<'_> {
         self.vacated.range(at + 1..).next().is_none_or(|place| *place >= at + length as u64)
     }
 
-    /// Takes one copy of each change. Takes none if two copies differ, or if a leaf spans the revision but lacks the change: that leaf
-    /// was written after a compaction had removed the change.
+    /// Takes one copy of each change. Takes none if two copies differ, or if a leaf spans the
+    /// revision but lacks the change: that leaf was written after a compaction had removed the
+    /// change.
     fn choose(mut self) -> DetachedChanges {
         let coverage = self.coverage();
         self.candidates.sort_unstable();
 
         let mut found = DetachedChanges::default();
-        let mut changes = self.candidates.chunk_by(|one, other| one.revision == other.revision).peekable();
+        let mut changes =
+            self.candidates.chunk_by(|one, other| one.revision == other.revision).peekable();
         for gap in self.gaps {
             // Intact leaves lie between two gaps, so no run goes on in the next one.
             let mut due = gap.start;
@@ -216,7 +228,11 @@ impl DetachedSearch<'_> {
                 let is_trusted = coverage.at(*revision) <= copies.len()
                     && copies.iter().all(|copy| copy.hash == *hash)
                     && copies.iter().any(|copy| self.is_in_place(copy.leaf));
-                if is_trusted { add_to_runs(&mut runs, copies) } else { found.holes.push(*revision..due) }
+                if is_trusted {
+                    add_to_runs(&mut runs, copies)
+                } else {
+                    found.holes.push(*revision..due)
+                }
             }
 
             found.holes.extend(coverage.hole(due, gap.end));
@@ -230,7 +246,9 @@ impl DetachedSearch<'_> {
 /// Adds a change, if possible by the copy that continues the last run.
 fn add_to_runs(runs: &mut Vec<Run>, copies: &[ChangeCopy]) {
     match runs.last_mut() {
-        Some(run) if copies.iter().any(|copy| copy.leaf == run.leaf && copy.entry == run.entries.end) => {
+        Some(run)
+            if copies.iter().any(|copy| copy.leaf == run.leaf && copy.entry == run.entries.end) =>
+        {
             run.entries.end += 1;
         }
         _ => runs.extend(copies.first().map(|copy| Run {

@@ -1,6 +1,7 @@
 //! What is missing in a damaged database, and which keys that can affect.
 //!
-//! The loss travels with the state, so the continuity check and the plan never take an unreadable key for an absent one.
+//! The loss travels with the state, so the continuity check and the plan never take an unreadable
+//! key for an absent one.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -11,7 +12,8 @@ use std::ops::RangeInclusive;
 pub(crate) struct Loss {
     /// The pages that are damaged, or beyond the end of the file.
     pub(crate) pages: Vec<u64>,
-    /// The revisions whose changes can be missing, in ascending order. If the end is lost, the last range ends with `i64::MAX`.
+    /// The revisions whose changes can be missing, in ascending order. If the end is lost, the last
+    /// range ends with `i64::MAX`.
     pub(crate) gaps: Vec<RangeInclusive<i64>>,
     /// Number of changes that were found in pages that no tree leads to.
     pub(crate) found: usize,
@@ -73,7 +75,8 @@ impl Loss {
         self.touches(i64::MAX..=i64::MAX)
     }
 
-    /// Whether a change that was found in a detached page may be one that a compaction has removed, together with the key's tombstone.
+    /// Whether a change that was found in a detached page may be one that a compaction has removed,
+    /// together with the key's tombstone.
     pub(crate) fn may_have_leftovers(&self) -> bool {
         self.found > 0 && (self.buckets.contains(&"meta") || self.touches(0..=self.scheduled))
     }
@@ -84,7 +87,8 @@ impl Loss {
         gap.is_some_and(|gap| gap.start() <= revisions.end()) && !revisions.is_empty()
     }
 
-    /// Whether a key may have had another value at a revision, or none, although the key's last readable write is `written`.
+    /// Whether a key may have had another value at a revision, or none, although the key's last
+    /// readable write is `written`.
     pub(crate) fn may_be_outdated(&self, written: i64, revision: i64) -> bool {
         let until = if revision < self.last { revision } else { i64::MAX };
         // What was found in a gap may be a leftover of a compaction.

@@ -1,4 +1,5 @@
-//! Reads what is left of a damaged database, and writes that to a new database. A salvage keeps only the positions of the changes in memory, not the values.
+//! Reads what is left of a damaged database, and writes that to a new database. A salvage keeps
+//! only the positions of the changes in memory, not the values.
 
 mod detached;
 mod loss;
@@ -44,7 +45,8 @@ impl Salvage {
         Ok(salvage)
     }
 
-    /// Reads the intact tree of each meta page separately. Only the WAL can tell whether the member ever had the state of such a tree.
+    /// Reads the intact tree of each meta page separately. Only the WAL can tell whether the member
+    /// ever had the state of such a tree.
     pub(super) fn read_each_root(path: &Path, suspects: Suspects) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
         let (_, roots) = open(path, suspects)?;
@@ -80,8 +82,8 @@ impl Salvage {
                 survey.buckets = copy;
             }
 
-            // Only after the last compaction do revisions without a hole show that nothing is missing, and nothing is left over. If
-            // the end is lost, each key is in doubt anyway.
+            // Only after the last compaction do revisions without a hole show that nothing is
+            // missing, and nothing is left over. If the end is lost, each key is in doubt anyway.
             let lacks_end = survey.gaps.last().is_some_and(|gap| gap.end == Revision::MAX);
             if lacks_end || !loss.buckets.contains(&"meta") {
                 let after = Revision::begin(survey.buckets.compacted().unwrap_or_default() + 1);
@@ -96,7 +98,8 @@ impl Salvage {
         let Survey { runs, gaps, buckets, mut lost, .. } = survey;
         let compacted = buckets.compacted().unwrap_or_default();
         let revisions = Revisions { compacted, last: compacted.max(1) };
-        let mut salvage = Self { pages, runs, buckets: buckets.into(), revisions, loss: Arc::default() };
+        let mut salvage =
+            Self { pages, runs, buckets: buckets.into(), revisions, loss: Arc::default() };
 
         let mut last = revisions.last;
         salvage.visit_runs(salvage.runs.last(), |_, revision| {
@@ -112,7 +115,8 @@ impl Salvage {
         Ok(salvage)
     }
 
-    /// Returns the values that seem overwritten: among the kept changes if suspects are kept, and otherwise among the dropped changes.
+    /// Returns the values that seem overwritten: among the kept changes if suspects are kept, and
+    /// otherwise among the dropped changes.
     fn find_suspects(&self, loss: &Loss) -> io::Result<BTreeSet<(Vec<u8>, i64)>> {
         let mut found = BTreeSet::new();
         if loss.keeps_suspects {
@@ -206,7 +210,10 @@ impl Salvage {
 }
 
 /// Reads all buckets except `key`.
-pub(super) fn read_buckets(path: &Path, suspects: Suspects) -> io::Result<Result<Buckets, DamagedPage>> {
+pub(super) fn read_buckets(
+    path: &Path,
+    suspects: Suspects,
+) -> io::Result<Result<Buckets, DamagedPage>> {
     let (pages, roots) = open(path, suspects)?;
     Ok(roots.first().map_or(Err(DamagedPage(0)), |root| Buckets::read(&pages, *root)))
 }
@@ -234,7 +241,8 @@ fn guess_page_size(file: &File) -> usize {
     page::guess_size(&start).unwrap_or(PAGE_SIZES[0])
 }
 
-/// Follows the newer root. If that root leads nowhere, follows the older root, which lacks only the last transaction.
+/// Follows the newer root. If that root leads nowhere, follows the older root, which lacks only the
+/// last transaction.
 fn survey_best_root(pages: &Pages, roots: &[MetaPage], is_behind_older_root: bool) -> Survey {
     let mut survey = Survey::from_pages(pages, roots.first().copied());
     let mut is_newest = roots.len() == 2 && !is_behind_older_root;
@@ -256,7 +264,8 @@ fn survey_best_root(pages: &Pages, roots: &[MetaPage], is_behind_older_root: boo
 
     if roots.len() < 2 {
         for number in [0, 1] {
-            let is_intact = pages.read(number).is_some_and(|(_, page)| MetaPage::decode(&page).is_some());
+            let is_intact =
+                pages.read(number).is_some_and(|(_, page)| MetaPage::decode(&page).is_some());
             if !is_intact {
                 survey.lost.push(number);
             }

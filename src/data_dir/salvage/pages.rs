@@ -15,7 +15,8 @@ pub(crate) enum Suspects {
     Dropped,
     /// The value is kept, and listed.
     Kept,
-    /// A checksum shows that the file is unchanged since etcd sent the snapshot, so no value is suspect.
+    /// A checksum shows that the file is unchanged since etcd sent the snapshot, so no value is
+    /// suspect.
     Proven,
 }
 
@@ -49,7 +50,8 @@ impl Pages {
         self.length.div_ceil(self.size as u64)
     }
 
-    /// Reads the page at a position, as far as the content can be trusted. Returns `None` if no page begins there, or the disk fails.
+    /// Reads the page at a position, as far as the content can be trusted. Returns `None` if no
+    /// page begins there, or the disk fails.
     pub(super) fn read(&self, position: u64) -> Option<(Extent, PageBuffer)> {
         let at = position.checked_mul(self.size as u64)?;
         let left = usize::try_from(self.length.checked_sub(at)?.min(PAGE_MAX)).ok()?;
@@ -61,7 +63,8 @@ impl Pages {
         }
 
         // A misplaced page isn't followed by its overflow pages.
-        let stated = if page::number(&page) == Some(position) { page::length(&page, self.size) } else { 0 };
+        let stated =
+            if page::number(&page) == Some(position) { page::length(&page, self.size) } else { 0 };
         let length = usize::try_from(stated).map_or(left, |stated| stated.min(left));
         while let read = page.len()
             && read < length
@@ -83,8 +86,8 @@ impl Pages {
         Some((Extent { at, length: page.len() }, page))
     }
 
-    /// Returns the index of the first overflow page that is in fact another page: bbolt reuses the parts of a free page one by one.
-    /// `overflow` begins at the page number `first`.
+    /// Returns the index of the first overflow page that is in fact another page: bbolt reuses the
+    /// parts of a free page one by one. `overflow` begins at the page number `first`.
     fn find_other_page(&self, overflow: &[u8], first: u64) -> Option<usize> {
         overflow.chunks(self.size).zip(first..).position(|(piece, number)| {
             page::is_start(piece)
@@ -96,9 +99,12 @@ impl Pages {
         self.suspects != Suspects::Proven && entry.seems_overwritten(page, self.size)
     }
 
-    /// Returns the revision of each change in a leaf, or `None` for a change that is damaged or dropped.
+    /// Returns the revision of each change in a leaf, or `None` for a change that is damaged or
+    /// dropped.
     pub(super) fn check_leaf(&self, page: &[u8]) -> Vec<Option<Revision>> {
-        leaf::check(page, |entry| self.suspects == Suspects::Dropped && self.is_suspect(entry, page))
+        leaf::check(page, |entry| {
+            self.suspects == Suspects::Dropped && self.is_suspect(entry, page)
+        })
     }
 
     pub(super) fn read_again(&self, extent: Extent, page: &mut PageBuffer) -> io::Result<()> {

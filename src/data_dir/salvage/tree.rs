@@ -10,8 +10,17 @@ use crate::data_dir::page::{
 };
 
 /// The buckets that etcd creates, apart from `key`.
-pub(super) const BUCKETS: [&str; 9] =
-    ["alarm", "auth", "authRoles", "authUsers", "cluster", "lease", "members", "members_removed", "meta"];
+pub(super) const BUCKETS: [&str; 9] = [
+    "alarm",
+    "auth",
+    "authRoles",
+    "authUsers",
+    "cluster",
+    "lease",
+    "members",
+    "members_removed",
+    "meta",
+];
 
 pub(super) type Bucket = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -53,9 +62,11 @@ impl Buckets {
         bytes(value, 0).map(i64::from_be_bytes).filter(|number| (0..1 << 62).contains(number))
     }
 
-    /// Returns the revision of the last compaction, or `None` if the bucket `meta` has lost that key.
+    /// Returns the revision of the last compaction, or `None` if the bucket `meta` has lost that
+    /// key.
     pub(crate) fn compacted(&self) -> Option<i64> {
-        self.number("scheduledCompactRev").or_else(|| (!self.incomplete.contains(&"meta")).then_some(0))
+        self.number("scheduledCompactRev")
+            .or_else(|| (!self.incomplete.contains(&"meta")).then_some(0))
     }
 }
 
@@ -83,7 +94,9 @@ struct KeyBounds<'a> {
 impl KeyBounds<'_> {
     fn fit(self, entries: &[Entry<'_>]) -> bool {
         entries.is_sorted_by(|one, next| one.key < next.key)
-            && self.first.is_none_or(|first| entries.first().is_some_and(|entry| entry.key == first))
+            && self
+                .first
+                .is_none_or(|first| entries.first().is_some_and(|entry| entry.key == first))
             && self.end.is_none_or(|end| entries.last().is_none_or(|last| last.key < end))
     }
 
@@ -123,7 +136,11 @@ impl Survey {
         let buckets = walker.read_buckets(&directory);
         let mut changes = ChangeSurveyor {
             pages,
-            complete_after: if root.is_some_and(MetaPage::is_salvaged) { None } else { buckets.compacted() },
+            complete_after: if root.is_some_and(MetaPage::is_salvaged) {
+                None
+            } else {
+                buckets.compacted()
+            },
             next: Revision::MIN,
             survey: Self::default(),
         };
@@ -145,7 +162,8 @@ impl Survey {
     }
 }
 
-/// Reads the buckets that lie within a detached leaf of a root. Also returns the bucket `key`, if that bucket is inline.
+/// Reads the buckets that lie within a detached leaf of a root. Also returns the bucket `key`, if
+/// that bucket is inline.
 pub(super) fn read_inline(
     pages: &Pages,
     extent: Extent,
@@ -158,7 +176,8 @@ pub(super) fn read_inline(
 
     // The pages that a detached leaf points to may have been reused.
     directory.starts.retain(|_, (tree, _)| matches!(tree, BucketRoot::Inline(_)));
-    let buckets = TreeWalker { pages, lost: Vec::new(), reached: Vec::new() }.read_buckets(&directory);
+    let buckets =
+        TreeWalker { pages, lost: Vec::new(), reached: Vec::new() }.read_buckets(&directory);
     Some((buckets, directory.starts.remove(&b"key"[..])))
 }
 
@@ -167,7 +186,8 @@ impl<'a> TreeWalker<'a> {
     fn begin(pages: &'a Pages, root: Option<MetaPage>) -> (Self, BucketDirectory<'a>) {
         let reached = vec![false; usize::try_from(pages.count()).unwrap_or_default()];
         let mut walker = Self { pages, lost: Vec::new(), reached };
-        let mut directory = BucketDirectory { pages, starts: BTreeMap::new(), is_incomplete: root.is_none() };
+        let mut directory =
+            BucketDirectory { pages, starts: BTreeMap::new(), is_incomplete: root.is_none() };
         if let Some(root) = root {
             walker.descend(root.page, KeyBounds::default(), DEPTH_MAX, &mut directory);
         }
@@ -177,8 +197,12 @@ impl<'a> TreeWalker<'a> {
     fn read_buckets(&mut self, directory: &BucketDirectory<'_>) -> Buckets {
         let mut buckets = Buckets::default();
         for name in BUCKETS {
-            let mut copy =
-                BucketCopier { pages: self.pages, name, bucket: Bucket::new(), is_incomplete: false };
+            let mut copy = BucketCopier {
+                pages: self.pages,
+                name,
+                bucket: Bucket::new(),
+                is_incomplete: false,
+            };
             match directory.starts.get(name.as_bytes()) {
                 Some(start) => self.walk(start, &mut copy),
                 None => copy.is_incomplete = directory.is_incomplete,
@@ -195,10 +219,13 @@ impl<'a> TreeWalker<'a> {
 
     fn walk(&mut self, (tree, extent): &BucketStart, visitor: &mut impl LeafVisitor) {
         match tree {
-            BucketRoot::Page(number) => self.descend(*number, KeyBounds::default(), DEPTH_MAX, visitor),
+            BucketRoot::Page(number) => {
+                self.descend(*number, KeyBounds::default(), DEPTH_MAX, visitor)
+            }
             BucketRoot::Inline(page) => {
-                let entries = page::entries(page)
-                    .filter(|entries| page::flags(page) == LEAF && KeyBounds::default().fit(entries));
+                let entries = page::entries(page).filter(|entries| {
+                    page::flags(page) == LEAF && KeyBounds::default().fit(entries)
+                });
                 if !entries.is_some_and(|entries| visitor.visit_leaf(*extent, page, &entries)) {
                     self.lost.push(extent.at / self.pages.size as u64);
                     visitor.visit_gap(KeyBounds::default());
@@ -207,7 +234,13 @@ impl<'a> TreeWalker<'a> {
         }
     }
 
-    fn descend(&mut self, number: u64, bounds: KeyBounds<'_>, depth: usize, visitor: &mut impl LeafVisitor) {
+    fn descend(
+        &mut self,
+        number: u64,
+        bounds: KeyBounds<'_>,
+        depth: usize,
+        visitor: &mut impl LeafVisitor,
+    ) {
         if self.enter(number, bounds, depth, visitor).is_none() {
             self.lost.push(number);
             visitor.visit_gap(bounds);
@@ -262,11 +295,13 @@ struct BucketDirectory<'a> {
 }
 
 impl BucketDirectory<'_> {
-    /// Returns the start of the bucket that an entry of the root describes, or `None` if the entry is damaged.
+    /// Returns the start of the bucket that an entry of the root describes, or `None` if the entry
+    /// is damaged.
     fn parse_start(&self, extent: Extent, page: &[u8], entry: &Entry<'_>) -> Option<BucketStart> {
         let length = entry.value.len().checked_sub(HEADER_BYTES)?;
         // The header of an empty bucket has many zeros, but never a whole sector of zeros.
-        let is_intact = entry.is_bucket && (length <= HEADER_BYTES || !self.pages.is_suspect(entry, page));
+        let is_intact =
+            entry.is_bucket && (length <= HEADER_BYTES || !self.pages.is_suspect(entry, page));
         if !is_intact {
             return None;
         }
@@ -327,14 +362,16 @@ impl LeafVisitor for BucketCopier<'_> {
     }
 }
 
-/// After a lost write, a page can still have the entries of another bucket, at which etcd would panic.
+/// After a lost write, a page can still have the entries of another bucket, at which etcd would
+/// panic.
 fn can_be_in(bucket: &str, entry: &Entry<'_>) -> bool {
     match (bucket, entry.value) {
         // A lease's value begins with the id, and a user's or role's value with the name.
         ("lease", [0x08, ..]) => entry.key.len() == 8,
         ("authUsers" | "authRoles", [0x0a, rest @ ..]) => {
             let mut rest = rest;
-            prost::decode_length_delimiter(&mut rest) == Ok(entry.key.len()) && rest.starts_with(entry.key)
+            prost::decode_length_delimiter(&mut rest) == Ok(entry.key.len())
+                && rest.starts_with(entry.key)
         }
         ("lease" | "authUsers" | "authRoles", _) => false,
         _ => true,
@@ -366,7 +403,9 @@ impl LeafVisitor for ChangeSurveyor<'_> {
 
         let survey = &mut self.survey;
         // If a disk drops a write, an intact but outdated page stays in the file.
-        survey.gaps.extend(self.complete_after.and_then(|after| leaf::find_hole(self.next, first, after)));
+        survey
+            .gaps
+            .extend(self.complete_after.and_then(|after| leaf::find_hole(self.next, first, after)));
         self.next = last.next();
         survey.runs.push(Run { leaf, entries: 0..entries.len(), first });
         survey.last = last.main;

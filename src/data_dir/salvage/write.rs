@@ -23,7 +23,8 @@ pub(crate) const LEASE_SECONDS: u64 = 3600;
 pub(crate) struct Repairs {
     /// Number of keys whose lease was created again.
     pub(crate) leased_keys: usize,
-    /// Whether authentication is turned off although the cluster may have used it, since users, roles or the key `authEnabled` are lost.
+    /// Whether authentication is turned off although the cluster may have used it, since users,
+    /// roles or the key `authEnabled` are lost.
     pub(crate) disables_authentication: bool,
 }
 
@@ -89,12 +90,15 @@ impl Salvage {
 
 /// Writes the database of a member that has applied nothing to an empty file.
 pub(crate) fn write_empty(file: &File) -> io::Result<()> {
-    PageWriter::begin(file)?.finish(TreeBuilder::default(), BUCKETS.map(|name| (name, Bucket::new())).into())
+    PageWriter::begin(file)?
+        .finish(TreeBuilder::default(), BUCKETS.map(|name| (name, Bucket::new())).into())
 }
 
-/// Marks a database as salvaged again after etcd has written to the file, and drops the space that etcd has reserved.
+/// Marks a database as salvaged again after etcd has written to the file, and drops the space that
+/// etcd has reserved.
 pub(crate) fn mark_as_salvaged(file: &File) -> io::Result<()> {
-    let root = *MetaPage::read(file).first().ok_or_else(|| io::Error::other("it has no meta page"))?;
+    let root =
+        *MetaPage::read(file).first().ok_or_else(|| io::Error::other("it has no meta page"))?;
     file.set_len(root.pages * root.page_size as u64)?;
     write_meta_pages(file, root)
 }
@@ -222,8 +226,12 @@ impl TreeBuilder {
         let added = HEADER_BYTES + key.len() + value.len();
         let room = length.next_multiple_of(PAGE_BYTES) - length;
 
-        // A leaf grows by a page rather than leave much of a page empty, so that the database stays within its quota.
-        if added > room && !self.leaf.table.is_empty() && (room * 8 < length || self.leaf.table.len() >= 4) {
+        // A leaf grows by a page rather than leave much of a page empty, so that the database stays
+        // within its quota.
+        if added > room
+            && !self.leaf.table.is_empty()
+            && (room * 8 < length || self.leaf.table.len() >= 4)
+        {
             self.written.push(self.leaf.write(out, LEAF, self.has_buckets)?);
         }
 

@@ -1,6 +1,8 @@
-//! Compares a database with the WAL entries up to the database's consistent index. If a disk drops a write, each page is still well-formed.
+//! Compares a database with the WAL entries up to the database's consistent index. If a disk drops
+//! a write, each page is still well-formed.
 //!
-//! The WAL has requests, and no results. So only a request that can't have failed counts against the database.
+//! The WAL has requests, and no results. So only a request that can't have failed counts against
+//! the database.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
@@ -58,7 +60,8 @@ struct KeyRequest {
 struct BranchEffect {
     deleted: Vec<DeleteRange>,
     revoked: Option<i64>,
-    /// Whether the database lacks the effect: the branch puts a key, or deletes a key that the database has.
+    /// Whether the database lacks the effect: the branch puts a key, or deletes a key that the
+    /// database has.
     is_missing: bool,
 }
 
@@ -75,12 +78,14 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Notes the puts of any request, applied or not, to find out whether the WAL belongs to the database.
+    /// Notes the puts of any request, applied or not, to find out whether the WAL belongs to the
+    /// database.
     pub(super) fn relate(&mut self, request: &Request, is_applied: bool) {
         let RequestKind::Txn(txn) = &request.kind else { return };
         for put in txn.puts() {
             // A database without a consistent index may have applied any request.
-            self.puts.relate(PutFingerprint::from_put(put), is_applied || self.file.position.index == 0);
+            self.puts
+                .relate(PutFingerprint::from_put(put), is_applied || self.file.position.index == 0);
         }
     }
 
@@ -104,7 +109,8 @@ impl<'a> Comparison<'a> {
             RequestKind::RevokeLease(lease) => {
                 set_expectation(&mut self.leases, lease.id, is_permitted.then_some(false));
                 if is_permitted && lease.id != 0 {
-                    let success = BranchEffect { revoked: Some(lease.id), ..BranchEffect::default() };
+                    let success =
+                        BranchEffect { revoked: Some(lease.id), ..BranchEffect::default() };
                     self.add_attempt(KeyRequest { success, ..KeyRequest::default() });
                 }
             }
@@ -130,7 +136,8 @@ impl<'a> Comparison<'a> {
     /// Whether neither authentication nor an alarm can have stopped a request.
     fn is_permitted(&self, header: &UserHeader) -> bool {
         let buckets = &self.file.buckets;
-        let is_current = || buckets.get("auth", b"authRevision") == Some(&header.auth_revision.to_be_bytes());
+        let is_current =
+            || buckets.get("auth", b"authRevision") == Some(&header.auth_revision.to_be_bytes());
         buckets.keys("alarm").next().is_none()
             && (!buckets.has_authentication() || (header.username == ROOT_USER && is_current()))
     }
@@ -226,9 +233,13 @@ impl<'a> Comparison<'a> {
                 for (condition, held) in
                     conditions.iter_mut().filter(|(condition, _)| condition.key == fields.key)
                 {
-                    // A key that was deleted since the anchor may have existed at the time of the request.
-                    *held =
-                        if change.revision > anchor { None } else { evaluate_condition(condition, &fields) };
+                    // A key that was deleted since the anchor may have existed at the time of the
+                    // request.
+                    *held = if change.revision > anchor {
+                        None
+                    } else {
+                        evaluate_condition(condition, &fields)
+                    };
                 }
                 for effect in [success, failure] {
                     effect.is_missing |= !change.is_deletion && effect.deletes(&fields);

@@ -1,4 +1,5 @@
-//! Checks a database against the rest of the member's directory: the WAL, the `.snap` files, other databases and the alarms.
+//! Checks a database against the rest of the member's directory: the WAL, the `.snap` files, other
+//! databases and the alarms.
 
 mod comparison;
 mod puts;
@@ -31,7 +32,8 @@ pub(crate) struct Witnesses {
     database: PathBuf,
     /// The directory that should have the WAL.
     pub(crate) wal: Option<PathBuf>,
-    /// The other databases that etcd has written: received snapshots, and the copies of a defragmentation.
+    /// The other databases that etcd has written: received snapshots, and the copies of a
+    /// defragmentation.
     pub(crate) databases: Vec<PathBuf>,
     /// The highest index that one of `databases` or a `.snap` file shows, with that file.
     latest: Option<(u64, PathBuf)>,
@@ -49,7 +51,8 @@ pub(crate) struct Testimony {
     /// The part of the WAL that can be replayed on the database, if any.
     pub(crate) reach: Option<Reach>,
     pub(crate) agreement: Agreement,
-    /// Whether the database has nothing in common with the member's WAL, as after a person has replaced one of the two.
+    /// Whether the database has nothing in common with the member's WAL, as after a person has
+    /// replaced one of the two.
     pub(crate) has_two_histories: bool,
     /// Number of requests in the WAL that the database lacks.
     pub(crate) later: usize,
@@ -61,10 +64,15 @@ pub(crate) struct Testimony {
 }
 
 impl Witnesses {
-    /// Finds the files around a database, which need not exist. `wal` is what etcd got as `--wal-dir`.
+    /// Finds the files around a database, which need not exist. `wal` is what etcd got as
+    /// `--wal-dir`.
     pub(crate) fn find(database: &Path, wal: Option<PathBuf>) -> Self {
-        let mut witnesses =
-            Self { database: database.to_owned(), is_wal_elsewhere: wal.is_some(), wal, ..Self::default() };
+        let mut witnesses = Self {
+            database: database.to_owned(),
+            is_wal_elsewhere: wal.is_some(),
+            wal,
+            ..Self::default()
+        };
         let Some(snap) = snap_directory_of(database) else { return witnesses };
 
         let own = snap.with_file_name("wal");
@@ -74,10 +82,13 @@ impl Witnesses {
             witnesses.doubts.push(Doubt::SecondWal(own));
         }
 
-        let listed = fs::read_dir(&snap).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
+        let listed =
+            fs::read_dir(&snap).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
         let files: BTreeSet<PathBuf> = listed.unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
-                witnesses.doubts.push(Doubt::Unreadable(format!("can't read {}: {error}", snap.display())));
+                witnesses
+                    .doubts
+                    .push(Doubt::Unreadable(format!("can't read {}: {error}", snap.display())));
             }
             BTreeSet::new()
         });
@@ -85,7 +96,9 @@ impl Witnesses {
         for file in files.into_iter().filter(|file| file.file_name() != database.file_name()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
             let mut index = snap::index_in_name(&name);
-            if witnesses.is_wal_elsewhere && file.extension().is_some_and(|extension| extension == "snap") {
+            if witnesses.is_wal_elsewhere
+                && file.extension().is_some_and(|extension| extension == "snap")
+            {
                 witnesses.members.extend(snap::read_members(&file).unwrap_or_default());
             }
 
@@ -107,7 +120,8 @@ impl Witnesses {
 
     /// Examines a database or, without one, the empty state before the first entry.
     pub(crate) fn examine(&self, file: Option<&SnapshotFile>) -> Result<Testimony, DatabaseError> {
-        let alarms = file.iter().flat_map(|file| file.buckets.keys("alarm")).flat_map(AlarmMember::decode);
+        let alarms =
+            file.iter().flat_map(|file| file.buckets.keys("alarm")).flat_map(AlarmMember::decode);
         let mut testimony = Testimony {
             applied: file.map_or(0, |file| file.position.index),
             corrupt: alarms
@@ -166,7 +180,8 @@ impl Witnesses {
         }
 
         let members = database::members(file.map_or(&self.database, |file| &file.database)).ok()?;
-        let mut members = members.iter().flat_map(|json| serde_json::from_slice::<StoredMember>(json));
+        let mut members =
+            members.iter().flat_map(|json| serde_json::from_slice::<StoredMember>(json));
         members.find(|listed| listed.id == member.0).map(|listed| listed.name)
     }
 }
@@ -179,11 +194,13 @@ impl Testimony {
         file: Option<&SnapshotFile>,
         is_elsewhere: bool,
     ) -> Result<(), DatabaseError> {
-        // etcd 3.4 stores no term, and that version's consistent index can lag behind the leases and users.
+        // etcd 3.4 stores no term, and that version's consistent index can lag behind the leases
+        // and users.
         let stored_term = file.and_then(|file| file.buckets.number("term")).map(i64::unsigned_abs);
         let logged_term = reach.term_of(self.applied);
         let has_both_terms = stored_term.is_some() && logged_term.is_some();
-        let is_comparable = has_both_terms && file.is_some_and(|file| file.loss().has_all_changes());
+        let is_comparable =
+            has_both_terms && file.is_some_and(|file| file.loss().has_all_changes());
 
         let mut comparison = file.map(Comparison::begin).transpose()?;
         let mut unknown_member =
@@ -225,7 +242,8 @@ impl Testimony {
 
         // An old database doesn't know a member that has joined in the missing part.
         let has_unknown_member = unknown_member.is_some() && reach.highest <= reach.end();
-        let is_unrelated = is_elsewhere && comparison.as_ref().is_some_and(Comparison::is_unrelated);
+        let is_unrelated =
+            is_elsewhere && comparison.as_ref().is_some_and(Comparison::is_unrelated);
         if has_unknown_member || is_unrelated || (has_both_terms && stored_term != logged_term) {
             self.agreement = Agreement::Foreign;
             return Ok(());
@@ -234,7 +252,8 @@ impl Testimony {
         if is_comparable && let Some(comparison) = comparison {
             let is_unrelated = comparison.is_unrelated();
             self.agreement = comparison.finish()?;
-            self.has_two_histories = is_unrelated && matches!(self.agreement, Agreement::Differs(_));
+            self.has_two_histories =
+                is_unrelated && matches!(self.agreement, Agreement::Differs(_));
         }
 
         if let Agreement::Differs(content) = self.agreement {
@@ -277,5 +296,7 @@ impl Testimony {
 fn knows_member(file: &SnapshotFile, member: MemberId) -> bool {
     let key = format!("{:x}", member.0);
     file.buckets.keys("members").next().is_none()
-        || ["members", "members_removed"].iter().any(|name| file.buckets.get(name, key.as_bytes()).is_some())
+        || ["members", "members_removed"]
+            .iter()
+            .any(|name| file.buckets.get(name, key.as_bytes()).is_some())
 }

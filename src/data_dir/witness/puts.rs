@@ -1,4 +1,5 @@
-//! Matches the newest puts of a database with the last puts that a WAL requests. Keeps only hashes of keys and values.
+//! Matches the newest puts of a database with the last puts that a WAL requests. Keeps only hashes
+//! of keys and values.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
@@ -9,7 +10,8 @@ use super::request::Put;
 use crate::data_dir::database::DatabaseError;
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 
-/// Number of the database's puts that are matched, and of the revisions that are read to find those puts.
+/// Number of the database's puts that are matched, and of the revisions that are read to find those
+/// puts.
 const STORED_MAX: u8 = 64;
 /// Number of the WAL's puts that are kept for the match. Many requested puts can have failed.
 const REQUESTED_MAX: usize = 4096;
@@ -78,7 +80,10 @@ impl PutMatcher {
 
     /// Returns the stored puts after the last compaction.
     fn uncompacted(&self) -> impl Iterator<Item = PutFingerprint> {
-        self.stored.iter().take_while(|(revision, _)| *revision > self.compacted).map(|(_, print)| *print)
+        self.stored
+            .iter()
+            .take_while(|(revision, _)| *revision > self.compacted)
+            .map(|(_, print)| *print)
     }
 
     /// Returns the revision after which the database has only deletions.
@@ -105,7 +110,8 @@ impl PutMatcher {
         self.unmatched.retain(|stored| !put.may_write(*stored));
     }
 
-    /// Whether the WAL has far too few of the stored puts. Clients of two clusters can make a few equal puts.
+    /// Whether the WAL has far too few of the stored puts. Clients of two clusters can make a few
+    /// equal puts.
     pub(super) fn is_unrelated(&self) -> bool {
         let matched = self.stored.len() - self.unmatched.len();
         matched * 4 < self.stored.len().min(self.applied)
@@ -122,8 +128,9 @@ impl PutMatcher {
 
     /// Whether a put that can't have failed is missing.
     ///
-    /// Each stored put is matched with the latest request that can have caused the put. The real request is that request or an earlier one. So each
-    /// successful request from the oldest match on must be among the stored puts.
+    /// Each stored put is matched with the latest request that can have caused the put. The real
+    /// request is that request or an earlier one. So each successful request from the oldest match
+    /// on must be among the stored puts.
     pub(super) fn lacks_certain_put(&self) -> bool {
         let mut stored: Vec<PutFingerprint> = self.uncompacted().collect();
         let mut earlier = self.requested.iter();

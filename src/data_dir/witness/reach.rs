@@ -1,6 +1,7 @@
 //! Finds how far the WAL of a stopped member continues a database.
 //!
-//! A later record can replace an entry. So a first pass notes which records count, and a second pass returns those entries. Neither pass keeps an entry in memory.
+//! A later record can replace an entry. So a first pass notes which records count, and a second
+//! pass returns those entries. Neither pass keeps an entry in memory.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,8 @@ use crate::data_dir::wal::{self, ENTRY, METADATA, SNAPSHOT, STATE, WalError};
 use crate::member::MemberId;
 use crate::pb::walpb::{Entry, HardState, Metadata, Record, Snapshot};
 
-/// The term of the snapshot that `etcdutl snapshot restore` writes. That snapshot's keys were never in this WAL.
+/// The term of the snapshot that `etcdutl snapshot restore` writes. That snapshot's keys were never
+/// in this WAL.
 const RESTORED_TERM: u64 = 1;
 /// Number of a database's last entries that a comparison needs.
 const RECENT_ENTRIES: u64 = 50;
@@ -62,11 +64,14 @@ impl Reach {
     /// Reads the WAL files in a directory, for a database whose last entry is `applied`.
     pub(crate) fn read(directory: &Path, applied: u64) -> Result<Self, WalError> {
         let mut files = wal::files_in(directory)?.unwrap_or_default();
-        files.drain(..files.iter().rposition(|file| wal::first_index(file) <= applied).unwrap_or_default());
+        files.drain(
+            ..files.iter().rposition(|file| wal::first_index(file) <= applied).unwrap_or_default(),
+        );
         let first = files.first().ok_or_else(|| WalError::NoFile(directory.to_owned()))?;
         let before = wal::first_index(first).saturating_sub(1);
 
-        let mut reach = Self { applied, last: before.min(applied), highest: before, ..Self::default() };
+        let mut reach =
+            Self { applied, last: before.min(applied), highest: before, ..Self::default() };
         for (place, record) in Records::from_files(&files).enumerate() {
             match record {
                 Ok(record) => reach.add(place, &record),
@@ -129,7 +134,8 @@ impl Reach {
         self.last = index;
     }
 
-    /// A snapshot that the member didn't take itself replaces the member's entries, which may never have been committed.
+    /// A snapshot that the member didn't take itself replaces the member's entries, which may never
+    /// have been committed.
     fn add_snapshot(&mut self, Snapshot { index, term }: Snapshot) {
         self.highest = self.highest.max(index);
         let is_own = index <= self.last && self.term_of(index).is_none_or(|own| own == term);
@@ -171,11 +177,14 @@ impl Reach {
         self.files.len() == 1
     }
 
-    /// Returns the entries of the usable part by index, including the entries that the database has.
+    /// Returns the entries of the usable part by index, including the entries that the database
+    /// has.
     pub(super) fn entries(&self) -> impl Iterator<Item = Result<Entry, WalError>> {
         let mut records = Records::from_files(&self.files).enumerate();
-        let wanted =
-            self.runs.iter().flat_map(|run| run.indexes.clone().map(move |index| (run.place, index)));
+        let wanted = self
+            .runs
+            .iter()
+            .flat_map(|run| run.indexes.clone().map(move |index| (run.place, index)));
         wanted.map(move |(first, index)| {
             let record = records.find_map(|(place, record)| {
                 record.ok().filter(|record| place >= first && record.r#type == ENTRY)
@@ -190,7 +199,8 @@ impl Reach {
 
     /// Returns the entries that the database lacks.
     pub(crate) fn later_entries(&self) -> impl Iterator<Item = Result<Entry, WalError>> {
-        self.entries().filter(|entry| !entry.as_ref().is_ok_and(|entry| entry.index <= self.applied))
+        self.entries()
+            .filter(|entry| !entry.as_ref().is_ok_and(|entry| entry.index <= self.applied))
     }
 
     /// Returns why the member may have had more than the usable part.
@@ -215,8 +225,9 @@ impl Reach {
 mod tests {
     use super::*;
 
-    /// Writes a WAL. A word is an entry `TERM/INDEX`, a commit `cINDEX`, a snapshot `sTERM/INDEX`, or a new file `fINDEX`.
-    /// After `!`, its record is zeroed. Each entry has its position as its data.
+    /// Writes a WAL. A word is an entry `TERM/INDEX`, a commit `cINDEX`, a snapshot `sTERM/INDEX`,
+    /// or a new file `fINDEX`. After `!`, its record is zeroed. Each entry has its position as its
+    /// data.
     fn write(words: &str) -> tempfile::TempDir {
         let mut files: Vec<(u64, Vec<u8>)> = Vec::new();
         let mut crc = 0;
@@ -236,7 +247,9 @@ mod tests {
                 }
                 "c" => (STATE, HardState { term: 2, vote: 0, commit: index }.encode_to_vec()),
                 "s" => (SNAPSHOT, Snapshot { index, term }.encode_to_vec()),
-                _ => (ENTRY, Entry { r#type: 0, term, index, data: vec![position] }.encode_to_vec()),
+                _ => {
+                    (ENTRY, Entry { r#type: 0, term, index, data: vec![position] }.encode_to_vec())
+                }
             };
 
             crc = wal::checksum(crc, &data);
@@ -250,8 +263,11 @@ mod tests {
         files.last_mut().unwrap().1.extend(vec![0; 1 << 18]);
         let directory = tempfile::tempdir().unwrap();
         for (sequence, (index, content)) in files.iter().enumerate() {
-            std::fs::write(directory.path().join(format!("{sequence:016x}-{index:016x}.wal")), content)
-                .unwrap();
+            std::fs::write(
+                directory.path().join(format!("{sequence:016x}-{index:016x}.wal")),
+                content,
+            )
+            .unwrap();
         }
         directory
     }
@@ -278,7 +294,8 @@ mod tests {
         ] {
             let directory = write(words);
             let reach = Reach::read(directory.path(), applied).unwrap();
-            let found: Vec<u8> = reach.later_entries().flat_map(|entry| entry.unwrap().data).collect();
+            let found: Vec<u8> =
+                reach.later_entries().flat_map(|entry| entry.unwrap().data).collect();
             assert_eq!(found, positions, "{words}");
 
             let said: String = reach.doubts().iter().map(Doubt::to_string).collect();

@@ -22,7 +22,8 @@ pub(super) struct Records<'a> {
     /// The files that aren't opened yet.
     files: &'a [PathBuf],
     segment: Option<Segment<'a>>,
-    /// The checksum of all records so far. `None` at the start, and if a break has left the checksum unknown.
+    /// The checksum of all records so far. `None` at the start, and if a break has left the
+    /// checksum unknown.
     checksum: Option<u32>,
 }
 
@@ -46,7 +47,8 @@ impl<'a> Records<'a> {
         Self { files, segment: None, checksum: None }
     }
 
-    /// Reads the next record of a file, and keeps the file open if more can follow. Returns `None` for the file's initial checksum record, and at a proper end.
+    /// Reads the next record of a file, and keeps the file open if more can follow. Returns `None`
+    /// for the file's initial checksum record, and at a proper end.
     fn read(&mut self, mut segment: Segment<'a>) -> Result<Option<Record>, WalFault> {
         let offset = segment.offset();
         let before = self.checksum.take();
@@ -123,9 +125,11 @@ impl<'a> Segment<'a> {
         wal::record(&mut self.reader, longest).ok()
     }
 
-    /// Whether the newest file lacks the zeros after the last record. etcd itself drops those zeros when repairing a torn record.
+    /// Whether the newest file lacks the zeros after the last record. etcd itself drops those zeros
+    /// when repairing a torn record.
     fn is_cut_at(&self, offset: u64) -> bool {
-        let is_repaired = offset < PREALLOCATED_BYTES && self.path.with_extension("wal.broken").exists();
+        let is_repaired =
+            offset < PREALLOCATED_BYTES && self.path.with_extension("wal.broken").exists();
         // In a shorter file, few zeros may be the beginning of a hole.
         let needed = if self.length < PREALLOCATED_BYTES { READ_BYTES } else { FRAME_BYTES };
         self.length - offset < needed as u64 && !is_repaired
@@ -137,7 +141,8 @@ impl<'a> Segment<'a> {
         let mut piece = Vec::new();
         for start in (from..self.length).step_by(READ_BYTES) {
             piece.resize(
-                usize::try_from(self.length - start).map_or(READ_BYTES, |left| left.min(READ_BYTES)),
+                usize::try_from(self.length - start)
+                    .map_or(READ_BYTES, |left| left.min(READ_BYTES)),
                 0,
             );
             let is_read = self.reader.get_ref().get_ref().read_exact_at(&mut piece, start).is_ok();
@@ -160,7 +165,8 @@ impl<'a> Segment<'a> {
         rest
     }
 
-    /// Skips the record at an offset, which can't be verified, if the next record continues the skipped record's checksum. Returns that checksum.
+    /// Skips the record at an offset, which can't be verified, if the next record continues the
+    /// skipped record's checksum. Returns that checksum.
     fn resume_after(&mut self, offset: u64) -> Option<u32> {
         self.seek(offset)?;
         let checksum = self.read()?.crc;

@@ -1,4 +1,5 @@
-//! The parts of etcd's `InternalRaftRequest` that tell whether a request must have changed the database.
+//! The parts of etcd's `InternalRaftRequest` that tell whether a request must have changed the
+//! database.
 
 use bytes::Bytes;
 use prost::{Message, Oneof};
@@ -21,7 +22,8 @@ struct InternalRaftRequest {
     header: Option<UserHeader>,
     #[prost(
         oneof = "RequestKind",
-        tags = "4, 5, 6, 7, 8, 9, 10, 1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204"
+        tags = "4, 5, 6, 7, 8, 9, 10, 1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, \
+                1204"
     )]
     kind: Option<RequestKind>,
 }
@@ -144,11 +146,14 @@ impl Request {
 
         let InternalRaftRequest { header, kind } =
             InternalRaftRequest::decode(Bytes::from(entry.data)).ok()?;
-        let alone = |operation| RequestKind::Txn(Txn { success: vec![operation], ..Txn::default() });
+        let alone =
+            |operation| RequestKind::Txn(Txn { success: vec![operation], ..Txn::default() });
         let kind = match kind? {
             RequestKind::Alarm(alarm) if ![RAISE, DISARM].contains(&alarm.action) => return None,
             RequestKind::Put(put) => alone(Operation { put: Some(put), ..Operation::default() }),
-            RequestKind::Delete(range) => alone(Operation { delete: Some(range), ..Operation::default() }),
+            RequestKind::Delete(range) => {
+                alone(Operation { delete: Some(range), ..Operation::default() })
+            }
             other => other,
         };
         Some(Self { header: header?, kind })
@@ -156,7 +161,8 @@ impl Request {
 }
 
 impl Operation {
-    /// Returns the operation's puts in order, including the puts in both branches of a nested transaction.
+    /// Returns the operation's puts in order, including the puts in both branches of a nested
+    /// transaction.
     fn puts(&self) -> Vec<&Put> {
         self.put.iter().chain(self.txn.iter().flat_map(Txn::puts)).collect()
     }

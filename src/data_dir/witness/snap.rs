@@ -5,7 +5,8 @@ use std::path::Path;
 
 use prost::Message;
 
-/// Decodes both `snappb.Snapshot` and the nested `raftpb.Snapshot`: in each, the second field is the one that matters.
+/// Decodes both `snappb.Snapshot` and the nested `raftpb.Snapshot`: in each, the second field is
+/// the one that matters.
 #[derive(Message)]
 struct Envelope {
     #[prost(bytes = "vec", tag = "2")]
@@ -28,7 +29,8 @@ struct Members {
 
 /// Returns the ids of the members, unless the file is damaged.
 pub(super) fn read_members(file: &Path) -> Option<Vec<u64>> {
-    let open = |bytes: Vec<u8>| Envelope::decode(bytes.as_slice()).ok().map(|envelope| envelope.content);
+    let open =
+        |bytes: Vec<u8>| Envelope::decode(bytes.as_slice()).ok().map(|envelope| envelope.content);
     let metadata = fs::read(file).ok().and_then(open).and_then(open)?;
     let Members { voters, learners } = Metadata::decode(metadata.as_slice()).ok()?.members?;
     Some([voters, learners].concat())
@@ -36,7 +38,8 @@ pub(super) fn read_members(file: &Path) -> Option<Vec<u64>> {
 
 /// Reads the index in `TERM-INDEX.snap`, `TERM-INDEX.snap.broken` and `INDEX.snap.db`.
 pub(super) fn index_in_name(name: &str) -> Option<u64> {
-    let (stem, _) = name.split_once(".snap").filter(|(_, rest)| ["", ".broken", ".db"].contains(rest))?;
+    let (stem, _) =
+        name.split_once(".snap").filter(|(_, rest)| ["", ".broken", ".db"].contains(rest))?;
     let digits = stem.rsplit('-').next().filter(|digits| digits.len() == 16)?;
     u64::from_str_radix(digits, 16).ok()
 }

@@ -5,8 +5,9 @@ use std::ops::RangeInclusive;
 use crate::etcd::names::ordinal;
 use crate::text::phrase::{Phrase, phrase, quote};
 
-/// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern compares numbers
-/// digit by digit: a range may run backwards within one group of numbers, but never into an earlier group.
+/// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern
+/// compares numbers digit by digit: a range may run backwards within one group of numbers, but
+/// never into an earlier group.
 struct DruidCronField {
     name: &'static str,
     /// Smallest and largest number.
@@ -78,7 +79,9 @@ impl DruidCronField {
     }
 
     fn accepts_range(&self, low: &str, high: &str) -> bool {
-        let Some(low) = parse_within(low, &(*self.numbers.start()..=self.range_begin)) else { return false };
+        let Some(low) = parse_within(low, &(*self.numbers.start()..=self.range_begin)) else {
+            return false;
+        };
         let Some(high) = parse_within(high, &self.numbers) else { return false };
         self.group(low) <= self.group(high)
     }
@@ -107,7 +110,8 @@ impl DruidCronField {
         begins.zip(ends)
     }
 
-    /// Returns a regular expression for the ranges that begin in a group, from `low` to `high`. Such a range ends in the same group or in a later group.
+    /// Returns a regular expression for the ranges that begin in a group, from `low` to `high`.
+    /// Such a range ends in the same group or in a later group.
     fn range_pattern(&self, low: u64, high: u64) -> String {
         format!(
             "{}-{}",
@@ -117,10 +121,11 @@ impl DruidCronField {
     }
 }
 
-/// Returns a regular expression for the numbers from `low` to `high`, which must be below 100, without leading zeros:
-/// `([0-9]|[1-5][0-9])`.
+/// Returns a regular expression for the numbers from `low` to `high`, which must be below 100,
+/// without leading zeros: `([0-9]|[1-5][0-9])`.
 fn numbers_pattern(low: u64, high: u64) -> String {
-    let decades: Vec<String> = (low / 10..=high / 10).map(|tens| decade_pattern(tens, low, high)).collect();
+    let decades: Vec<String> =
+        (low / 10..=high / 10).map(|tens| decade_pattern(tens, low, high)).collect();
     format!("({})", decades.join("|"))
 }
 
@@ -140,9 +145,9 @@ pub(in crate::etcd) fn schedule_pattern() -> String {
 
 pub(super) fn split_fields(text: &str) -> Result<[&str; 5], Phrase> {
     let parts: Vec<&str> = text.split_ascii_whitespace().collect();
-    parts
-        .try_into()
-        .map_err(|parts: Vec<_>| phrase!("a schedule has five fields, this one has {}", parts.len()))
+    parts.try_into().map_err(|parts: Vec<_>| {
+        phrase!("a schedule has five fields, this one has {}", parts.len())
+    })
 }
 
 fn parse_within(text: &str, range: &RangeInclusive<u64>) -> Option<u64> {
@@ -154,8 +159,10 @@ pub(crate) fn check_druid_schedule(text: &str) -> Result<(), Phrase> {
     if text.trim_ascii() != text {
         return Err("a schedule has no blanks around it".into());
     }
-    let invalid = CRON_FIELDS.iter().zip(split_fields(text)?).find(|(field, part)| !field.accepts(part));
-    invalid.map_or(Ok(()), |(field, part)| Err(phrase!("{} can't be the {}", quote(part), field.name)))
+    let invalid =
+        CRON_FIELDS.iter().zip(split_fields(text)?).find(|(field, part)| !field.accepts(part));
+    invalid
+        .map_or(Ok(()), |(field, part)| Err(phrase!("{} can't be the {}", quote(part), field.name)))
 }
 
 #[cfg(test)]

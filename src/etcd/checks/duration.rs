@@ -5,7 +5,8 @@ use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::phrase::{choice, phrase, string};
 
-/// Longer names come before their prefixes, such as `ms` before `m`. Go accepts both spellings of `µs`; the CRD's pattern accepts U+00B5 only.
+/// Longer names come before their prefixes, such as `ms` before `m`. Go accepts both spellings of
+/// `µs`; the CRD's pattern accepts U+00B5 only.
 const UNITS: [(&str, u128); 8] = [
     ("ns", 1),
     ("us", 1_000),
@@ -26,11 +27,12 @@ pub struct Duration {
 }
 
 impl Duration {
-    /// More than a century. Go's durations end at 2,562,047 hours, and Go programs can't parse an Etcd with a longer duration.
+    /// More than a century. Go's durations end at 2,562,047 hours, and Go programs can't parse an
+    /// Etcd with a longer duration.
     pub(crate) const TOO_LONG: Self = Self { nanoseconds: 1_000_000 * 3_600_000_000_000 };
 
-    /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Signs, blanks and a bare `0`
-    /// aren't allowed.
+    /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Signs,
+    /// blanks and a bare `0` aren't allowed.
     pub fn read(text: &str) -> Option<Self> {
         if text.contains('d') {
             return None;
@@ -38,7 +40,8 @@ impl Duration {
         Self::read_with_days(text)
     }
 
-    /// Parses a duration that may also have days, such as `90d`. Go can't parse days, so etcd-druid's fields don't allow them.
+    /// Parses a duration that may also have days, such as `90d`. Go can't parse days, so
+    /// etcd-druid's fields don't allow them.
     pub(crate) fn read_with_days(text: &str) -> Option<Self> {
         let mut rest = text;
         let mut nanoseconds = 0_u128;
@@ -80,8 +83,9 @@ fn parse_part(text: &str) -> Option<(u128, &str)> {
     let whole = whole.parse::<u128>().unwrap_or(u128::MAX).saturating_mul(*length);
 
     // Rounds up, so that only 0 is read as 0.
-    let share =
-        fraction.bytes().rfold(0, |later, digit| (later + u128::from(digit - b'0') * length).div_ceil(10));
+    let share = fraction
+        .bytes()
+        .rfold(0, |later, digit| (later + u128::from(digit - b'0') * length).div_ceil(10));
     Some((whole.saturating_add(share), rest.get(unit.len()..)?))
 }
 
@@ -129,7 +133,8 @@ fn check_duration(text: &Field<Text<'_>>, allows_zero: bool) -> Checked {
             "durations",
             "not a duration",
             phrase!(
-                "write numbers with the units ns, us, ms, s, m or h, such as {} or {} (a day is \"24h\")",
+                "write numbers with the units ns, us, ms, s, m or h, such as {} or {} (a day is \
+                 \"24h\")",
                 choice("\"30s\""),
                 choice("\"1h30m\"")
             ),
@@ -178,7 +183,8 @@ mod tests {
     #[test]
     fn invalid_durations_are_rejected() {
         for text in [
-            "", "0", "5", "1d", ".5s", "1.s", "-1h", "+1h", "1h 2m", " 1h", "1h ", "hms", "1e3s", "1H", "1μs",
+            "", "0", "5", "1d", ".5s", "1.s", "-1h", "+1h", "1h 2m", " 1h", "1h ", "hms", "1e3s",
+            "1H", "1μs",
         ] {
             assert_eq!(Duration::read(text), None, "{text}");
         }

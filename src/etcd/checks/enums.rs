@@ -29,7 +29,10 @@ fn check_one_of(text: &Field<Text<'_>>, words: &[&'static str]) -> Checked {
 }
 
 /// Returns the error for a value that isn't supported.
-pub(super) fn unsupported(rule: &'static str, words: &[&'static str]) -> validator::ValidationError {
+pub(super) fn unsupported(
+    rule: &'static str,
+    words: &[&'static str],
+) -> validator::ValidationError {
     let listed = Phrase::list(words.iter().map(|word| choice(phrase!("\"{}\"", *word))));
     reject(rule, "FieldValueNotSupported", &Mistake::new("", phrase!("write one of {}", listed)))
 }

@@ -1,6 +1,6 @@
-//! Checks that need only one field's value. The resource's [`validator::Validate`] implementations call these
-//! functions. A function is named after its rule, or after its field if several fields share a rule. The error's code
-//! is the rule's id.
+//! Checks that need only one field's value. The resource's [`validator::Validate`] implementations
+//! call these functions. A function is named after its rule, or after its field if several fields
+//! share a rule. The error's code is the rule's id.
 
 mod druid_schedule;
 mod duration;
@@ -22,7 +22,8 @@ pub(crate) use quantity::{QUOTA_MAX, above_quota_max};
 pub use quantity::{Quantity, quantities};
 pub(super) use quantity::{quota, storage_capacity};
 pub(super) use schedule::own_schedule_pattern;
-/// The same check for a field that only etcd-warden has, which etcd-druid's narrower syntax never limits.
+/// The same check for a field that only etcd-warden has, which etcd-druid's narrower syntax never
+/// limits.
 pub(super) use schedule::schedules as own_schedules;
 pub use schedule::{Schedule, schedules};
 pub(super) use store::{container, endpoint_override, provider};
@@ -51,7 +52,11 @@ fn reject(rule: &'static str, cause: &'static str, mistake: &Mistake) -> Validat
     error
 }
 
-fn invalid(rule: &'static str, problem: impl Into<Phrase>, fix: impl Into<Phrase>) -> ValidationError {
+fn invalid(
+    rule: &'static str,
+    problem: impl Into<Phrase>,
+    fix: impl Into<Phrase>,
+) -> ValidationError {
     reject(rule, "FieldValueInvalid", &Mistake::new(problem, fix))
 }
 
@@ -68,9 +73,11 @@ fn advise_default() -> Phrase {
 /// Checks that a port is 1 to 65535.
 pub(super) fn ports(port: &Field<Int32>) -> Checked {
     match port.number() {
-        Some(number) if !(1..=65535).contains(&number) => {
-            Err(invalid("ports", "a port is 1 to 65535", phrase!("write one, or {}", advise_default())))
-        }
+        Some(number) if !(1..=65535).contains(&number) => Err(invalid(
+            "ports",
+            "a port is 1 to 65535",
+            phrase!("write one, or {}", advise_default()),
+        )),
         _ => Ok(()),
     }
 }

@@ -35,10 +35,12 @@ impl Quantity {
     /// The first quantity that doesn't fit Kubernetes' 63 bits.
     pub(crate) const TOO_MANY: Self = Self { billionths: (1 << 63) * 1_000_000_000 };
 
-    /// Parses a quantity: sign, digits with an optional fraction, and a suffix or a decimal exponent.
+    /// Parses a quantity: sign, digits with an optional fraction, and a suffix or a decimal
+    /// exponent.
     pub fn read(text: &str) -> Option<Self> {
         let (negative, unsigned) = split_sign(text);
-        let end = unsigned.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(unsigned.len());
+        let end =
+            unsigned.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(unsigned.len());
         let (number, suffix) = unsigned.split_at(end);
         let (base, exponent) = parse_suffix(suffix)?;
         let magnitude = magnitude(number, base, exponent)?;
@@ -59,7 +61,8 @@ impl Quantity {
         (self.billionths % 1_000_000_000 == 0).then_some(self.billionths / 1_000_000_000)
     }
 
-    /// Returns a number of bytes rounded up as in Kubernetes: `1.1Gi` has a fraction. Returns `None` below one byte.
+    /// Returns a number of bytes rounded up as in Kubernetes: `1.1Gi` has a fraction. Returns
+    /// `None` below one byte.
     pub(crate) fn rounded_up(self) -> Option<u64> {
         if self < Self::units(1) {
             return None;
@@ -136,7 +139,8 @@ fn magnitude(number: &str, base: u32, exponent: i32) -> Option<i128> {
     }
 
     let digits = whole.bytes().chain(fraction.bytes()).map(|digit| i128::from(digit - b'0'));
-    let mut value = digits.fold(0_i128, |value, digit| value.saturating_mul(10).saturating_add(digit));
+    let mut value =
+        digits.fold(0_i128, |value, digit| value.saturating_mul(10).saturating_add(digit));
     if value == 0 {
         return Some(0);
     }
@@ -173,10 +177,14 @@ fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Che
         None if let Some(meant) = with_binary_unit(&quantity.as_text()) => {
             Err(invalid("quantities", "not a quantity", phrase!("write {}", value(quote(&meant)))))
         }
-        None => {
-            Err(invalid("quantities", "not a quantity", phrase!("write a number {}", with_unit(example))))
+        None => Err(invalid(
+            "quantities",
+            "not a quantity",
+            phrase!("write a number {}", with_unit(example)),
+        )),
+        Some(read) if !read.is_positive() => {
+            Err(invalid("quantities", "must be above 0", advise_default()))
         }
-        Some(read) if !read.is_positive() => Err(invalid("quantities", "must be above 0", advise_default())),
         Some(read) if read >= Quantity::TOO_MANY => {
             let problem = "must be below \"8Ei\": Kubernetes can't count further";
             Err(invalid("quantities", problem, phrase!("write less, {}", with_unit(example))))
@@ -185,7 +193,8 @@ fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Che
     }
 }
 
-/// Returns the size that a slip such as `20GB` or `20 gib` means. A fixed example could shrink a running cluster's quota.
+/// Returns the size that a slip such as `20GB` or `20 gib` means. A fixed example could shrink a
+/// running cluster's quota.
 fn with_binary_unit(text: &str) -> Option<String> {
     let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
     let unit = match unit.trim_end().to_ascii_lowercase().as_str() {
@@ -246,9 +255,16 @@ mod tests {
     #[test]
     fn spellings_of_one_quantity_are_equal() {
         let gibi = Quantity::gibibytes(8);
-        for text in
-            ["8Gi", "8589934592", "8388608Ki", "8192Mi", "8.0Gi", "+8Gi", "8589934592000m", "8589934.592k"]
-        {
+        for text in [
+            "8Gi",
+            "8589934592",
+            "8388608Ki",
+            "8192Mi",
+            "8.0Gi",
+            "+8Gi",
+            "8589934592000m",
+            "8589934.592k",
+        ] {
             assert_eq!(Quantity::read(text), Some(gibi), "{text}");
         }
 
@@ -298,8 +314,9 @@ mod tests {
 
     #[test]
     fn quantity_beyond_63_bits_is_rejected() {
-        let rejection =
-            |text: &'static str| format!("{:?}", quantities(&Field::Set(IntOrText::Text(Text(text.into())))));
+        let rejection = |text: &'static str| {
+            format!("{:?}", quantities(&Field::Set(IntOrText::Text(Text(text.into())))))
+        };
         for text in ["8Ei", "1e19", "99999999999999999999"] {
             assert!(rejection(text).contains("must be below"), "{text}: {}", rejection(text));
         }

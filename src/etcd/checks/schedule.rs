@@ -1,4 +1,5 @@
-//! Schedules: cron expressions as in a `CronJob`, and the expressions that etcd-druid's CRD accepts.
+//! Schedules: cron expressions as in a `CronJob`, and the expressions that etcd-druid's CRD
+//! accepts.
 
 use super::druid_schedule::{check_druid_schedule, split_fields};
 use super::{Checked, invalid};
@@ -36,15 +37,17 @@ const CRON_FIELDS: [CronField; 5] = [
 ];
 
 impl CronField {
-    /// Returns the numbers in one item of a list, one bit for each. A range that runs backwards has no numbers.
+    /// Returns the numbers in one item of a list, one bit for each. A range that runs backwards has
+    /// no numbers.
     fn read_item(&self, item: &str) -> Option<u64> {
-        let (range, step) = item.split_once('/').map_or((item, None), |(range, step)| (range, Some(step)));
+        let (range, step) =
+            item.split_once('/').map_or((item, None), |(range, step)| (range, Some(step)));
         let (from, to) = match range.split_once('-') {
             Some((from, to)) => (self.read_number(from)?, self.read_number(to)?),
             None if matches!(range, "*" | "?") => (self.wildcard_start, self.most),
-            None => {
-                self.read_number(range).map(|from| (from, if step.is_some() { self.most } else { from }))?
-            }
+            None => self
+                .read_number(range)
+                .map(|from| (from, if step.is_some() { self.most } else { from }))?,
         };
 
         // SAT-SUN is a weekend.
@@ -62,7 +65,8 @@ impl CronField {
     }
 
     fn read_name(&self, text: &str) -> Option<u32> {
-        let (number, _) = (self.least..).zip(self.names).find(|(_, name)| name.eq_ignore_ascii_case(text))?;
+        let (number, _) =
+            (self.least..).zip(self.names).find(|(_, name)| name.eq_ignore_ascii_case(text))?;
         Some(number)
     }
 }
@@ -82,7 +86,8 @@ fn expand_macro(text: &str) -> &str {
     CRON_MACROS.iter().find(|(name, _)| *name == text).map_or(text, |(_, fields)| fields)
 }
 
-/// Returns a regular expression for the syntax of a schedule, which the CRD uses. The pattern doesn't limit the numbers.
+/// Returns a regular expression for the syntax of a schedule, which the CRD uses. The pattern
+/// doesn't limit the numbers.
 pub(in crate::etcd) fn own_schedule_pattern() -> String {
     let fields = CRON_FIELDS.each_ref().map(|field| {
         let number = format!("(?i:{})", [&[r"\+?[0-9]+"], field.names].concat().join("|"));
@@ -95,11 +100,13 @@ pub(in crate::etcd) fn own_schedule_pattern() -> String {
 /// A schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
-    /// Whether the schedule contains day 7 of the week, which the cron library of etcd-backup-restore doesn't support.
+    /// Whether the schedule contains day 7 of the week, which the cron library of
+    /// etcd-backup-restore doesn't support.
     pub weekday_7: bool,
     /// The numbers that each field contains, one bit for each.
     numbers: [u64; 5],
-    /// Whether the schedule restricts both the day of month and the day of week. A match of either is enough then, as in every cron.
+    /// Whether the schedule restricts both the day of month and the day of week. A match of either
+    /// is enough then, as in every cron.
     is_either_day: bool,
 }
 
@@ -113,7 +120,8 @@ impl Schedule {
         for ((field, part), numbers) in CRON_FIELDS.iter().zip(parts).zip(&mut numbers) {
             for item in part.split(',') {
                 let read = field.read_item(item).filter(is_valid);
-                *numbers |= read.ok_or_else(|| phrase!("{} can't be the {}", quote(item), field.name))?;
+                *numbers |=
+                    read.ok_or_else(|| phrase!("{} can't be the {}", quote(item), field.name))?;
             }
         }
 
@@ -124,16 +132,20 @@ impl Schedule {
         })
     }
 
-    /// Says that a schedule means something else in a `CronJob` and under etcd-druid. Returns `None` if the meaning is the same.
+    /// Says that a schedule means something else in a `CronJob` and under etcd-druid. Returns
+    /// `None` if the meaning is the same.
     pub(crate) fn find_difference(text: &str) -> Option<Mistake> {
         let theirs = Self::read_as_cron_job(text)?.for_kubernetes();
-        let problem =
-            phrase!("{} is due on other days here than in a CronJob or under etcd-druid", quote(text));
+        let problem = phrase!(
+            "{} is due on other days here than in a CronJob or under etcd-druid",
+            quote(text)
+        );
         Some(Mistake::new(problem, phrase!("for theirs, write {}", value(quote(&theirs)))))
     }
 
-    /// Parses a schedule as a `CronJob` and etcd-druid do, if the result is due on other days than our own reading. For
-    /// both, weekdays are 0 to 6, and a day field with a step restricts the days.
+    /// Parses a schedule as a `CronJob` and etcd-druid do, if the result is due on other days than
+    /// our own reading. For both, weekdays are 0 to 6, and a day field with a step restricts the
+    /// days.
     fn read_as_cron_job(text: &str) -> Option<Self> {
         let [.., day, _, weekday] = split_fields(expand_macro(text)).ok()?;
         // The usual schedule, which each review would parse once more.
@@ -150,8 +162,11 @@ impl Schedule {
 
         let [minutes, hours, days, months, _] = own.numbers;
         let numbers = [minutes, hours, days, months, weekdays];
-        let other =
-            Self { weekday_7: false, numbers, is_either_day: !has_wildcard(day) && !has_wildcard(weekday) };
+        let other = Self {
+            weekday_7: false,
+            numbers,
+            is_either_day: !has_wildcard(day) && !has_wildcard(weekday),
+        };
 
         let mut dates = (1..=31).flat_map(|day| (0..7).map(move |weekday| (day, weekday)));
         dates.any(|date| own.is_due_on(date) != other.is_due_on(date)).then_some(other)
@@ -168,14 +183,16 @@ impl Schedule {
     pub(crate) fn is_ever_due(&self) -> bool {
         let [minutes, hours, days, months, weekdays] = self.numbers;
         let has_date = (1..=12).any(|month| {
-            months & (1 << month) != 0 && days.trailing_zeros() <= croner::time::days_in_month(2000, month)
+            months & (1 << month) != 0
+                && days.trailing_zeros() <= croner::time::days_in_month(2000, month)
         });
-        let has_day = if self.is_either_day { has_date || weekdays != 0 } else { has_date && weekdays != 0 };
+        let has_day =
+            if self.is_either_day { has_date || weekdays != 0 } else { has_date && weekdays != 0 };
         has_day && ![minutes, hours, months].contains(&0)
     }
 
-    /// Returns the first time after `after` at which the schedule is due, in UTC. Returns `None` if there is no such time within five years, as for the
-    /// 31st of February.
+    /// Returns the first time after `after` at which the schedule is due, in UTC. Returns `None` if
+    /// there is no such time within five years, as for the 31st of February.
     pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
         const FIVE_YEARS_IN_SECONDS: i64 = 5 * 366 * 86_400;
 
@@ -228,10 +245,14 @@ fn has_wildcard(field: &str) -> bool {
     field.split(',').any(|item| matches!(item, "*" | "?" | "*/1" | "?/1"))
 }
 
-/// Formats the bits in `numbers` as a list. If all numbers are present and `may_be_any` is set, the result is `*`.
+/// Formats the bits in `numbers` as a list. If all numbers are present and `may_be_any` is set, the
+/// result is `*`.
 fn format_field(numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bool) -> String {
-    let contained: Vec<String> =
-        all.clone().filter(|number| numbers & (1 << number) != 0).map(|number| number.to_string()).collect();
+    let contained: Vec<String> = all
+        .clone()
+        .filter(|number| numbers & (1 << number) != 0)
+        .map(|number| number.to_string())
+        .collect();
     if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
 }
 
@@ -244,7 +265,11 @@ impl CronDateTime for CronerTime {
         let time = Offset::UTC.to_datetime(self.0);
         let part = |part: i8| u32::from(part.unsigned_abs());
         CivilDateTime::new(
-            croner::CivilDate::from_parts_unchecked(time.year().into(), part(time.month()), part(time.day())),
+            croner::CivilDate::from_parts_unchecked(
+                time.year().into(),
+                part(time.month()),
+                part(time.day()),
+            ),
             croner::CivilTime::from_parts_unchecked(
                 part(time.hour()),
                 part(time.minute()),
@@ -273,8 +298,9 @@ impl CronDateTime for CronerTime {
             0,
         );
 
-        let time =
-            time.and_then(|time| Offset::UTC.to_timestamp(time)).map_err(|_| CronError::InvalidTime)?;
+        let time = time
+            .and_then(|time| Offset::UTC.to_timestamp(time))
+            .map_err(|_| CronError::InvalidTime)?;
         Ok(Resolution::Single(Self(time)))
     }
 
@@ -305,9 +331,11 @@ mod tests {
 
     #[test]
     fn kubernetes_gets_the_same_times_in_its_own_syntax() {
-        for (text, written) in
-            [("0 3 * * *", "0 3 * * *"), ("*/30 3 * * 6-7", "0,30 3 * * 0,6"), ("5 1 1 2 1", "5 1 1 2 1")]
-        {
+        for (text, written) in [
+            ("0 3 * * *", "0 3 * * *"),
+            ("*/30 3 * * 6-7", "0,30 3 * * 0,6"),
+            ("5 1 1 2 1", "5 1 1 2 1"),
+        ] {
             assert_eq!(Schedule::read(text).unwrap().for_kubernetes(), written);
         }
     }
@@ -387,16 +415,23 @@ mod tests {
             ("0 3 */2 * 7", None),
             ("@weekly", None),
         ] {
-            assert_eq!(Schedule::read_as_cron_job(text).map(|other| other.for_kubernetes()), there, "{text}");
+            assert_eq!(
+                Schedule::read_as_cron_job(text).map(|other| other.for_kubernetes()),
+                there,
+                "{text}"
+            );
             assert!(there.is_none_or(|text| Schedule::read_as_cron_job(&text).is_none()), "{text}");
         }
     }
 
     #[test]
     fn weekday_7_is_recognized() {
-        for (text, seven) in
-            [("0 0 * * 7", true), ("0 0 * * 1-7", true), ("0 0 * * 1/7", false), ("7 7 7 7 *", false)]
-        {
+        for (text, seven) in [
+            ("0 0 * * 7", true),
+            ("0 0 * * 1-7", true),
+            ("0 0 * * 1/7", false),
+            ("7 7 7 7 *", false),
+        ] {
             assert_eq!(Schedule::read(text).unwrap().weekday_7, seven, "{text}");
         }
     }

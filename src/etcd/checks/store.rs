@@ -18,7 +18,8 @@ pub(in crate::etcd) fn provider(text: &Field<Text<'_>>) -> Checked {
     }
 }
 
-/// Checks that a container's name has 3 to 63 characters of `A-Z a-z 0-9 . _ -` and is alphanumeric at both ends.
+/// Checks that a container's name has 3 to 63 characters of `A-Z a-z 0-9 . _ -` and is alphanumeric
+/// at both ends.
 pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
     let bytes = text.as_bytes();
@@ -34,16 +35,17 @@ pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
     Err(invalid(
         "backup-store",
         "isn't the name of a bucket or a container",
-        "write only its name, without a scheme or a path: 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a letter or a digit",
+        "write only its name, without a scheme or a path: 3 to 63 characters of A-Z a-z 0-9 . _ -, \
+         beginning and ending with a letter or a digit",
     ))
 }
 
 /// Checks that an endpoint is an `http` or `https` URL with a host.
 pub(in crate::etcd) fn endpoint_override(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
-    let has_scheme = ["http://", "https://"]
-        .iter()
-        .any(|scheme| text.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme)));
+    let has_scheme = ["http://", "https://"].iter().any(|scheme| {
+        text.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme))
+    });
 
     let is_printable = !text.chars().any(|c| c.is_whitespace() || c.is_control());
     if has_scheme && is_printable && Url::parse(text).is_ok_and(|url| url.has_host()) {
@@ -74,7 +76,9 @@ mod tests {
         }
 
         let long = "a".repeat(64);
-        for bad in ["x; id > ; #", "a b", "-rf", "../etc", "$(whoami)", "foo-", "foo.", "ab", "", &long] {
+        for bad in
+            ["x; id > ; #", "a b", "-rf", "../etc", "$(whoami)", "foo-", "foo.", "ab", "", &long]
+        {
             assert!(container(&field(bad)).is_err(), "{bad}");
         }
     }
@@ -84,9 +88,17 @@ mod tests {
         for good in ["http://a:9000", "https://s3.example/", "HTTPS://h/path?x"] {
             assert!(endpoint_override(&field(good)).is_ok(), "{good}");
         }
-        for bad in
-            ["a:9000", "/p", "ftp://x", "localhost", "", "http://", "http:a", "https://a b", "http:///p\n"]
-        {
+        for bad in [
+            "a:9000",
+            "/p",
+            "ftp://x",
+            "localhost",
+            "",
+            "http://",
+            "http:a",
+            "https://a b",
+            "http:///p\n",
+        ] {
             assert!(endpoint_override(&field(bad)).is_err(), "{bad}");
         }
     }

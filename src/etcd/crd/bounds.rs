@@ -59,7 +59,10 @@ impl Keyword {
             Self::Minimum(least) => vec![("minimum", least.into())],
             Self::Set => vec![("x-kubernetes-list-type", json!("set"))],
             Self::MapOf(keys) => {
-                vec![("x-kubernetes-list-type", json!("map")), ("x-kubernetes-list-map-keys", keys.into())]
+                vec![
+                    ("x-kubernetes-list-type", json!("map")),
+                    ("x-kubernetes-list-map-keys", keys.into()),
+                ]
             }
             Self::Atomic => vec![("x-kubernetes-map-type", json!("atomic"))],
             Self::AtomicList => vec![("x-kubernetes-list-type", json!("atomic"))],
@@ -111,8 +114,8 @@ const fn structural(path: &'static str, keyword: Keyword) -> Bound {
     Bound { path, stands: In::Structural, rule: None, keyword }
 }
 
-/// Returns a constraint of both CRDs that checks the same as a rule. The structural CRD needs the constraint too, to limit the cost
-/// of CEL expressions.
+/// Returns a constraint of both CRDs that checks the same as a rule. The structural CRD needs the
+/// constraint too, to limit the cost of CEL expressions.
 const fn rule_in_both(path: &'static str, rule: &'static str, keyword: Keyword) -> Bound {
     Bound { path, stands: In::Both, rule: Some(rule), keyword }
 }
@@ -134,7 +137,8 @@ const LABEL_VALUE_LENGTH: Keyword = Characters(63);
 const IMAGE_LENGTH: Keyword = Characters(1024);
 const TLS_REQUIRED: Keyword = Required(&["tlsCASecretRef", "serverTLSSecretRef"]);
 
-/// The constraints, in the order of the resource's fields. The length of a duration or a schedule follows from its check.
+/// The constraints, in the order of the resource's fields. The length of a duration or a schedule
+/// follows from its check.
 pub const BOUNDS: &[Bound] = &[
     rule("spec", "required", Required(&["replicas"])),
     rule("spec.replicas", "replicas-range", Minimum(0)),
@@ -149,7 +153,11 @@ pub const BOUNDS: &[Bound] = &[
     always("spec.etcd.image", IMAGE_LENGTH),
     rule("spec.etcd.metrics", "enums", Words(words::METRICS)),
     rule("spec.etcd.backendBboltFreelistType", "enums", Words(words::FREELIST_TYPE)),
-    rule("spec.etcd.clientService.trafficDistribution", "enums", Words(words::TRAFFIC_DISTRIBUTION)),
+    rule(
+        "spec.etcd.clientService.trafficDistribution",
+        "enums",
+        Words(words::TRAFFIC_DISTRIBUTION),
+    ),
     full("spec.etcd.clientService.labels", LABEL_COUNT),
     rule("spec.etcd.clientService.labels{}", "labels", LABEL_VALUE_LENGTH),
     full("spec.etcd.clientService.annotations", LABEL_COUNT),
@@ -164,13 +172,21 @@ pub const BOUNDS: &[Bound] = &[
     always("spec.etcd.peerUrlTls.serverTLSSecretRef", Atomic),
     always("spec.etcd.peerUrlTls.clientTLSSecretRef", Atomic),
     rule_in_both("spec.etcd.additionalAdvertisePeerURLs", "advertise-peer-urls", Entries(10)),
-    rule("spec.etcd.additionalAdvertisePeerURLs[]", "advertise-peer-urls", Required(&["memberName", "urls"])),
+    rule(
+        "spec.etcd.additionalAdvertisePeerURLs[]",
+        "advertise-peer-urls",
+        Required(&["memberName", "urls"]),
+    ),
     rule("spec.etcd.additionalAdvertisePeerURLs", "advertise-peer-urls", MapOf(&["memberName"])),
     always("spec.etcd.additionalAdvertisePeerURLs[].memberName", NAME_LENGTH),
     rule_in_both("spec.etcd.additionalAdvertisePeerURLs[].urls", "advertise-peer-urls", Entries(5)),
     rule("spec.etcd.additionalAdvertisePeerURLs[].urls", "advertise-peer-urls", NotEmpty),
     always("spec.etcd.additionalAdvertisePeerURLs[].urls", Set),
-    rule_in_both("spec.etcd.additionalAdvertisePeerURLs[].urls[]", "advertise-peer-urls", URL_LENGTH),
+    rule_in_both(
+        "spec.etcd.additionalAdvertisePeerURLs[].urls[]",
+        "advertise-peer-urls",
+        URL_LENGTH,
+    ),
     always("spec.etcd.additionalAdvertisedURLs.peerURLs.members", Entries(10)),
     always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].name", NAME_LENGTH),
     always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].urls", Entries(5)),
@@ -180,11 +196,20 @@ pub const BOUNDS: &[Bound] = &[
         "bootstrap-members",
         Required(&["members", "clientEndpoints"]),
     ),
-    rule_in_both("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-members", Entries(10)),
+    rule_in_both(
+        "spec.etcd.bootstrapWithExistingCluster.members",
+        "bootstrap-members",
+        Entries(10),
+    ),
     rule("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-members", NotEmpty),
-    // Since members are identified by name, ratcheting tolerates an unchanged member when another member changes. For use
-    // with the webhook, the list stays as in etcd-druid: a schema reports "Duplicate value" and nothing else.
-    rule("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-member-name-unique", MapOf(&["name"])),
+    // Since members are identified by name, ratcheting tolerates an unchanged member when another
+    // member changes. For use with the webhook, the list stays as in etcd-druid: a schema reports
+    // "Duplicate value" and nothing else.
+    rule(
+        "spec.etcd.bootstrapWithExistingCluster.members",
+        "bootstrap-member-name-unique",
+        MapOf(&["name"]),
+    ),
     structural("spec.etcd.bootstrapWithExistingCluster.members", AtomicList),
     rule(
         "spec.etcd.bootstrapWithExistingCluster.members[]",
@@ -197,7 +222,11 @@ pub const BOUNDS: &[Bound] = &[
         "bootstrap-peer-urls",
         Entries(5),
     ),
-    rule("spec.etcd.bootstrapWithExistingCluster.members[].peerUrls", "bootstrap-peer-urls", NotEmpty),
+    rule(
+        "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls",
+        "bootstrap-peer-urls",
+        NotEmpty,
+    ),
     always("spec.etcd.bootstrapWithExistingCluster.members[].peerUrls", Set),
     rule_in_both(
         "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls[]",
@@ -209,7 +238,11 @@ pub const BOUNDS: &[Bound] = &[
         "bootstrap-client-endpoints",
         Entries(10),
     ),
-    rule("spec.etcd.bootstrapWithExistingCluster.clientEndpoints", "bootstrap-client-endpoints", NotEmpty),
+    rule(
+        "spec.etcd.bootstrapWithExistingCluster.clientEndpoints",
+        "bootstrap-client-endpoints",
+        NotEmpty,
+    ),
     always("spec.etcd.bootstrapWithExistingCluster.clientEndpoints", Set),
     rule_in_both(
         "spec.etcd.bootstrapWithExistingCluster.clientEndpoints[]",
@@ -239,5 +272,8 @@ pub const BOUNDS: &[Bound] = &[
     always("status.bootstrapWithExistingCluster.members[].peerUrls", AtomicList),
     always("status.etcd", Required(&["kind", "name"])),
     always("status.lastErrors[]", Required(&["code", "description", "observedAt"])),
-    always("status.lastOperation", Required(&["type", "state", "description", "runID", "lastUpdateTime"])),
+    always(
+        "status.lastOperation",
+        Required(&["type", "state", "description", "runID", "lastUpdateTime"]),
+    ),
 ];

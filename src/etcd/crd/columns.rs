@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-/// Returns etcd-druid's columns in its order, with four more: "Writable" after the quorum, "Phase" and "Join" before the age, and "Health" after the age.
+/// Returns etcd-druid's columns in its order, with four more: "Writable" after the quorum, "Phase"
+/// and "Join" before the age, and "Health" after the age.
 pub(super) fn columns() -> Value {
     json!([
         column("Ready", ".status.ready", "string"),
@@ -21,8 +22,8 @@ pub(super) fn columns() -> Value {
     ])
 }
 
-/// Returns a column without `priority`. The API server removes a priority of 0, so a tool that compares manifests would
-/// always find a difference.
+/// Returns a column without `priority`. The API server removes a priority of 0, so a tool that
+/// compares manifests would always find a difference.
 fn column(name: &str, path: &str, kind: &str) -> Value {
     json!({"name": name, "jsonPath": path, "type": kind})
 }

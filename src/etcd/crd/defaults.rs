@@ -14,19 +14,22 @@ pub(crate) fn spec_schema(path: &str) -> &'static Value {
     })
 }
 
-/// Sets the defaults of an object, as the API server does before calling webhooks. A default replaces an absent value
-/// or `null`, but only if the parent object exists.
+/// Sets the defaults of an object, as the API server does before calling webhooks. A default
+/// replaces an absent value or `null`, but only if the parent object exists.
 pub fn fill_in(object: &mut Value) {
     if let Some(spec) = object.get_mut("spec") {
         fill_in_fields(spec, &SPEC_SCHEMA);
     }
 }
 
-/// The blocks that etcd-druid's CRD requires. In etcd-warden's CRD, these blocks are empty by default.
+/// The blocks that etcd-druid's CRD requires. In etcd-warden's CRD, these blocks are empty by
+/// default.
 pub(super) const DEFAULTED_BLOCKS: [&str; 3] = ["labels", "etcd", "backup"];
 
 fn fill_in_fields(value: &mut Value, schema: &Value) {
-    let (Value::Object(fields), Some(Value::Object(properties))) = (value, schema.get("properties")) else {
+    let (Value::Object(fields), Some(Value::Object(properties))) =
+        (value, schema.get("properties"))
+    else {
         return;
     };
     for (name, schema) in properties {
@@ -54,13 +57,17 @@ mod tests {
 
     #[test]
     fn defaults_are_set_only_in_existing_parents() {
-        let mut object =
-            json!({"spec": {"etcd": {"quota": "1Gi", "metrics": null}, "backup": {"compression": {}}}});
+        let mut object = json!({
+            "spec": {"etcd": {"quota": "1Gi", "metrics": null}, "backup": {"compression": {}}}
+        });
         fill_in(&mut object);
         assert_eq!(object["spec"]["etcd"]["quota"], "1Gi");
         assert_eq!(object["spec"]["etcd"]["metrics"], "basic");
         assert_eq!(object["spec"]["storageCapacity"], "16Gi");
-        assert_eq!(object["spec"]["backup"]["compression"], json!({"enabled": true, "policy": "gzip"}));
+        assert_eq!(
+            object["spec"]["backup"]["compression"],
+            json!({"enabled": true, "policy": "gzip"})
+        );
         assert_eq!(object["spec"]["backup"].get("leaderElection"), None);
 
         let mut nothing = json!({"spec": "x"});
@@ -70,7 +77,8 @@ mod tests {
 
     #[test]
     fn the_owned_struct_has_the_defaults_of_the_crd() {
-        let mut filled = json!({"spec": {"etcd": {}, "backup": {"compression": {}, "leaderElection": {}}}});
+        let mut filled =
+            json!({"spec": {"etcd": {}, "backup": {"compression": {}, "leaderElection": {}}}});
         let read = |object: &Value| OwnedSpec::deserialize(&object["spec"]).unwrap();
         let absent = read(&filled);
         fill_in(&mut filled);
@@ -97,7 +105,11 @@ mod tests {
         }
         fn visit(schema: &Value) {
             assert!(!inner(schema).any(has_default), "{schema}");
-            schema["properties"].as_object().into_iter().flatten().for_each(|(_, schema)| visit(schema));
+            schema["properties"]
+                .as_object()
+                .into_iter()
+                .flatten()
+                .for_each(|(_, schema)| visit(schema));
         }
 
         visit(&Spec::schema());

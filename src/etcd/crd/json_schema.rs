@@ -9,7 +9,8 @@ use crate::etcd::json::raw::items_of;
 use crate::etcd::json::schema::Schema;
 use crate::etcd::{GROUP, KIND, VERSION, settings};
 
-/// Returns the JSON Schema, which also describes what the CRD leaves open, and allows no unknown field.
+/// Returns the JSON Schema, which also describes what the CRD leaves open, and allows no unknown
+/// field.
 pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
     let mut root = schema(Strength::Full, /* with_cel */ false)?;
     let mut volume = Volume::schema();
@@ -62,13 +63,18 @@ fn convert_to_json_schema(schema: &mut Value, path: &str, is_optional: bool) {
     if let Some(Value::Object(properties)) = keywords.get_mut("properties") {
         for (name, schema) in properties {
             let is_optional = items_of(&required).iter().all(|required| required != name);
-            convert_to_json_schema(schema, format!("{path}.{name}").trim_start_matches('.'), is_optional);
+            convert_to_json_schema(
+                schema,
+                format!("{path}.{name}").trim_start_matches('.'),
+                is_optional,
+            );
         }
         keywords.insert("additionalProperties".to_owned(), false.into());
     }
 }
 
-/// Lets a key have no value, which is common in the output of templates. The API server treats such a key as absent.
+/// Lets a key have no value, which is common in the output of templates. The API server treats such
+/// a key as absent.
 fn allow_null(keywords: &mut Map<String, Value>) {
     for (keyword, nothing) in [("type", json!("null")), ("enum", Value::Null)] {
         match keywords.get_mut(keyword) {

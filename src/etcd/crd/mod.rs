@@ -1,5 +1,6 @@
-//! Generates the CRD of the resource from its declaration and two tables: [`BOUNDS`] (constraints on single fields,
-//! apart from their types and defaults) and [`cel`] (CEL rules about several fields, and about changes).
+//! Generates the CRD of the resource from its declaration and two tables: [`BOUNDS`] (constraints
+//! on single fields, apart from their types and defaults) and [`cel`] (CEL rules about several
+//! fields, and about changes).
 
 mod bounds;
 pub mod cel;
@@ -40,8 +41,8 @@ pub(crate) const METADATA: [&str; 15] = [
 /// How much of the catalogue the CRD enforces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strength {
-    /// Types, defaults and the rules about changes. For use with the webhook, which reports everything else in one
-    /// response.
+    /// Types, defaults and the rules about changes. For use with the webhook, which reports
+    /// everything else in one response.
     Structural,
     /// Everything that the schema and CEL can check. For use without the webhook.
     Full,
@@ -68,8 +69,9 @@ impl In {
     }
 }
 
-/// Returns the CRD for `apiextensions.k8s.io/v1`. Omit CEL for API servers that lack CEL (before 1.29) or lack
-/// functions that are used here (before 1.31). Returns an error if a path in a table doesn't exist in the schema.
+/// Returns the CRD for `apiextensions.k8s.io/v1`. Omit CEL for API servers that lack CEL (before
+/// 1.29) or lack functions that are used here (before 1.31). Returns an error if a path in a table
+/// doesn't exist in the schema.
 pub fn definition(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> {
     Ok(json!({
         "apiVersion": "apiextensions.k8s.io/v1",
@@ -124,7 +126,8 @@ impl Enforcement {
     /// Returns the parts of the CRD that enforce a rule, by the rule's id.
     pub fn of(rule: &str) -> Self {
         let validations = cel::validations();
-        let mut of_rule = validations.iter().filter(|validation| validation.rule == rule).peekable();
+        let mut of_rule =
+            validations.iter().filter(|validation| validation.rule == rule).peekable();
 
         // These rules report a wrong type, which the schema also rejects.
         let checks_types = [TYPE_RULE, "etcd-settings"].contains(&rule);
@@ -139,11 +142,19 @@ impl Enforcement {
 /// Returns the schema of the object.
 pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> {
     let mut schema = object(vec![
-        property::<Text<'_>>("apiVersion", &["Group and version: druid.gardener.cloud/v1alpha1."], &[]),
+        property::<Text<'_>>(
+            "apiVersion",
+            &["Group and version: druid.gardener.cloud/v1alpha1."],
+            &[],
+        ),
         property::<Text<'_>>("kind", &["Kind: Etcd."], &[]),
         ("metadata", json!({"type": "object"})),
         property::<Spec<'_>>("spec", &["The cluster that you want."], &[]),
-        property::<Status<'_>>("status", &["The state of the cluster. Only the controller writes it."], &[]),
+        property::<Status<'_>>(
+            "status",
+            &["The state of the cluster. Only the controller writes it."],
+            &[],
+        ),
     ]);
 
     node::describe(&mut schema, "", "An etcd cluster.")?;
@@ -174,7 +185,11 @@ mod tests {
         for field in crate::etcd::declared().iter().filter(|field| field.check.is_some()) {
             let node = node::at(&mut full, &field.path).unwrap();
             let has = |keyword| node.get(keyword).is_some();
-            assert!(has("x-kubernetes-validations") || has("enum"), "{} needs a row in BOUNDS", field.path);
+            assert!(
+                has("x-kubernetes-validations") || has("enum"),
+                "{} needs a row in BOUNDS",
+                field.path
+            );
         }
     }
 
@@ -183,12 +198,15 @@ mod tests {
         fn undescribed(path: &str, schema: &Value, found: &mut Vec<String>) {
             for (name, property) in schema["properties"].as_object().into_iter().flatten() {
                 let path = format!("{path}.{name}");
-                if property["description"].as_str().is_none_or(|text| text.len() < 8) && path != ".metadata" {
+                if property["description"].as_str().is_none_or(|text| text.len() < 8)
+                    && path != ".metadata"
+                {
                     found.push(path.clone());
                 }
                 undescribed(&path, property, found);
             }
-            for part in ["items", "additionalProperties"].iter().filter_map(|part| schema.get(part)) {
+            for part in ["items", "additionalProperties"].iter().filter_map(|part| schema.get(part))
+            {
                 undescribed(&format!("{path}[]"), part, found);
             }
         }

@@ -1,5 +1,6 @@
-//! Finds fields in a schema by their paths, such as `spec.etcd.bootstrapWithExistingCluster.members[].name`. `[]` is a
-//! list's entry, `{}` a map's value, and the empty path the object itself.
+//! Finds fields in a schema by their paths, such as
+//! `spec.etcd.bootstrapWithExistingCluster.members[].name`. `[]` is a list's entry, `{}` a map's
+//! value, and the empty path the object itself.
 
 use serde_json::Value;
 
@@ -24,14 +25,23 @@ pub(super) fn at<'s>(schema: &'s mut Value, path: &str) -> Result<&'s mut Value,
 }
 
 /// Sets a keyword at a path.
-pub(super) fn set(schema: &mut Value, path: &str, keyword: &str, value: Value) -> Result<(), NoSuchField> {
+pub(super) fn set(
+    schema: &mut Value,
+    path: &str,
+    keyword: &str,
+    value: Value,
+) -> Result<(), NoSuchField> {
     let node = at(schema, path)?.as_object_mut().ok_or_else(|| NoSuchField(path.to_owned()))?;
     node.insert(keyword.to_owned(), value);
     Ok(())
 }
 
 /// Sets the description at a path.
-pub(super) fn describe(schema: &mut Value, path: &str, description: &str) -> Result<(), NoSuchField> {
+pub(super) fn describe(
+    schema: &mut Value,
+    path: &str,
+    description: &str,
+) -> Result<(), NoSuchField> {
     set(schema, path, "description", description.into())
 }
 

@@ -23,10 +23,12 @@ impl<'a> Desired<'a> {
         })
     }
 
-    /// Returns how many full snapshots are kept. `None` for the policy `Exponential`, which thins out older snapshots instead.
+    /// Returns how many full snapshots are kept. `None` for the policy `Exponential`, which thins
+    /// out older snapshots instead.
     pub(crate) fn snapshot_limit(self) -> Option<i32> {
         let backup = &self.spec.backup;
-        (backup.garbage_collection_policy == "LimitBased").then_some(backup.max_backups_limit_based_gc)
+        (backup.garbage_collection_policy == "LimitBased")
+            .then_some(backup.max_backups_limit_based_gc)
     }
 
     /// Whether no backup is ever deleted.

@@ -1,8 +1,9 @@
 //! What a spec means: typed values, with all defaults.
 //!
-//! The controller renders its objects from a [`Desired`], and `effects` compares an old and a new `Desired`. The rules
-//! about a single object read the spec as written, to tell an absent value from a wrong value. Those rules take
-//! defaults, names and the precedence of the TLS fields from here.
+//! The controller renders its objects from a [`Desired`], and `effects` compares an old and a new
+//! `Desired`. The rules about a single object read the spec as written, to tell an absent value
+//! from a wrong value. Those rules take defaults, names and the precedence of the TLS fields from
+//! here.
 
 mod backups;
 mod names;
@@ -16,9 +17,13 @@ use crate::etcd::users::{OwnedUser, TOKEN_SECONDS, token_seconds};
 use crate::etcd::{CLIENT_PORT, OwnedSpec, PEER_PORT, READINESS_PORT};
 
 pub(crate) use backups::DEFAULT_WAL_RETENTION;
-pub(crate) use names::{BACKUP_CONTAINER, COMPONENT, CONTAINER, COPY_AGENT, MEMBERS, NAME, member_labels};
+pub(crate) use names::{
+    BACKUP_CONTAINER, COMPONENT, CONTAINER, COPY_AGENT, MEMBERS, NAME, member_labels,
+};
 pub use names::{MANAGED_BY, PART_OF};
-pub(crate) use pods::{Container, RESIZABLE, default_resources, keep_sizes, mounts, normalize, variables};
+pub(crate) use pods::{
+    Container, RESIZABLE, default_resources, keep_sizes, mounts, normalize, variables,
+};
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};
 
@@ -65,7 +70,8 @@ impl<'a> Desired<'a> {
         self.spec.shared_config.auto_compaction_retention.as_deref().unwrap_or("30m")
     }
 
-    /// Returns etcd's further settings as text, without the settings that admission rejects. The condition `Supported` names the rejected settings.
+    /// Returns etcd's further settings as text, without the settings that admission rejects. The
+    /// condition `Supported` names the rejected settings.
     pub(crate) fn settings(self) -> Settings {
         let written = &self.spec.etcd.settings;
         let mut usable: Settings = written
@@ -82,13 +88,21 @@ impl<'a> Desired<'a> {
 
     /// Returns the declared users, including the users that admission rejects.
     pub(crate) fn users(self) -> &'a [OwnedUser] {
-        self.spec.security.authentication.as_ref().map_or(&[], |authentication| &authentication.users)
+        self.spec
+            .security
+            .authentication
+            .as_ref()
+            .map_or(&[], |authentication| &authentication.users)
     }
 
     /// Returns how long a login lasts.
     pub(crate) fn token_seconds(self) -> u64 {
-        let written =
-            self.spec.security.authentication.as_ref().and_then(|all| all.token_lifetime.as_deref());
+        let written = self
+            .spec
+            .security
+            .authentication
+            .as_ref()
+            .and_then(|all| all.token_lifetime.as_deref());
         written.and_then(token_seconds).unwrap_or(TOKEN_SECONDS)
     }
 }

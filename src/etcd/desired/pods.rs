@@ -17,9 +17,11 @@ use crate::etcd::{IntOrText, Operator};
 pub(crate) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 
 /// The maps in a volume. In such a map, an empty value differs from an absent key.
-const MAP_FIELDS: [&str; 5] = ["annotations", "labels", "matchLabels", "options", "volumeAttributes"];
+const MAP_FIELDS: [&str; 5] =
+    ["annotations", "labels", "matchLabels", "options", "volumeAttributes"];
 
-/// The fields of a PVC in which `""` means no class. If such a field is absent, the PVC gets the default class.
+/// The fields of a PVC in which `""` means no class. If such a field is absent, the PVC gets the
+/// default class.
 const CLASS_FIELDS: [&str; 2] = ["storageClassName", "volumeAttributesClassName"];
 
 /// A container whose resources the spec names.
@@ -29,8 +31,8 @@ pub(crate) enum Container {
     Backup,
 }
 
-/// What the init container takes over from etcd's container. A `ResourceQuota` demands a kind of limit of every container, and a pod is
-/// `Guaranteed` only if every container is.
+/// What the init container takes over from etcd's container. A `ResourceQuota` demands a kind of
+/// limit of every container, and a pod is `Guaranteed` only if every container is.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct InitSizing<'a> {
     /// The resources that have a limit.
@@ -42,8 +44,8 @@ pub(crate) struct InitSizing<'a> {
 impl<'a> Desired<'a> {
     /// Returns the user's labels together with the labels that select the pods.
     pub(crate) fn pod_labels(self) -> BTreeMap<String, String> {
-        let own =
-            member_labels(self.name, Operator::Warden).map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let own = member_labels(self.name, Operator::Warden)
+            .map(|(key, value)| (key.to_owned(), value.to_owned()));
         self.spec.labels.clone().into_iter().chain(own).collect()
     }
 
@@ -63,7 +65,11 @@ impl<'a> Desired<'a> {
 
     /// Returns the further volumes that the API server accepts.
     pub(crate) fn volumes(self) -> impl Iterator<Item = Value> {
-        self.spec.volumes.iter().filter(|volume| malformed_volume(volume).is_none()).map(without_unset)
+        self.spec
+            .volumes
+            .iter()
+            .filter(|volume| malformed_volume(volume).is_none())
+            .map(without_unset)
     }
 
     pub(crate) fn resources(self, container: Container) -> ResourceRequirements {
@@ -88,7 +94,8 @@ impl<'a> Desired<'a> {
 
 type Quantities = BTreeMap<String, resource::Quantity>;
 
-/// Whether a resource has a limit, and a request that equals the limit. An absent request defaults to the limit.
+/// Whether a resource has a limit, and a request that equals the limit. An absent request defaults
+/// to the limit.
 fn is_at_limit(name: &str, limits: Option<&Quantities>, requests: Option<&Quantities>) -> bool {
     let Some(limit) = read_quantity(limits, name) else { return false };
     read_quantity(requests, name).is_none_or(|request| request == limit)
@@ -98,7 +105,8 @@ fn read_quantity(quantities: Option<&Quantities>, name: &str) -> Option<Quantity
     Quantity::read(&quantities?.get(name)?.0)
 }
 
-/// Replaces each field by its meaning for an operator. Two values that are equal afterwards give the same pods.
+/// Replaces each field by its meaning for an operator. Two values that are equal afterwards give
+/// the same pods.
 pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
     // Nothing here depends on the name.
     const fn desired(spec: &OwnedSpec) -> Desired<'_> {
@@ -111,9 +119,13 @@ pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
     spec.image_pull_secrets = pull_secrets.map(|name| OwnedPullSecret { name }).collect();
     spec.volumes = desired(spec).volumes().collect();
     spec.shared_config.auto_compaction_mode = Some(desired(spec).compaction_mode().to_owned());
-    spec.shared_config.auto_compaction_retention = Some(desired(spec).compaction_retention().to_owned());
+    spec.shared_config.auto_compaction_retention =
+        Some(desired(spec).compaction_retention().to_owned());
 
-    let bytes = desired(spec).quota().and_then(Quantity::rounded_up).and_then(|bytes| bytes.try_into().ok());
+    let bytes = desired(spec)
+        .quota()
+        .and_then(Quantity::rounded_up)
+        .and_then(|bytes| bytes.try_into().ok());
     spec.etcd.quota = bytes.map(IntOrText::Int).unwrap_or_default();
     spec.etcd.client_port = Some(desired(spec).client_port());
     spec.etcd.wrapper_port = Some(desired(spec).readiness_port());
@@ -121,13 +133,16 @@ pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
     spec.etcd.env = variables(&spec.etcd.env);
     spec.etcd.volume_mounts = mounts(&spec.etcd.volume_mounts);
 
-    spec.backup.delta_snapshot_retention_period = Some(desired(spec).wal_retention(operator).to_owned());
-    spec.backup.garbage_collection_period = desired(spec).keeps_all_backups().then(|| "0s".to_owned());
+    spec.backup.delta_snapshot_retention_period =
+        Some(desired(spec).wal_retention(operator).to_owned());
+    spec.backup.garbage_collection_period =
+        desired(spec).keeps_all_backups().then(|| "0s".to_owned());
     spec.backup.env = variables(&spec.backup.env);
     spec.backup.volume_mounts = mounts(&spec.backup.volume_mounts);
 }
 
-/// Returns the resources of a container without `resources` in the spec. The defaults are etcd-druid's.
+/// Returns the resources of a container without `resources` in the spec. The defaults are
+/// etcd-druid's.
 pub(crate) fn default_resources() -> ResourceRequirements {
     let requests = [("cpu", "50m"), ("memory", "128Mi")]
         .map(|(name, size)| (name.to_owned(), resource::Quantity(size.to_owned())));
@@ -143,9 +158,13 @@ pub(crate) fn keep_sizes(resources: &mut Value, resizable: bool) {
     resources.retain(|_, sizes| sizes.as_object().is_none_or(|sizes| !sizes.is_empty()));
 }
 
-/// Returns the further variables that a container gets. Of two variables with one name, the last counts, as in Kubernetes.
+/// Returns the further variables that a container gets. Of two variables with one name, the last
+/// counts, as in Kubernetes.
 pub(crate) fn variables<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Value> {
-    last_of_each("name", wanted.into_iter().filter(|variable| reserved_variable(variable).is_none()))
+    last_of_each(
+        "name",
+        wanted.into_iter().filter(|variable| reserved_variable(variable).is_none()),
+    )
 }
 
 /// Returns the further mounts that a container gets. Of two mounts at one path, the last counts.
@@ -156,13 +175,17 @@ pub(crate) fn mounts<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Val
 fn last_of_each<'v>(key: &str, entries: impl Iterator<Item = &'v Value>) -> Vec<Value> {
     let entries: Vec<&Value> = entries.collect();
     let mut later = BTreeSet::new();
-    let last = entries.into_iter().rev().filter(|entry| later.insert(entry.get(key).and_then(Value::as_str)));
+    let last = entries
+        .into_iter()
+        .rev()
+        .filter(|entry| later.insert(entry.get(key).and_then(Value::as_str)));
     let mut all: Vec<Value> = last.map(without_unset).collect();
     all.reverse();
     all
 }
 
-/// Removes each `false` and `""` that means the same as an absent field, so that both spellings give the same pod.
+/// Removes each `false` and `""` that means the same as an absent field, so that both spellings
+/// give the same pod.
 fn without_unset(value: &Value) -> Value {
     match value {
         Value::Array(items) => items.iter().map(without_unset).collect(),
@@ -192,13 +215,23 @@ mod tests {
     fn empty_text_with_a_meaning_stays() {
         let claim = json!({
             "metadata": {"labels": {"a": ""}, "annotations": {"a": ""}},
-            "spec": {"storageClassName": "", "volumeAttributesClassName": "", "selector": {"matchLabels": {"a": ""}}},
+            "spec": {
+                "storageClassName": "",
+                "volumeAttributesClassName": "",
+                "selector": {"matchLabels": {"a": ""}}
+            },
         });
         for volume in [
             json!({"ephemeral": {"volumeClaimTemplate": claim}}),
             json!({"csi": {"volumeAttributes": {"a": ""}}}),
             json!({"flexVolume": {"options": {"a": ""}}}),
-            json!({"projected": {"sources": [{"clusterTrustBundle": {"labelSelector": {"matchLabels": {"a": ""}}}}]}}),
+            json!({
+                "projected": {
+                    "sources": [{
+                        "clusterTrustBundle": {"labelSelector": {"matchLabels": {"a": ""}}}
+                    }]
+                }
+            }),
         ] {
             assert_eq!(without_unset(&volume), volume);
         }
@@ -213,7 +246,10 @@ mod tests {
             (json!({"emptyDir": {"medium": ""}}), json!({"emptyDir": {}})),
             (json!({"hostPath": {"type": ""}}), json!({"hostPath": {}})),
             (json!({"csi": {"fsType": "", "readOnly": false}}), json!({"csi": {}})),
-            (json!({"sources": [{"secret": {"optional": false}}]}), json!({"sources": [{"secret": {}}]})),
+            (
+                json!({"sources": [{"secret": {"optional": false}}]}),
+                json!({"sources": [{"secret": {}}]}),
+            ),
         ] {
             assert_eq!(without_unset(&written), rendered);
         }

@@ -48,9 +48,14 @@ pub(crate) enum Issuer<'a> {
 }
 
 impl Issuer<'_> {
-    /// Returns the name of the Secret with a holder's certificate. The two issuers never write the same Secret.
+    /// Returns the name of the Secret with a holder's certificate. The two issuers never write the
+    /// same Secret.
     pub(crate) fn secret(self, etcd: &str, holder: impl AsRef<str>) -> String {
-        format!("{etcd}-{}-{}", holder.as_ref(), if self == Self::Controller { "tls" } else { "cert" })
+        format!(
+            "{etcd}-{}-{}",
+            holder.as_ref(),
+            if self == Self::Controller { "tls" } else { "cert" }
+        )
     }
 }
 
@@ -95,24 +100,33 @@ impl<'a> Desired<'a> {
         Some((secret, authentication.map_or(DEFAULT_PASSWORD_KEY, |wanted| &wanted.password_key)))
     }
 
-    /// Lists the binding for all keys, and the bindings of the declared users whose entries are valid.
+    /// Lists the binding for all keys, and the bindings of the declared users whose entries are
+    /// valid.
     pub(crate) fn bindings(self) -> impl Iterator<Item = Binding<'a>> {
         let faults = faults(self.users());
         let users = self.users().iter().enumerate().take(USERS_MAX);
-        let valid = users.filter(move |(index, _)| faults.iter().all(|fault| fault.entry != *index));
-        std::iter::once(Binding { user: None }).chain(valid.map(|(_, user)| Binding::from_user(user)))
+        let valid =
+            users.filter(move |(index, _)| faults.iter().all(|fault| fault.entry != *index));
+        std::iter::once(Binding { user: None })
+            .chain(valid.map(|(_, user)| Binding::from_user(user)))
     }
 
-    /// Lists all Secrets that the controller writes for this or a later spec with these users, except the Secret with the CAs.
+    /// Lists all Secrets that the controller writes for this or a later spec with these users,
+    /// except the Secret with the CAs.
     pub(crate) fn own_secrets(self) -> Vec<String> {
         let any = OwnedIssuerRef::default();
         let cert_manager = Issuer::CertManager(&any);
         let mut all: Vec<String> = OwnSecret::iter().map(|secret| secret.name(self.name)).collect();
         for holder in Holder::iter() {
-            all.extend([Issuer::Controller, cert_manager].map(|issuer| issuer.secret(self.name, holder)));
+            all.extend(
+                [Issuer::Controller, cert_manager].map(|issuer| issuer.secret(self.name, holder)),
+            );
         }
         for binding in self.bindings() {
-            all.extend([binding.secret(self.name), cert_manager.secret(self.name, binding.holder())]);
+            all.extend([
+                binding.secret(self.name),
+                cert_manager.secret(self.name, binding.holder()),
+            ]);
         }
 
         all

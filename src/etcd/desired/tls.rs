@@ -94,7 +94,10 @@ pub(crate) struct SecretNames {
 impl OwnedTls {
     /// Returns the Secret and the key with the CA certificate.
     pub(crate) fn ca(&self) -> (&str, &str) {
-        (&self.tls_ca_secret_ref.secret.name, self.tls_ca_secret_ref.data_key.as_deref().unwrap_or(CA_KEY))
+        (
+            &self.tls_ca_secret_ref.secret.name,
+            self.tls_ca_secret_ref.data_key.as_deref().unwrap_or(CA_KEY),
+        )
     }
 }
 
@@ -104,7 +107,9 @@ impl<'a> Desired<'a> {
         let config = &self.spec.etcd;
         let security = &self.spec.security;
         let (own, is_automatic) = match port {
-            Port::Peers => (config.peer_url_tls.as_ref().map(|tls| &tls.secrets), security.peer_auto_tls),
+            Port::Peers => {
+                (config.peer_url_tls.as_ref().map(|tls| &tls.secrets), security.peer_auto_tls)
+            }
             Port::Clients => (config.client_url_tls.as_ref(), security.client_auto_tls),
         };
         let issued = security.tls.as_ref().map(|tls| {
@@ -152,7 +157,8 @@ impl<'a> Desired<'a> {
         let names = match self.tls(port)? {
             PortTls::Automatic => return Some(Certificates::Automatic),
             PortTls::Own(own) => {
-                let client = if port == Port::Clients { own.client_tls_secret_ref.as_ref() } else { None };
+                let client =
+                    if port == Port::Clients { own.client_tls_secret_ref.as_ref() } else { None };
                 let (ca, ca_key) = own.ca();
                 SecretNames {
                     ca: ca.to_owned(),
@@ -168,7 +174,8 @@ impl<'a> Desired<'a> {
                     (Port::Peers, Issuer::Controller) => issuer.secret(self.name, Holder::Peer),
                     (Port::Clients, _) => issuer.secret(self.name, Holder::Server),
                 };
-                let client = (port == Port::Clients).then(|| issuer.secret(self.name, Holder::Agent));
+                let client =
+                    (port == Port::Clients).then(|| issuer.secret(self.name, Holder::Agent));
                 SecretNames {
                     ca: server.clone(),
                     ca_key: CA_KEY.to_owned(),

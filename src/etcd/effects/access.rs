@@ -46,8 +46,11 @@ impl<'a> TlsChange<'a> {
 
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
     if let Some([old, new]) = edit.change(Desired::client_port) {
-        let sentence =
-            phrase!("clients that use port {} are locked out: they need port {}", plain(old), plain(new));
+        let sentence = phrase!(
+            "clients that use port {} are locked out: they need port {}",
+            plain(old),
+            plain(new)
+        );
         effects.add(ClientAccess, "spec.etcd.clientPort", sentence);
     }
 
@@ -75,25 +78,30 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
 /// The controller takes charge of the users once the cluster is the Etcd's alone.
 pub(super) fn find_after_sources(edit: &Edit<'_>, effects: &mut Effects) {
     if edit.both(|desired| desired.spec.etcd.auth_secret_ref.is_some()) == [true; 2] {
-        let sentence = "authentication is enabled when the source has left, if it was off: clients without a user are then locked out";
+        let sentence = "authentication is enabled when the source has left, if it was off: clients \
+                        without a user are then locked out";
         effects.add(ClientAccess, "spec.etcd.bootstrapWithExistingCluster", sentence);
     }
 }
 
-/// A port changes its TLS in steps, and a hibernated cluster takes the later steps when its members run again.
+/// A port changes its TLS in steps, and a hibernated cluster takes the later steps when its members
+/// run again.
 pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
     if let Some(port) =
         Port::ALL.into_iter().find(|port| edit.changes(|desired| desired.tls(*port).is_some()))
     {
         let field = TlsChange::from_edit(edit, port).field;
-        let sentence =
-            phrase!("when the cluster has woken, its members may restart one at a time ({} changed)", field);
+        let sentence = phrase!(
+            "when the cluster has woken, its members may restart one at a time ({} changed)",
+            field
+        );
         effects.add(Restart, field, sentence);
     }
 }
 
 fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
-    const BOTH_SCHEMES_ADVICE: &str = "for a period with both schemes, set spec.security.plainClients first";
+    const BOTH_SCHEMES_ADVICE: &str =
+        "for a period with both schemes, set spec.security.plainClients first";
 
     let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Clients);
     let [was_plain, is_plain] = edit.both(|desired| desired.spec.security.plain_clients);
@@ -130,14 +138,19 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
         }
         _ if keeps_ca => {}
         [_, Some(PortTls::Automatic)] => {
-            effects.add(ClientAccess, field, "clients that verify the members' certificates are locked out");
+            effects.add(
+                ClientAccess,
+                field,
+                "clients that verify the members' certificates are locked out",
+            );
             effects.add(ProtectionLowered, field, "clients need no certificate any more");
         }
         _ => effects.add(
             ClientAccess,
             field,
             phrase!(
-                "clients need the new CA and a certificate of it, or they are locked out ({} changed)",
+                "clients need the new CA and a certificate of it, or they are locked out ({} \
+                 changed)",
                 field
             ),
         ),
@@ -146,10 +159,19 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
     if was_plain != is_plain {
         effects.add_restart(PLAIN_CLIENTS);
         if is_plain {
-            effects.add(ProtectionLowered, PLAIN_CLIENTS, "the client port is opened to clients without TLS");
+            effects.add(
+                ProtectionLowered,
+                PLAIN_CLIENTS,
+                "the client port is opened to clients without TLS",
+            );
         } else {
             let sentence = "clients that use http are locked out";
-            effects.add_with_advice(ClientAccess, PLAIN_CLIENTS, sentence, "move them to https first");
+            effects.add_with_advice(
+                ClientAccess,
+                PLAIN_CLIENTS,
+                sentence,
+                "move them to https first",
+            );
         }
     }
 
@@ -170,9 +192,12 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
 fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
     let settings = edit.both(|desired| &desired.spec.etcd.settings);
     let needs_1_3 = settings.map(|all| all.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3"));
-    let suites = settings.map(|all| Some(all.get(CIPHERS)?.as_str()?.split(',').collect::<BTreeSet<_>>()));
+    let suites =
+        settings.map(|all| Some(all.get(CIPHERS)?.as_str()?.split(',').collect::<BTreeSet<_>>()));
     match (needs_1_3, suites) {
-        ([false, true], _) => effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out"),
+        ([false, true], _) => {
+            effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out")
+        }
         ([true, false], _) => effects.add(ProtectionLowered, SETTINGS, "TLS 1.2 is accepted again"),
         (_, [old, Some(new)]) if old.as_ref().is_none_or(|old| !old.is_subset(&new)) => {
             effects.add(
@@ -205,19 +230,29 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
     }
 
     if !has_tls {
-        let sentence =
-            "TLS between members is switched off: any pod that reaches the peer port can act as a member";
+        let sentence = "TLS between members is switched off: any pod that reaches the peer port \
+                        can act as a member";
         effects.add(ProtectionLowered, field, sentence);
     } else if !keeps_ca {
         let sentence = phrase!(
-            "the members get another CA ({} changed), and reject each other unless each side trusts both",
+            "the members get another CA ({} changed), and reject each other unless each side \
+             trusts both",
             field
         );
-        effects.add_with_advice(PeerTrust, field, sentence, "otherwise switch peer TLS off in between");
+        effects.add_with_advice(
+            PeerTrust,
+            field,
+            sentence,
+            "otherwise switch peer TLS off in between",
+        );
     }
 
     if edit.both(Desired::skips_san_verification) == [false, true] {
-        effects.add(ProtectionLowered, field, "members accept a peer's certificate whatever names it has");
+        effects.add(
+            ProtectionLowered,
+            field,
+            "members accept a peer's certificate whatever names it has",
+        );
     }
 }
 
@@ -232,7 +267,8 @@ fn find_for_users(edit: &Edit<'_>, effects: &mut Effects) {
         [None, _] => "authentication is enabled: clients without a user are locked out",
         [_, None] => "authentication is disabled: every client that connects may do everything",
         _ => {
-            "root gets its password from another Secret or key: clients with the former password are locked out"
+            "root gets its password from another Secret or key: clients with the former password \
+             are locked out"
         }
     };
 
@@ -253,11 +289,15 @@ fn find_for_declared_users(edit: &Edit<'_>, effects: &mut Effects) {
     }
 
     for user in old {
-        let loss = match new.iter().find(|next| next.name == user.name).map(|next| user.lost_access(next)) {
-            None => "is deleted: clients with its Secret are locked out".into(),
-            Some(Some((verb, prefix))) => phrase!("may no longer {} all keys under {}", verb, quote(prefix)),
-            Some(None) => continue,
-        };
+        let loss =
+            match new.iter().find(|next| next.name == user.name).map(|next| user.lost_access(next))
+            {
+                None => "is deleted: clients with its Secret are locked out".into(),
+                Some(Some((verb, prefix))) => {
+                    phrase!("may no longer {} all keys under {}", verb, quote(prefix))
+                }
+                Some(None) => continue,
+            };
         effects.add(ClientAccess, USERS, phrase!("the user {} {}", bare(&user.name), loss));
     }
 }

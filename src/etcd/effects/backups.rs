@@ -71,7 +71,8 @@ fn place_fields((kind, store): UsedStore<'_>) -> [(&'static str, &str); 3] {
 
 /// Returns the settings of the store that the backup container gets.
 fn container_arguments((kind, store): UsedStore<'_>) -> (StoreType, [Option<&str>; 4]) {
-    let prefix = if kind == StoreType::Local { store.prefix.trim_matches('/') } else { &store.prefix };
+    let prefix =
+        if kind == StoreType::Local { store.prefix.trim_matches('/') } else { &store.prefix };
     let secret = store.secret_ref.as_ref().map(|secret| secret.name.as_str());
     (kind, [store.container.as_deref(), Some(prefix), store.endpoint_override.as_deref(), secret])
 }
@@ -112,7 +113,8 @@ fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
         add_deletion(
             effects,
             "spec.backup.deltaSnapshotRetentionPeriod",
-            "older changes are deleted from the backups: point-in-time recovery reaches less far back",
+            "older changes are deleted from the backups: point-in-time recovery reaches less far \
+             back",
         );
     }
 }

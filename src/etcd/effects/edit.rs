@@ -17,7 +17,8 @@ pub(crate) struct Cluster<'a> {
     pub(crate) operator: Operator,
 }
 
-/// An edit of a spec. A list, a map or a value of Kubernetes' own types that the edit doesn't touch is absent on both sides.
+/// An edit of a spec. A list, a map or a value of Kubernetes' own types that the edit doesn't touch
+/// is absent on both sides.
 pub(crate) struct Edit<'a> {
     name: &'a str,
     /// The old and the new spec, normalized.
@@ -26,7 +27,12 @@ pub(crate) struct Edit<'a> {
 
 impl<'a> Edit<'a> {
     /// Compares two specs of an Etcd. Returns `None` for equal specs.
-    pub(crate) fn between(name: &'a str, old: &Spec<'a>, new: &Spec<'a>, operator: Operator) -> Option<Self> {
+    pub(crate) fn between(
+        name: &'a str,
+        old: &Spec<'a>,
+        new: &Spec<'a>,
+        operator: Operator,
+    ) -> Option<Self> {
         if old == new {
             return None;
         }
@@ -50,7 +56,10 @@ impl<'a> Edit<'a> {
     }
 
     /// Returns what `read` makes of the old and the new spec, if the two results differ.
-    pub(super) fn change<'e, T: PartialEq>(&'e self, read: impl Fn(Desired<'e>) -> T) -> Option<[T; 2]> {
+    pub(super) fn change<'e, T: PartialEq>(
+        &'e self,
+        read: impl Fn(Desired<'e>) -> T,
+    ) -> Option<[T; 2]> {
         Some(self.both(read)).filter(|[old, new]| old != new)
     }
 

@@ -28,8 +28,9 @@ pub(crate) fn why_ignored(path: &str) -> Option<&'static str> {
     IGNORED_FIELDS.iter().find(|(field, _)| is_within(path, &field.path)).map(|(_, why)| *why)
 }
 
-/// Lists the fields that an Etcd sets and the controller ignores, each with the reason. The CRD's defaults don't count.
-/// `written` returns the value that some names lead to in the object, and `provider` is the provider of the backup store.
+/// Lists the fields that an Etcd sets and the controller ignores, each with the reason. The CRD's
+/// defaults don't count. `written` returns the value that some names lead to in the object, and
+/// `provider` is the provider of the backup store.
 pub(crate) fn ignored_fields(
     written: impl Fn(&[&str]) -> Value,
     provider: Option<&str>,

@@ -8,9 +8,16 @@ use crate::etcd::desired::Desired;
 
 pub(super) const SERVER_PORT: &str = "spec.etcd.serverPort";
 
-/// Finds the source members that an edit removes from the cluster. Returns whether the last source member leaves.
-pub(super) fn find_leaving_sources(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) -> bool {
-    let Some([old, new]) = edit.change(|desired| unlisted_sources(desired, cluster)) else { return false };
+/// Finds the source members that an edit removes from the cluster. Returns whether the last source
+/// member leaves.
+pub(super) fn find_leaving_sources(
+    edit: &Edit<'_>,
+    cluster: &Cluster<'_>,
+    effects: &mut Effects,
+) -> bool {
+    let Some([old, new]) = edit.change(|desired| unlisted_sources(desired, cluster)) else {
+        return false;
+    };
 
     let left: HashSet<&str> = old.into_iter().collect();
     effects.leaving_sources =
@@ -23,7 +30,8 @@ fn unlisted_sources<'c>(desired: Desired<'_>, cluster: &Cluster<'c>) -> Vec<&'c 
     leaving_sources(cluster.sources.iter().copied(), listed.map(|member| member.name.as_str()))
 }
 
-/// Returns the source members that must leave: the members that the join has recorded and the spec no longer lists.
+/// Returns the source members that must leave: the members that the join has recorded and the spec
+/// no longer lists.
 pub(crate) fn leaving_sources<'r, 'l>(
     recorded: impl Iterator<Item = &'r str>,
     listed: impl Iterator<Item = &'l str>,

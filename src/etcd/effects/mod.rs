@@ -1,9 +1,10 @@
-//! What a change of an Etcd does to its cluster: who leaves, whether pods restart, what is deleted, who is locked out, and what
-//! has no effect.
+//! What a change of an Etcd does to its cluster: who leaves, whether pods restart, what is deleted,
+//! who is locked out, and what has no effect.
 //!
-//! Each field declares the possible effects of a change, and this module works out what an edit does, from two `Desired`. Admission and `lint` announce the
-//! result. The controller takes from here who leaves and which fields are ignored. `controller::tests::effects` holds declarations and
-//! announcements against the controller's writes.
+//! Each field declares the possible effects of a change, and this module works out what an edit
+//! does, from two `Desired`. Admission and `lint` announce the result. The controller takes from
+//! here who leaves and which fields are ignored. `controller::tests::effects` holds declarations
+//! and announcements against the controller's writes.
 
 mod access;
 mod backups;
@@ -56,7 +57,9 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
 
     // A hibernated Etcd in Git shows no members, and still has its volumes, backups and clients.
     if !cluster.has_members {
-        effects.consequences.retain(|consequence| before == 0 && consequence.effect != Effect::Ineffective);
+        effects
+            .consequences
+            .retain(|consequence| before == 0 && consequence.effect != Effect::Ineffective);
     }
     effects
 }

@@ -14,7 +14,8 @@ use crate::text::phrase::{phrase, plain};
 
 /// Finds the fields for which pods restart, and the fields for which pods are resized.
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
-    let has_backups = edit.both(|desired| desired.store(cluster.operator)).iter().all(Option::is_some);
+    let has_backups =
+        edit.both(|desired| desired.store(cluster.operator)).iter().all(Option::is_some);
     let mut changed = Vec::new();
     OwnedSpec::find_changes(edit.specs.each_ref(), &Path::Field(&Path::Root, "spec"), &mut changed);
     for field in changed {
@@ -27,11 +28,14 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
         };
 
         if !field.effects.contains(&Effect::Resize)
-            || edit.changes(|desired| container_sizes(desired, container, /* resizable */ false))
+            || edit
+                .changes(|desired| container_sizes(desired, container, /* resizable */ false))
             || (container == Container::Etcd && edit.changes(Desired::init_sizing))
         {
             effects.add_restart(&field.path);
-        } else if edit.changes(|desired| container_sizes(desired, container, /* resizable */ true)) {
+        } else if edit
+            .changes(|desired| container_sizes(desired, container, /* resizable */ true))
+        {
             effects.resize.push(field.path);
         }
     }
@@ -42,7 +46,8 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     }
 }
 
-/// Returns the requests and limits of a container that can be resized in place, or all other requests and limits.
+/// Returns the requests and limits of a container that can be resized in place, or all other
+/// requests and limits.
 fn container_sizes(desired: Desired<'_>, container: Container, resizable: bool) -> Value {
     let mut resources = json!(desired.resources(container));
     keep_sizes(&mut resources, resizable);
@@ -59,7 +64,8 @@ fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
     ];
     for (field, is_changed) in bounds {
         if is_changed && !edit.replicas().contains(&0) {
-            let sentence = phrase!("the members may be resized or restart one at a time ({} changed)", field);
+            let sentence =
+                phrase!("the members may be resized or restart one at a time ({} changed)", field);
             effects.add(Effect::Autoscaling, field, sentence);
         }
     }
@@ -68,7 +74,8 @@ fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
 pub(super) fn find_downgrade(edit: &Edit<'_>, effects: &mut Effects) {
     const BACKUPS_WARNING: &str = "this Etcd can't restore the backups from before";
 
-    let sentence = match edit.change(|desired| Minor::of_image(desired.spec.etcd.image.as_deref()?)) {
+    let sentence = match edit.change(|desired| Minor::of_image(desired.spec.etcd.image.as_deref()?))
+    {
         Some([Some(old), Some(new)]) if new < old => {
             phrase!("etcd is downgraded from {} to {}: {}", plain(old), plain(new), BACKUPS_WARNING)
         }

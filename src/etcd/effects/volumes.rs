@@ -15,7 +15,10 @@ pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
     let shrinks = matches!(edit.both(Desired::capacity), [Some(old), Some(new)] if new < old);
     if !edit.new_spec().replace_volumes {
         if shrinks {
-            effects.add_ineffective(CAPACITY_FIELD, "volumes can't shrink without spec.replaceVolumes");
+            effects.add_ineffective(
+                CAPACITY_FIELD,
+                "volumes can't shrink without spec.replaceVolumes",
+            );
         }
         return;
     }

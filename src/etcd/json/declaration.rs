@@ -1,6 +1,8 @@
-//! What a field declares next to its type: the possible effects of a change, and the check that values must pass.
+//! What a field declares next to its type: the possible effects of a change, and the check that
+//! values must pass.
 
-/// What changing a field can do to a cluster of etcd-warden's controller. For a block, a change means adding or removing the block.
+/// What changing a field can do to a cluster of etcd-warden's controller. For a block, a change
+/// means adding or removing the block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effect {
     /// The change is carried out without a disruption.
@@ -21,7 +23,8 @@ pub(crate) enum Effect {
     Restart,
     /// Members restart if the Etcd has backups: only the backup container gets the field.
     RestartWithBackups,
-    /// Members restart if what the field decides together with others changes: TLS, authentication or the store.
+    /// Members restart if what the field decides together with others changes: TLS, authentication
+    /// or the store.
     RestartWithOthers,
     /// Members need no restart if only CPU or memory changes.
     Resize,
@@ -70,7 +73,8 @@ impl Effect {
     }
 }
 
-/// Returns the sentence about effects in a field's description. The sentence is empty for a harmless change.
+/// Returns the sentence about effects in a field's description. The sentence is empty for a
+/// harmless change.
 pub(crate) fn describe(effects: &[Effect]) -> String {
     match effects.iter().filter_map(|effect| effect.words()).collect::<Vec<_>>().as_slice() {
         [] => String::new(),
@@ -81,7 +85,10 @@ pub(crate) fn describe(effects: &[Effect]) -> String {
 
 /// The check of a field's values. Each variant has the name of its function in `checks`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(non_camel_case_types, reason = "one name in a declaration selects both the function and the variant")]
+#[allow(
+    non_camel_case_types,
+    reason = "one name in a declaration selects both the function and the variant"
+)]
 pub(crate) enum Check {
     ports,
     numbers,

@@ -186,7 +186,9 @@ impl<'de, T: Decode<'de>> Visitor<'de> for FieldVisitor<T> {
 
     #[allow(clippy::cast_precision_loss)] // no field accepts a number beyond `i64` anyway
     fn visit_u64<E: Error>(self, value: u64) -> Result<Self::Value, E> {
-        Ok(T::scalar(i64::try_from(value).map_or_else(|_| Json::Number(value as f64), Json::Integer)))
+        Ok(T::scalar(
+            i64::try_from(value).map_or_else(|_| Json::Number(value as f64), Json::Integer),
+        ))
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<Self::Value, E> {
@@ -210,7 +212,8 @@ impl<'de, T: Decode<'de>> Visitor<'de> for FieldVisitor<T> {
     }
 }
 
-/// Serializes the value for the parameters of a [`validator::ValidationError`], which ratcheting compares.
+/// Serializes the value for the parameters of a [`validator::ValidationError`], which ratcheting
+/// compares.
 impl<T: Serialize> Serialize for Field<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {

@@ -1,7 +1,7 @@
 //! Macros that declare the structs of the resource, with the JSON name of every field.
 //!
-//! A declaration generates the struct, its parsing from JSON, the search for values of the wrong type, its JSON, and
-//! the table that maps Rust field names to JSON names.
+//! A declaration generates the struct, its parsing from JSON, the search for values of the wrong
+//! type, its JSON, and the table that maps Rust field names to JSON names.
 
 use super::field::{Field, Wrong};
 use super::path::Path;
@@ -88,8 +88,9 @@ impl Walk for StringMap<'_> {
     }
 }
 
-/// Declares a struct that is read from JSON. `impl 'a;` names the lifetime of the JSON text. The literal after the
-/// struct's name is the expected type in messages about a value of the wrong type.
+/// Declares a struct that is read from JSON. `impl 'a;` names the lifetime of the JSON text. The
+/// literal after the struct's name is the expected type in messages about a value of the wrong
+/// type.
 macro_rules! read {
     (
         impl $de:lifetime;
@@ -155,7 +156,8 @@ pub(crate) use read;
 /// Declares a struct of the resource. One declaration generates:
 ///
 /// - the borrowed struct, which rules read, and which tolerates values of the wrong type;
-/// - the owned struct, which the controller reads and writes, and the conversion from the borrowed struct;
+/// - the owned struct, which the controller reads and writes, and the conversion from the borrowed
+///   struct;
 /// - the description in the CRD, which `kubectl explain` shows.
 ///
 /// A field is declared as `"jsonName" => rust_name: Type`, where the type may be followed by
@@ -164,9 +166,12 @@ pub(crate) use read;
 /// - `as Other`, if the CRD and the owned struct have another type than the borrowed struct;
 /// - `= value`, its default in the CRD and in the owned struct.
 ///
-/// Each field of the spec also has `#[effect(…)]`, with the possible effects of a change: see [`super::declaration::Effect`].
+/// Each field of the spec also has `#[effect(…)]`, with the possible effects of a change: see
+/// [`super::declaration::Effect`].
 ///
-/// A list is written as `[Type]`. Rules don't read the fields in `unread`, so only the owned struct has these fields. The fields in `read` are only in the borrowed struct; on the owned side, a wrapper type adds such fields.
+/// A list is written as `[Type]`. Rules don't read the fields in `unread`, so only the owned struct
+/// has these fields. The fields in `read` are only in the borrowed struct; on the owned side, a
+/// wrapper type adds such fields.
 macro_rules! resource {
     (
         impl $de:lifetime;
@@ -242,7 +247,8 @@ macro_rules! resource {
 }
 pub(crate) use resource;
 
-/// Declares an owned struct of the resource and its description in the CRD, with the fields of [`resource!`].
+/// Declares an owned struct of the resource and its description in the CRD, with the fields of
+/// [`resource!`].
 macro_rules! owned {
     (
         $(#[$meta:meta])*

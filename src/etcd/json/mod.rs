@@ -1,4 +1,5 @@
-//! How the structs of the resource are declared, read from JSON and described. Nothing here knows a field of the resource.
+//! How the structs of the resource are declared, read from JSON and described. Nothing here knows a
+//! field of the resource.
 
 pub(crate) mod declaration;
 pub(crate) mod field;

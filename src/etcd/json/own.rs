@@ -11,9 +11,12 @@ use super::scalar::{Int, IntOrText, StringMap, Text};
 
 /// A value that has an owned form.
 pub(crate) trait Own<T> {
-    /// Returns the owned form. What the owned form can't hold, such as a value of the wrong type, counts as absent.
+    /// Returns the owned form. What the owned form can't hold, such as a value of the wrong type,
+    /// counts as absent.
     ///
-    /// The lists, maps and values of Kubernetes' own types that `other` has too count as absent as well. Converting such values is most of the cost, and a comparison of `self` and `other` doesn't need equal values.
+    /// The lists, maps and values of Kubernetes' own types that `other` has too count as absent as
+    /// well. Converting such values is most of the cost, and a comparison of `self` and `other`
+    /// doesn't need equal values.
     fn own(&self, other: Option<&Self>) -> Option<T>;
 }
 
@@ -49,7 +52,8 @@ impl Own<IntOrText<'static>> for IntOrText<'_> {
 
 impl Own<BTreeMap<String, String>> for StringMap<'_> {
     fn own(&self, other: Option<&Self>) -> Option<BTreeMap<String, String>> {
-        let entries = self.0.iter().filter_map(|(key, value)| Some((key.to_string(), value.own(None)?)));
+        let entries =
+            self.0.iter().filter_map(|(key, value)| Some((key.to_string(), value.own(None)?)));
         (other != Some(self)).then(|| entries.collect())
     }
 }
@@ -66,7 +70,8 @@ impl<T: DeserializeOwned> Own<T> for Raw {
     }
 }
 
-/// Reads an owned struct, or one of Kubernetes' own types, from JSON that the API server has accepted.
+/// Reads an owned struct, or one of Kubernetes' own types, from JSON that the API server has
+/// accepted.
 pub(crate) fn read_owned<T: DeserializeOwned>(value: Value) -> Result<T, serde_json::Error> {
     // A field that is `null` is the same as absent.
     let mut value = without_nulls(value);
@@ -87,7 +92,8 @@ pub(crate) fn without_nulls(value: Value) -> Value {
     }
 }
 
-/// Turns the numbers in `requests` and `limits` into strings. The CRD accepts both, Kubernetes' own type only strings.
+/// Turns the numbers in `requests` and `limits` into strings. The CRD accepts both, Kubernetes' own
+/// type only strings.
 fn write_quantities_as_text(value: &mut Value) {
     for (key, value) in value.as_object_mut().into_iter().flatten() {
         match value {

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-/// The Kubernetes field path of a value. A path is built on the stack, and formatted only when needed.
+/// The Kubernetes field path of a value. A path is built on the stack, and formatted only when
+/// needed.
 #[derive(Clone, Copy, Debug)]
 pub enum Path<'p> {
     /// The object itself.

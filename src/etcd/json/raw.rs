@@ -32,7 +32,8 @@ impl<'de> Decode<'de> for Raw {
 }
 
 impl Raw {
-    /// Returns a copy of the parsed value, or `null` if the text has a number that no Go program can read.
+    /// Returns a copy of the parsed value, or `null` if the text has a number that no Go program
+    /// can read.
     pub fn value(&self) -> Value {
         self.parsed().clone()
     }

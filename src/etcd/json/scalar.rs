@@ -58,8 +58,11 @@ impl<const BITS: u32> Int<BITS> {
 }
 
 impl<'de, const BITS: u32> Decode<'de> for Int<BITS> {
-    const EXPECTED: &'static str =
-        if BITS == 32 { "a whole number that fits 32 bits" } else { "a whole number that fits 64 bits" };
+    const EXPECTED: &'static str = if BITS == 32 {
+        "a whole number that fits 32 bits"
+    } else {
+        "a whole number that fits 64 bits"
+    };
 
     fn scalar(json: Json<'de>) -> Field<Self> {
         let whole = match json {
@@ -81,10 +84,13 @@ impl<const BITS: u32> Field<Int<BITS>> {
     }
 }
 
-/// Converts a floating-point number to an integer. Returns `None` if the number has a fraction or doesn't fit 64 bits.
-#[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss)] // the bounds are checked first
+/// Converts a floating-point number to an integer. Returns `None` if the number has a fraction or
+/// doesn't fit 64 bits.
+// the bounds are checked first
+#[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss)]
 fn to_whole_number(value: f64) -> Option<i64> {
-    (value.fract() == 0.0 && value >= i64::MIN as f64 && value < i64::MAX as f64).then_some(value as i64)
+    (value.fract() == 0.0 && value >= i64::MIN as f64 && value < i64::MAX as f64)
+        .then_some(value as i64)
 }
 
 impl Field<bool> {
@@ -162,7 +168,8 @@ impl<'de> Decode<'de> for IntOrText<'de> {
     }
 }
 
-/// A map of strings, in the order of the manifest. If a key occurs twice, its last value counts, as in the API server.
+/// A map of strings, in the order of the manifest. If a key occurs twice, its last value counts, as
+/// in the API server.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(transparent)]
 pub struct StringMap<'a>(pub Vec<(Cow<'a, str>, Field<Text<'a>>)>);

@@ -1,12 +1,14 @@
 //! The structural schemas by which the CRD describes types, and the owned types of the controller.
 //!
-//! This module defines names, types, defaults and descriptions only. [`crate::etcd::crd`] adds the constraints on values.
+//! This module defines names, types, defaults and descriptions only. [`crate::etcd::crd`] adds the
+//! constraints on values.
 
 use super::declaration::{Changed, Check, Declared, Effect};
 use super::path::Path;
 use super::scalar::{Int, IntOrText, StringMap, Text};
 use k8s_openapi::api::core::v1::{
-    Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume, VolumeMount,
+    Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume,
+    VolumeMount,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::de::DeserializeOwned;
@@ -90,7 +92,10 @@ impl Schema for IntOrText<'_> {
     type Owned = IntOrText<'static>;
 
     fn schema() -> Value {
-        json!({"x-kubernetes-int-or-string": true, "anyOf": [{"type": "integer"}, {"type": "string"}]})
+        json!({
+            "x-kubernetes-int-or-string": true,
+            "anyOf": [{"type": "integer"}, {"type": "string"}]
+        })
     }
 }
 
@@ -146,12 +151,19 @@ impl Schema for Named {
 /// The name and the schema of a property.
 pub(crate) type Property = (&'static str, Value);
 
-/// Returns a property of type `T`. `documentation` has the lines of the field's doc comment, and `default` the field's default, if any.
-pub(crate) fn property<T: Schema>(name: &'static str, documentation: &[&str], default: &[Value]) -> Property {
+/// Returns a property of type `T`. `documentation` has the lines of the field's doc comment, and
+/// `default` the field's default, if any.
+pub(crate) fn property<T: Schema>(
+    name: &'static str,
+    documentation: &[&str],
+    default: &[Value],
+) -> Property {
     let lines: Vec<&str> =
         documentation.iter().map(|line| line.trim()).filter(|line| !line.is_empty()).collect();
     let description = lines.join(" ");
-    let Some(default) = default.first() else { return (name, with_description(T::schema(), &description)) };
+    let Some(default) = default.first() else {
+        return (name, with_description(T::schema(), &description));
+    };
 
     let mut schema = with_description(T::schema(), &format!("{description} Default: {default}."));
     if let Some(schema) = schema.as_object_mut() {
@@ -168,7 +180,8 @@ pub(crate) fn declare<T: Schema>(
 ) -> Vec<Declared> {
     let fields = T::fields();
     let is_block = !fields.is_empty() && !T::IS_LIST;
-    let own = Declared { path: name.to_owned(), names: vec![name], rust_name, effects, check, is_block };
+    let own =
+        Declared { path: name.to_owned(), names: vec![name], rust_name, effects, check, is_block };
     let within = fields.into_iter().map(|field| field.below(name));
     std::iter::once(own).chain(within).collect()
 }
@@ -193,7 +206,9 @@ pub(crate) fn compare<T: Schema<Owned: PartialEq>>(
 }
 
 /// Returns the value of an absent field in an owned struct.
-pub(crate) fn default_value<T: DeserializeOwned + Default>(default: impl IntoIterator<Item = Value>) -> T {
+pub(crate) fn default_value<T: DeserializeOwned + Default>(
+    default: impl IntoIterator<Item = Value>,
+) -> T {
     default.into_iter().next().and_then(|default| T::deserialize(default).ok()).unwrap_or_default()
 }
 
@@ -314,8 +329,8 @@ mod generation {
         }
     }
 
-    /// Describes a quantity as an integer or a string. Removes Kubernetes' own description, which is so long that its
-    /// copies would be half of the CRD.
+    /// Describes a quantity as an integer or a string. Removes Kubernetes' own description, which
+    /// is so long that its copies would be half of the CRD.
     fn quantity(schema: &mut Map<String, Value>) {
         schema.remove("description");
         schema.insert("anyOf".to_owned(), json!([{"type": "integer"}, {"type": "string"}]));
@@ -323,13 +338,14 @@ mod generation {
     }
 
     /// The pattern of a quantity.
-    const QUANTITY: &str =
-        r"^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+))?$";
+    const QUANTITY: &str = r"^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+))?$";
 
     /// Whether a schema describes a selector. Server-side apply replaces selectors as a whole.
     fn is_selector(schema: &Map<String, Value>) -> bool {
-        let has =
-            |name: &str| schema.get("properties").is_some_and(|properties| properties.get(name).is_some());
-        has("nodeSelectorTerms") || (has("matchExpressions") && (has("matchLabels") || has("matchFields")))
+        let has = |name: &str| {
+            schema.get("properties").is_some_and(|properties| properties.get(name).is_some())
+        };
+        has("nodeSelectorTerms")
+            || (has("matchExpressions") && (has("matchLabels") || has("matchFields")))
     }
 }

@@ -1,4 +1,5 @@
-//! Checks a value of one of Kubernetes' own types against the types and the required fields of its schema.
+//! Checks a value of one of Kubernetes' own types against the types and the required fields of its
+//! schema.
 
 use serde_json::Value;
 
@@ -28,7 +29,8 @@ pub(crate) enum Misfit<'m> {
     Type(Box<Wrong>),
     /// A required field is absent.
     Missing,
-    /// A required field is an empty string or list. A schema allows such a value, and a pod mostly doesn't.
+    /// A required field is an empty string or list. A schema allows such a value, and a pod mostly
+    /// doesn't.
     Empty,
     /// An object has a field with this name, but the schema has only the listed fields.
     Unknown(&'m str, &'m [(&'static str, Shape)]),
@@ -41,8 +43,15 @@ impl Shape {
         match schema["type"].as_str() {
             _ if schema.get("x-kubernetes-int-or-string").is_some() => Self::Quantity,
             Some("object") if let Some(fields) = schema["properties"].as_object() => Self::Object {
-                fields: fields.iter().map(|(name, field)| (leak(name), Self::from_schema(field))).collect(),
-                required: items_of(&schema["required"]).iter().filter_map(Value::as_str).map(leak).collect(),
+                fields: fields
+                    .iter()
+                    .map(|(name, field)| (leak(name), Self::from_schema(field)))
+                    .collect(),
+                required: items_of(&schema["required"])
+                    .iter()
+                    .filter_map(Value::as_str)
+                    .map(leak)
+                    .collect(),
             },
             Some("object") => Self::Map(Self::from_schema(&schema["additionalProperties"]).into()),
             Some("array") => Self::List(Self::from_schema(&schema["items"]).into()),
@@ -54,7 +63,8 @@ impl Shape {
         }
     }
 
-    /// Calls `visit` for each misfit in a value. As in the API server, a field that is `null` is absent.
+    /// Calls `visit` for each misfit in a value. As in the API server, a field that is `null` is
+    /// absent.
     pub(crate) fn find_misfits(
         &self,
         value: &Value,
@@ -85,7 +95,9 @@ impl Shape {
 
                 for (name, field) in given.iter().filter(|(_, field)| !field.is_null()) {
                     match fields.iter().find(|(known, _)| known == name) {
-                        Some((name, shape)) => shape.find_misfits(field, &Path::Field(path, name), visit),
+                        Some((name, shape)) => {
+                            shape.find_misfits(field, &Path::Field(path, name), visit)
+                        }
                         None => visit(path, Misfit::Unknown(name, fields)),
                     }
                 }
@@ -108,9 +120,10 @@ impl Shape {
             Self::List(_) => (value.is_array(), "a list"),
             Self::Text => (value.is_string(), "a string"),
             Self::Switch => (value.is_boolean(), "true or false"),
-            Self::Int32 => {
-                (whole.is_some_and(|number| int32.contains(&number)), "a whole number that fits 32 bits")
-            }
+            Self::Int32 => (
+                whole.is_some_and(|number| int32.contains(&number)),
+                "a whole number that fits 32 bits",
+            ),
             Self::Int64 => (whole.is_some(), "a whole number that fits 64 bits"),
         };
         (!fits).then_some(expected)
@@ -123,9 +136,9 @@ fn outline(value: &Value) -> Json<'_> {
         Value::Null => Json::Null,
         Value::Bool(value) => Json::Bool(*value),
         Value::String(text) => Json::Text(text.as_str().into()),
-        Value::Number(number) => {
-            number.as_i64().map_or_else(|| Json::Number(number.as_f64().unwrap_or(f64::NAN)), Json::Integer)
-        }
+        Value::Number(number) => number
+            .as_i64()
+            .map_or_else(|| Json::Number(number.as_f64().unwrap_or(f64::NAN)), Json::Integer),
         Value::Array(_) => Json::List,
         Value::Object(_) => Json::Object,
     }

@@ -1,4 +1,5 @@
-//! `spec.etcd.additionalAdvertisedURLs`, which replaces `additionalAdvertisePeerURLs` in etcd-druid 0.39.
+//! `spec.etcd.additionalAdvertisedURLs`, which replaces `additionalAdvertisePeerURLs` in etcd-druid
+//! 0.39.
 
 use crate::etcd::json::fields::resource;
 use crate::etcd::json::scalar::Text;
@@ -20,7 +21,8 @@ resource! {
     impl 'a;
     /// The URLs of one kind.
     pub struct UrlsOfMembers<'a>, OwnedUrlsOfMembers = "an object" {
-        /// Whether the listed members advertise only these URLs, and not their name in the cluster's DNS.
+        /// Whether the listed members advertise only these URLs, and not their name in the
+        /// cluster's DNS.
         #[effect(OfParent)]
         "overrideDefaultURL" => override_default_url: bool?,
         /// The members with more URLs: 1 to 10.

@@ -36,8 +36,9 @@ resource! {
         #[effect(RestartWithBackups)]
         #[validate(custom(function = checks::schedules))]
         "fullSnapshotSchedule" => full_snapshot_schedule: Text<'a>?,
-        /// When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields,
-        /// in UTC, such as "0 3 * * *". Only etcd-warden knows this field.
+        /// When a job restores the backups and compares them with the cluster's hashes: a cron
+        /// expression with five fields, in UTC, such as "0 3 * * *". Only etcd-warden knows this
+        /// field.
         #[effect(ProtectionLowered)]
         #[validate(custom(function = checks::own_schedules))]
         "verificationSchedule" => verification_schedule: Text<'a>?,
@@ -55,8 +56,8 @@ resource! {
         #[effect(RestartWithBackups, BackupsDeleted)]
         #[validate(custom(function = checks::durations_or_off))]
         "garbageCollectionPeriod" => garbage_collection_period: Text<'a>?,
-        /// How often the controller's members upload their WAL, or etcd-druid takes a delta snapshot, such as "5m". "0s" means
-        /// never. The controller's default is "20s".
+        /// How often the controller's members upload their WAL, or etcd-druid takes a delta
+        /// snapshot, such as "5m". "0s" means never. The controller's default is "20s".
         #[effect(RestartWithBackups)]
         #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotPeriod" => delta_snapshot_period: Text<'a>?,
@@ -64,8 +65,8 @@ resource! {
         #[effect(Ignored("a part of the log has 8Mi"))]
         #[validate(custom(function = checks::quantities))]
         "deltaSnapshotMemoryLimit" => delta_snapshot_memory_limit: IntOrText<'a> = "100Mi",
-        /// How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s" means not longer than necessary. The
-        /// controller's default is "48h".
+        /// How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s" means not
+        /// longer than necessary. The controller's default is "48h".
         #[effect(RestartWithBackups, BackupsDeleted)]
         #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotRetentionPeriod" => delta_snapshot_retention_period: Text<'a>?,
@@ -115,11 +116,13 @@ resource! {
         /// Path of this cluster's backups in the container. Required, can be "".
         #[effect(RestartWithOthers, BackupsInterrupted)]
         "prefix" => prefix: Text<'a>,
-        /// Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit or Local.
+        /// Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit
+        /// or Local.
         #[effect(RestartWithOthers, BackupsInterrupted)]
         #[validate(custom(function = checks::provider))]
         "provider" => provider: Text<'a>?,
-        /// Secret with the credentials. By default, backups use the identity of the node or the ServiceAccount.
+        /// Secret with the credentials. By default, backups use the identity of the node or the
+        /// ServiceAccount.
         #[effect(RestartWithOthers)]
         "secretRef" => secret_ref: SecretRef<'a>?,
     }

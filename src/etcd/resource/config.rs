@@ -28,8 +28,8 @@ resource! {
     impl 'a;
     /// `spec.etcd`.
     pub struct EtcdConfig<'a>, OwnedEtcdConfig = "an object" {
-        /// Largest size of the database, such as 4Gi. When it is reached, etcd rejects writes (alarm
-        /// NOSPACE).
+        /// Largest size of the database, such as 4Gi. When it is reached, etcd rejects writes
+        /// (alarm NOSPACE).
         #[effect(Restart)]
         #[validate(custom(function = checks::quota))]
         "quota" => quota: IntOrText<'a> = DEFAULT_QUOTA,
@@ -63,7 +63,8 @@ resource! {
         /// More settings of etcd, by the names of its flags, such as election-timeout: 2500.
         #[effect(Restart, ClientAccess, ProtectionLowered)]
         "settings" => settings: Raw as Settings,
-        /// Secret with the password of root. It enables authentication, and the controller never writes it.
+        /// Secret with the password of root. It enables authentication, and the controller never
+        /// writes it.
         #[effect(RestartWithOthers, ClientAccess)]
         "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.
@@ -76,8 +77,8 @@ resource! {
         /// TLS between members, with your own certificates. spec.security.tls issues them instead.
         #[effect(RestartWithOthers, PeerTrust, ProtectionLowered)]
         "peerUrlTls" => peer_url_tls: Tls<'a>? as PeerTls,
-        /// More peer URLs of this Etcd's members, for example of load balancers. At most 10 entries, one for
-        /// each member.
+        /// More peer URLs of this Etcd's members, for example of load balancers. At most 10
+        /// entries, one for each member.
         #[effect(Ineffective)]
         "additionalAdvertisePeerURLs" => additional_advertise_peer_urls: [AdvertisedUrls<'a>],
         /// Longest time for one defragmentation, such as "10m".
@@ -92,14 +93,14 @@ resource! {
         #[effect(OfFields)]
         #[validate(nested)]
         "clientService" => client_service: ClientService<'a>,
-        /// How the database stores its list of free pages: "array", or "map", which is faster for large
-        /// databases.
+        /// How the database stores its list of free pages: "array", or "map", which is faster for
+        /// large databases.
         #[effect(Restart)]
         #[validate(custom(function = checks::freelist_type))]
         "backendBboltFreelistType" => backend_bbolt_freelist_type: Text<'a> = "array",
-        /// An existing cluster that this Etcd joins, instead of creating a new one. You can only set it when
-        /// you create the Etcd, and can't change it until the join is complete (condition
-        /// BootstrappedWithExistingCluster).
+        /// An existing cluster that this Etcd joins, instead of creating a new one. You can only
+        /// set it when you create the Etcd, and can't change it until the join is complete
+        /// (condition BootstrappedWithExistingCluster).
         #[effect(MembersLeave, ClientAccess)]
         "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Bootstrap<'a>?,
         /// Lets etcd also offer its API as JSON.
@@ -124,12 +125,13 @@ resource! {
     impl 'a;
     /// `spec.etcd.bootstrapWithExistingCluster`.
     pub struct Bootstrap<'a>, OwnedBootstrap = "an object with members and clientEndpoints" {
-        /// All members of the existing cluster, 1 to 10, each with all of its peer URLs. etcd doesn't start
-        /// if one is missing.
+        /// All members of the existing cluster, 1 to 10, each with all of its peer URLs. etcd
+        /// doesn't start if one is missing.
         #[effect(OfParent)]
         "members" => members: [SourceMember<'a>],
-        /// URLs at which the existing cluster answers clients, such as "https://main-client.source.svc:2379":
-        /// 1 to 10. With https if clients use TLS, otherwise with http.
+        /// URLs at which the existing cluster answers clients, such as
+        /// "https://main-client.source.svc:2379": 1 to 10. With https if clients use TLS, otherwise
+        /// with http.
         #[effect(OfParent)]
         "clientEndpoints" => client_endpoints: [Text<'a>],
     }
@@ -142,8 +144,8 @@ resource! {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
         #[effect(OfParent)]
         "memberName" => member_name: Text<'a>,
-        /// More peer URLs of this member, such as "https://10.0.0.7:2380": 1 to 5. With https if peers
-        /// use TLS, otherwise with http.
+        /// More peer URLs of this member, such as "https://10.0.0.7:2380": 1 to 5. With https if
+        /// peers use TLS, otherwise with http.
         #[effect(OfParent)]
         "urls" => urls: [Text<'a>],
     }
@@ -159,8 +161,8 @@ resource! {
         /// Secret with the server's certificate and key (tls.crt, tls.key).
         #[effect(OfParent)]
         "serverTLSSecretRef" => server_tls_secret_ref: SecretRef<'a>,
-        /// Secret with a client's certificate and key (tls.crt, tls.key). Required in clientUrlTls, because
-        /// the members use it too.
+        /// Secret with a client's certificate and key (tls.crt, tls.key). Required in clientUrlTls,
+        /// because the members use it too.
         #[effect(OfParent)]
         "clientTLSSecretRef" => client_tls_secret_ref: SecretRef<'a>?,
     }
@@ -177,7 +179,8 @@ pub struct PeerTls {
     /// The Secrets.
     #[serde(flatten)]
     pub secrets: OwnedTls,
-    /// Whether etcd accepts a peer's certificate without comparing its names with the peer's address.
+    /// Whether etcd accepts a peer's certificate without comparing its names with the peer's
+    /// address.
     #[serde(rename = "skipClientSANVerification")]
     pub skip_client_san_verification: bool,
 }
@@ -196,8 +199,8 @@ impl Schema for PeerTls {
         with_property::<bool>(
             OwnedTls::schema(),
             "skipClientSANVerification",
-            "Accepts a peer certificate although its names don't match the address that the peer connects from. For peers \
-             behind address translation.",
+            "Accepts a peer certificate although its names don't match the address that the peer \
+             connects from. For peers behind address translation.",
         )
     }
 
@@ -224,8 +227,8 @@ resource! {
         /// Name of the Secret.
         #[effect(OfParent)]
         "name" => name: Text<'a>,
-        /// Namespace of the Secret. Only the Etcd's own is valid, since pods can't mount Secrets of other
-        /// namespaces.
+        /// Namespace of the Secret. Only the Etcd's own is valid, since pods can't mount Secrets of
+        /// other namespaces.
         #[effect(OfParent)]
         "namespace" => namespace: Text<'a>?,
     }
@@ -265,8 +268,11 @@ impl Schema for CaSecretRef {
     }
 
     fn fields() -> Vec<Declared> {
-        [OwnedSecretRef::fields(), declare::<Text<'_>>(["data_key", "dataKey"], &[Effect::OfParent], None)]
-            .concat()
+        [
+            OwnedSecretRef::fields(),
+            declare::<Text<'_>>(["data_key", "dataKey"], &[Effect::OfParent], None),
+        ]
+        .concat()
     }
 }
 
@@ -280,8 +286,8 @@ resource! {
         /// Labels of the Service. The controller adds its own.
         #[effect(Nothing)]
         "labels" => labels: StringMap<'a>,
-        /// Which members clients reach first: "PreferSameZone", "PreferSameNode" or "PreferClose". Without
-        /// it, all alike.
+        /// Which members clients reach first: "PreferSameZone", "PreferSameNode" or "PreferClose".
+        /// Without it, all alike.
         #[effect(Nothing)]
         #[validate(custom(function = checks::traffic_distribution))]
         "trafficDistribution" => traffic_distribution: Text<'a>?,

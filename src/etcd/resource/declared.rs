@@ -19,12 +19,16 @@ pub fn json_name(field: &str) -> &str {
     declared.and_then(|declared| declared.names.last()).map_or(field, |name| name)
 }
 
-/// Lists the blocks whose presence switches something on, and `spec.security`, which looks like such a block.
+/// Lists the blocks whose presence switches something on, and `spec.security`, which looks like
+/// such a block.
 pub(crate) fn switches() -> &'static [&'static str] {
     static ALL: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let acting = declared().iter().filter(|field| {
             field.is_block
-                && !matches!(field.effects, [Effect::OfFields | Effect::OfParent | Effect::Ignored(_)])
+                && !matches!(
+                    field.effects,
+                    [Effect::OfFields | Effect::OfParent | Effect::Ignored(_)]
+                )
         });
         acting.map(|field| field.path.as_str()).chain(["spec.security"]).collect()
     });
@@ -38,7 +42,8 @@ mod tests {
     #[test]
     fn checked_fields_and_their_parents_get_their_json_names() {
         let checked = || declared().iter().filter(|field| field.check.is_some());
-        for field in declared().iter().filter(|field| checked().any(|it| it.names.starts_with(&field.names)))
+        for field in
+            declared().iter().filter(|field| checked().any(|it| it.names.starts_with(&field.names)))
         {
             assert_eq!(Some(&json_name(field.rust_name)), field.names.last(), "{}", field.path);
         }

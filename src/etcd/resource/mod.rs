@@ -1,7 +1,9 @@
 //! The declarations of the resource's fields.
 //!
-//! Each field is declared once: its type, default, description and check, and with `#[effect(…)]` the possible effects of a change. From the declaration follow the CRD with its CEL for single fields, a borrowed struct that tolerates wrong types, an owned struct,
-//! and the conversion from the borrowed struct to the owned struct.
+//! Each field is declared once: its type, default, description and check, and with `#[effect(…)]`
+//! the possible effects of a change. From the declaration follow the CRD with its CEL for single
+//! fields, a borrowed struct that tolerates wrong types, an owned struct, and the conversion from
+//! the borrowed struct to the owned struct.
 
 pub(super) mod advertised;
 pub(super) mod backup;

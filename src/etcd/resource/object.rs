@@ -27,8 +27,8 @@ read! {
         "apiVersion" => api_version: Text<'a>,
         /// Kind: Etcd.
         "kind" => kind: Text<'a>,
-        /// Name, labels and annotations. Services, pods and their labels are named after the object, so that its
-        /// name is a DNS-1035 label of at most 52 characters.
+        /// Name, labels and annotations. Services, pods and their labels are named after the
+        /// object, so that its name is a DNS-1035 label of at most 52 characters.
         "metadata" => metadata: Metadata<'a>,
         /// The cluster that you want.
         #[validate(nested)]
@@ -69,8 +69,8 @@ resource! {
     impl 'a;
     /// `spec`.
     pub struct Spec<'a>, OwnedSpec = "an object" {
-        /// Prefix of the members' names: with the prefix "p", the members of the Etcd "main" are p-main-0,
-        /// p-main-1 and so on. An RFC 1123 label. Immutable.
+        /// Prefix of the members' names: with the prefix "p", the members of the Etcd "main" are
+        /// p-main-0, p-main-1 and so on. An RFC 1123 label. Immutable.
         #[effect(Immutable)]
         "memberNamePrefix" => member_name_prefix: Text<'a>?,
         /// Labels of the pods. The controller adds its own.
@@ -87,7 +87,8 @@ resource! {
         #[effect(OfFields)]
         #[validate(nested)]
         "backup" => backup: Backup<'a>,
-        /// TLS and authentication. Default: neither, so every client that reaches the port can read and write all data.
+        /// TLS and authentication. Default: neither, so every client that reaches the port can read
+        /// and write all data.
         #[effect(OfFields)]
         #[validate(nested)]
         "security" => security: Security<'a>,
@@ -95,28 +96,32 @@ resource! {
         #[effect(OfFields)]
         #[validate(nested)]
         "sharedConfig" => shared_config: SharedConfig<'a>,
-        /// Number of members: 0 to 99, usually 1, 3 or 5. 0 hibernates the cluster: it deletes the pods and keeps the data.
+        /// Number of members: 0 to 99, usually 1, 3 or 5. 0 hibernates the cluster: it deletes the
+        /// pods and keeps the data.
         #[effect(MembersLeave)]
         "replicas" => replicas: Int32 as Count,
-        /// Storage class of the members' volumes. The default is that of the Kubernetes cluster. It can only change with replaceVolumes.
+        /// Storage class of the members' volumes. The default is that of the Kubernetes cluster. It
+        /// can only change with replaceVolumes.
         #[effect(VolumesDeleted, Ineffective)]
         "storageClass" => storage_class: Text<'a>?,
-        /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room
-        /// for a defragmentation.
+        /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that
+        /// there is room for a defragmentation.
         #[effect(VolumesDeleted, Ineffective)]
         #[validate(custom(function = checks::storage_capacity))]
         "storageCapacity" => storage_capacity: IntOrText<'a> = DEFAULT_CAPACITY,
-        /// Lets the controller move members to new volumes when storageClass changes or storageCapacity is lowered. It deletes
-        /// the former PVCs.
+        /// Lets the controller move members to new volumes when storageClass changes or
+        /// storageCapacity is lowered. It deletes the former PVCs.
         #[effect(VolumesDeleted)]
         "replaceVolumes" => replace_volumes: bool,
-        /// Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values in force. Default: off.
+        /// Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values
+        /// in force. Default: off.
         #[effect(OfFields)]
         "autoscaling" => autoscaling: Autoscaling<'a>,
         /// How a member's readiness is checked.
         #[effect(OfFields)]
         "healthCheck" => health_check: HealthCheck,
-        /// When disruptions may begin that nobody has requested and that can wait. Default: at any time.
+        /// When disruptions may begin that nobody has requested and that can wait. Default: at any
+        /// time.
         #[effect(Nothing)]
         "maintenanceWindow" => maintenance_window: MaintenanceWindow<'a>?,
         /// Name of the volume claim template. The default is the name of the Etcd. A PVC is named
@@ -135,16 +140,19 @@ resource! {
         /// Runs the containers as root. Otherwise they run as user and group 65532.
         #[effect(Restart, ProtectionLowered)]
         "runAsRoot" => run_as_root: bool = false,
-        /// ServiceAccount of the pods, if the administrator allows it (--service-accounts). Default: one with the Etcd's name.
+        /// ServiceAccount of the pods, if the administrator allows it (--service-accounts).
+        /// Default: one with the Etcd's name.
         #[effect(Restart)]
         "serviceAccountName" => service_account_name: Text<'a>?,
         /// Secrets with which the nodes pull the images.
         #[effect(Restart)]
         "imagePullSecrets" => image_pull_secrets: [PullSecret<'a>],
-        /// More volumes of the pods, as in a pod's spec. The administrator allows their types (--volume-types).
+        /// More volumes of the pods, as in a pod's spec. The administrator allows their types
+        /// (--volume-types).
         #[effect(Restart)]
         "volumes" => volumes: Raw as Vec<Named>,
-        /// Host names or IP addresses of members that run outside of the Etcd's pods, one for each replica.
+        /// Host names or IP addresses of members that run outside of the Etcd's pods, one for each
+        /// replica.
         #[effect(Ignored("members run in the controller's own pods"))]
         "externallyManagedMemberAddresses" => externally_managed_member_addresses: [Text<'a>],
     }
@@ -157,8 +165,8 @@ resource! {
         /// Nodes and pods that the pods prefer or avoid.
         #[effect(Restart)]
         "affinity" => affinity: Raw? as Affinity,
-        /// How the pods spread over zones and nodes. With a constraint on kubernetes.io/hostname, you don't
-        /// lose two members with one node.
+        /// How the pods spread over zones and nodes. With a constraint on kubernetes.io/hostname,
+        /// you don't lose two members with one node.
         #[effect(Restart)]
         "topologySpreadConstraints" => topology_spread_constraints: Raw as Vec<TopologySpreadConstraint>,
         /// Taints of nodes that the pods tolerate.
@@ -184,21 +192,27 @@ resource! {
     impl 'a;
     /// `spec.sharedConfig`.
     pub struct SharedConfig<'a>, OwnedSharedConfig = "an object" {
-        /// "periodic" (the default) keeps old revisions for some time, "revision" keeps a number of them.
+        /// "periodic" (the default) keeps old revisions for some time, "revision" keeps a number of
+        /// them.
         #[effect(Restart)]
         #[validate(custom(function = checks::auto_compaction_mode))]
         "autoCompactionMode" => auto_compaction_mode: Text<'a>?,
-        /// How much to keep. In mode periodic, a duration such as "30m" (the default) or a number of hours
-        /// such as "1". In mode revision, a number of revisions such as "1000". "0" switches compaction off.
+        /// How much to keep. In mode periodic, a duration such as "30m" (the default) or a number
+        /// of hours such as "1". In mode revision, a number of revisions such as "1000". "0"
+        /// switches compaction off.
         #[effect(Restart)]
         "autoCompactionRetention" => auto_compaction_retention: Text<'a>?,
     }
 }
 
 impl OwnedSpec {
-    /// Returns the existing cluster that this Etcd is to join. Returns `None` if the spec names no source member.
+    /// Returns the existing cluster that this Etcd is to join. Returns `None` if the spec names no
+    /// source member.
     pub fn source(&self) -> Option<&OwnedBootstrap> {
-        self.etcd.bootstrap_with_existing_cluster.as_ref().filter(|source| !source.members.is_empty())
+        self.etcd
+            .bootstrap_with_existing_cluster
+            .as_ref()
+            .filter(|source| !source.members.is_empty())
     }
 }
 

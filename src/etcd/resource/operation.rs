@@ -95,8 +95,14 @@ pub(crate) enum State {
 }
 
 impl State {
-    const ALL: [Self; 6] =
-        [Self::Pending, Self::InProgress, Self::Succeeded, Self::Failed, Self::Rejected, Self::Cancelled];
+    const ALL: [Self; 6] = [
+        Self::Pending,
+        Self::InProgress,
+        Self::Succeeded,
+        Self::Failed,
+        Self::Rejected,
+        Self::Cancelled,
+    ];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -118,7 +124,8 @@ impl State {
     }
 }
 
-/// A stage of an operation. The status stores a stage by name. The file of each kind of operation explains its stages.
+/// A stage of an operation. The status stores a stage by name. The file of each kind of operation
+/// explains its stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub(crate) enum Stage {
     Cancel,
@@ -189,7 +196,8 @@ impl Operation {
         self.message = escaped(&shortened(message, MESSAGE_MAX));
     }
 
-    /// Returns a string parameter of the operation. The controller adds there what a later stage needs.
+    /// Returns a string parameter of the operation. The controller adds there what a later stage
+    /// needs.
     pub(crate) fn parameter(&self, name: &str) -> Option<String> {
         let parameters: serde_json::Value = serde_json::from_str(&self.parameters).ok()?;
         parameters.get(name)?.as_str().map(str::to_owned)
@@ -205,12 +213,17 @@ impl Operation {
 
     /// Names the operation in requests to members, which do nothing twice for one occasion.
     pub(crate) fn occasion(&self) -> String {
-        self.task.as_ref().map_or_else(|| self.id.clone(), |task| format!("EtcdOpsTask {task} ({})", self.id))
+        self.task
+            .as_ref()
+            .map_or_else(|| self.id.clone(), |task| format!("EtcdOpsTask {task} ({})", self.id))
     }
 
-    /// Whether a request with this occasion belongs to the operation. If an operation makes several requests, each request appends a comma and a word to the operation's occasion.
+    /// Whether a request with this occasion belongs to the operation. If an operation makes several
+    /// requests, each request appends a comma and a word to the operation's occasion.
     pub(crate) fn has_requested(&self, occasion: &str) -> bool {
-        occasion.strip_prefix(&self.occasion()).is_some_and(|rest| rest.is_empty() || rest.starts_with(", "))
+        occasion
+            .strip_prefix(&self.occasion())
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(", "))
     }
 
     /// Names the operation for a person.

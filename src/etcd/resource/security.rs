@@ -13,8 +13,8 @@ resource! {
     impl 'a;
     /// `spec.security`.
     pub struct Security<'a>, OwnedSecurity = "an object" {
-        /// TLS for peers and clients, with certificates that the controller issues and renews. {} means the defaults.
-        /// peerUrlTls and clientUrlTls take precedence.
+        /// TLS for peers and clients, with certificates that the controller issues and renews. {}
+        /// means the defaults. peerUrlTls and clientUrlTls take precedence.
         #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         #[validate(nested)]
         "tls" => tls: IssuedTls<'a>?,
@@ -24,10 +24,12 @@ resource! {
         /// Lets etcd create its own certificates for peers. They encrypt, and authenticate no one.
         #[effect(RestartWithOthers, PeerTrust, ProtectionLowered)]
         "peerAutoTLS" => peer_auto_tls: bool,
-        /// Lets etcd create its own certificates for clients. They encrypt, and authenticate no one.
+        /// Lets etcd create its own certificates for clients. They encrypt, and authenticate no
+        /// one.
         #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         "clientAutoTLS" => client_auto_tls: bool,
-        /// Enables etcd's authentication. {} generates the password of root, unless spec.etcd.authSecretRef names one.
+        /// Enables etcd's authentication. {} generates the password of root, unless
+        /// spec.etcd.authSecretRef names one.
         #[effect(RestartWithOthers, ClientAccess)]
         "authentication" => authentication: Authentication<'a>?,
     }
@@ -37,20 +39,24 @@ resource! {
     impl 'a;
     /// `spec.security.tls`.
     pub struct IssuedTls<'a>, OwnedIssuedTls = "an object" {
-        /// Secret in which the controller keeps the CAs. An Etcd that joins another one names that one's. Default: <name>-ca.
+        /// Secret in which the controller keeps the CAs. An Etcd that joins another one names that
+        /// one's. Default: <name>-ca.
         #[effect(RestartWithOthers, ClientAccess, PeerTrust)]
         "caSecretName" => ca_secret_name: Text<'a>?,
-        /// Issuer of cert-manager for the certificates of the client port. Default: the controller's own CA.
+        /// Issuer of cert-manager for the certificates of the client port. Default: the
+        /// controller's own CA.
         #[effect(RestartWithOthers, ClientAccess)]
         "issuerRef" => issuer_ref: IssuerRef<'a>?,
-        /// Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act as a member. Default: the
-        /// controller's own CA.
+        /// Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act
+        /// as a member. Default: the controller's own CA.
         #[effect(RestartWithOthers, PeerTrust)]
         "peerIssuerRef" => peer_issuer_ref: IssuerRef<'a>?,
-        /// More host names and IP addresses by which clients reach the members, such as that of a load balancer.
+        /// More host names and IP addresses by which clients reach the members, such as that of a
+        /// load balancer.
         #[effect(ClientAccess)]
         "extraNames" => extra_names: [Text<'a>],
-        /// How long a certificate is valid, such as 90d: 10m or more, and 1h or more with cert-manager.
+        /// How long a certificate is valid, such as 90d: 10m or more, and 1h or more with
+        /// cert-manager.
         #[effect(Nothing)]
         #[validate(custom(function = checks::durations_with_days))]
         "certificateLifetime" => certificate_lifetime: Text<'a> = "2160h",
@@ -87,7 +93,8 @@ resource! {
         /// How long a login with a password lasts, from 1m to 365d. Default: 10m.
         #[effect(RestartWithOthers)]
         "tokenLifetime" => token_lifetime: Text<'a>?,
-        /// Users for applications, up to 32. Each gets the Secret <name>-binding-<user>. Removing an entry deletes its user.
+        /// Users for applications, up to 32. Each gets the Secret <name>-binding-<user>. Removing
+        /// an entry deletes its user.
         #[effect(ClientAccess)]
         "users" => users: [User<'a>],
     }

@@ -7,11 +7,12 @@ resource! {
     impl 'a;
     /// A member of the existing cluster.
     pub struct SourceMember<'a>, OwnedSourceMember = "an object with name and peerUrls" {
-        /// Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and not "default".
+        /// Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and not
+        /// "default".
         #[effect(OfParent)]
         "name" => name: Text<'a>,
-        /// All peer URLs of the member, as "etcdctl member list" shows them, such as "https://10.0.0.1:2380":
-        /// 1 to 5. With https if peers use TLS, otherwise with http.
+        /// All peer URLs of the member, as "etcdctl member list" shows them, such as
+        /// "https://10.0.0.1:2380": 1 to 5. With https if peers use TLS, otherwise with http.
         #[effect(OfParent)]
         "peerUrls" => peer_urls: [Text<'a>],
     }

@@ -14,15 +14,15 @@ resource! {
     impl 'a;
     /// `status`.
     pub struct Status<'a>, OwnedStatus = "an object" {
-        /// What is true for the cluster, with one entry for each type: Ready, Writable, AllMembersReady,
-        /// AllMembersUpdated, BootstrappedWithExistingCluster and others.
+        /// What is true for the cluster, with one entry for each type: Ready, Writable,
+        /// AllMembersReady, AllMembersUpdated, BootstrappedWithExistingCluster and others.
         "conditions" => conditions: [Condition<'a>],
         /// Known members of this Etcd.
         "members" => members: [MemberStatus<'a>],
         /// Record of the completed join. Written once, and never changed.
         "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Snapshot<'a>?,
-        /// Names of the voters in the cluster that don't belong to this Etcd: members of the source, and of
-        /// other Etcds that have joined.
+        /// Names of the voters in the cluster that don't belong to this Etcd: members of the
+        /// source, and of other Etcds that have joined.
         "otherVoters" => other_voters: [Text<'a>],
     }
     unread {
@@ -48,11 +48,12 @@ resource! {
         "lastOperation" => last_operation: LastOperation?,
         /// The last errors of the controller. Empty once they are fixed.
         "lastErrors" => last_errors: [LastError],
-        /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Restoring,
-        /// Hibernating, Hibernated or Deleting. For a cluster of etcd-druid: Unmanaged, TakingOver or HandingBack.
+        /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling,
+        /// Updating, Maintaining, Restoring, Hibernating, Hibernated or Deleting. For a cluster of
+        /// etcd-druid: Unmanaged, TakingOver or HandingBack.
         "phase" => phase: Text<'a>?,
-        /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it has no quorum, or rejects writes), Provisioning,
-        /// Halted (hibernated) or Unknown.
+        /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it
+        /// has no quorum, or rejects writes), Provisioning, Halted (hibernated) or Unknown.
         "health" => health: Text<'a>?,
         /// Progress of the join, such as 2/3 joined.
         "join" => join: Text<'a>?,
@@ -63,17 +64,21 @@ resource! {
         "bootstrapVolumes" => bootstrap_volumes: [Text<'a>],
         /// The operations that are queued or running, and the last ones that have ended.
         "operations" => operations: [Operation],
-        /// The clusters that the present one has succeeded, by a restore or a recovery. The last one is the newest.
+        /// The clusters that the present one has succeeded, by a restore or a recovery. The last
+        /// one is the newest.
         "formerClusters" => former_clusters: [FormerCluster],
-        /// The Secret that applications connect with, as the Service Binding specification expects it.
+        /// The Secret that applications connect with, as the Service Binding specification expects
+        /// it.
         "binding" => binding: Binding?,
-        /// Identifies the cluster and the passwords for which authentication was last enabled. It reveals no password.
+        /// Identifies the cluster and the passwords for which authentication was last enabled. It
+        /// reveals no password.
         "authenticationRevision" => authentication_revision: Text<'a>?,
         /// When the passwords last changed.
         "passwordsChangedAt" => passwords_changed_at: Time?,
         /// The values that autoscaling has put in force, and why.
         "autoscaling" => autoscaling: Autoscaled?,
-        /// How far the members are with the restart after an upgrade of etcd-warden. Absent if none is due.
+        /// How far the members are with the restart after an upgrade of etcd-warden. Absent if none
+        /// is due.
         "upgrade" => upgrade: Upgrade?,
         /// What should be done before it does harm.
         "recommendations" => recommendations: [Recommendation],
@@ -185,16 +190,19 @@ impl Status<'_> {
             .filter(move |(_, condition)| condition.kind.text() == Some(kind))
     }
 
-    /// Whether a condition is `True`. If the list contains the type several times, each entry must be `True`.
+    /// Whether a condition is `True`. If the list contains the type several times, each entry must
+    /// be `True`.
     fn is_true(&self, kind: &str) -> bool {
         let mut conditions = self.conditions_of(kind).peekable();
         conditions.peek().is_some()
             && conditions.all(|(_, condition)| condition.status.text() == Some("True"))
     }
 
-    /// Whether something is wrong with a member's volume. The PVC may be terminating, and only kept by the pod.
+    /// Whether something is wrong with a member's volume. The PVC may be terminating, and only kept
+    /// by the pod.
     pub(crate) fn has_unready_volume(&self) -> bool {
-        self.conditions_of("DataVolumesReady").any(|(_, condition)| condition.status.text() == Some("False"))
+        self.conditions_of("DataVolumesReady")
+            .any(|(_, condition)| condition.status.text() == Some("False"))
     }
 
     /// Whether the join into the existing cluster is complete.
@@ -212,9 +220,11 @@ impl Status<'_> {
         self.conditions_of(SCALE_OPERATION_COMPLETE).next().is_some()
     }
 
-    /// Whether the cluster is etcd-druid's, or is being taken over from or handed back to etcd-druid.
+    /// Whether the cluster is etcd-druid's, or is being taken over from or handed back to
+    /// etcd-druid.
     pub(crate) fn is_not_taken_over(&self) -> bool {
-        self.conditions_of("TakenOver").any(|(_, condition)| condition.status.text() == Some("False"))
+        self.conditions_of("TakenOver")
+            .any(|(_, condition)| condition.status.text() == Some("False"))
     }
 
     /// Returns the number of members in the status.
@@ -250,16 +260,19 @@ impl OwnedStatus {
         self.operations.iter().filter(|operation| operation.is_active())
     }
 
-    /// Returns the operation of a kind that is queued or running, or else the last operation of that kind.
+    /// Returns the operation of a kind that is queued or running, or else the last operation of
+    /// that kind.
     pub(crate) fn latest_operation(&self, kind: &str) -> Option<&Operation> {
         let all = || self.operations.iter().filter(|operation| operation.kind == kind);
         all().find(|operation| operation.is_active()).or_else(|| all().next_back())
     }
 
-    /// Whether every pod matches the spec. A pod may still wait for the agent of a later etcd-warden.
+    /// Whether every pod matches the spec. A pod may still wait for the agent of a later
+    /// etcd-warden.
     pub(crate) fn is_up_to_date(&self) -> bool {
         let updated = self.condition("AllMembersUpdated");
-        updated.is_some_and(|updated| updated.status == "True" || updated.reason == "UpgradePending")
+        updated
+            .is_some_and(|updated| updated.status == "True" || updated.reason == "UpgradePending")
     }
 }
 
@@ -290,7 +303,11 @@ mod tests {
                 conditions.join(",")
             );
             let object = Etcd::read(&json).unwrap();
-            assert_eq!(object.get().unwrap().status.get().unwrap().bootstrapped(), complete, "{statuses:?}");
+            assert_eq!(
+                object.get().unwrap().status.get().unwrap().bootstrapped(),
+                complete,
+                "{statuses:?}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The parts of the resource that fit a cluster to its load: health checks, autoscaling, and the related parts of the status.
+//! The parts of the resource that fit a cluster to its load: health checks, autoscaling, and the
+//! related parts of the status.
 
 use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};
@@ -91,7 +92,8 @@ owned! {
         "computeChanges" => compute_changes: [Time],
         /// When one of them was last lowered.
         "loweredAt" => lowered_at: Time?,
-        /// When a member last used so much CPU that half the request would be too little, to the hour.
+        /// When a member last used so much CPU that half the request would be too little, to the
+        /// hour.
         "cpuBusyAt" => cpu_busy_at: Time?,
         /// The same for memory.
         "memoryBusyAt" => memory_busy_at: Time?,

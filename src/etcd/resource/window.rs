@@ -1,6 +1,8 @@
 //! `spec.maintenanceWindow`, and when the window is open.
 //!
-//! [`Window`] declares the fields. The released public structs have no place for `timeZone`, so these structs are adapters that carry the zone as a crontab does: in a line `CRON_TZ=ZONE` before the schedule.
+//! [`Window`] declares the fields. The released public structs have no place for `timeZone`, so
+//! these structs are adapters that carry the zone as a crontab does: in a line `CRON_TZ=ZONE`
+//! before the schedule.
 
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
@@ -48,7 +50,8 @@ fn split_time_zone(schedule: &str) -> (Option<&str>, &str) {
 /// `spec.maintenanceWindow`.
 #[derive(Clone, Debug, Default, PartialEq, validator::Validate)]
 pub struct MaintenanceWindow<'a> {
-    /// When the window opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` comes first.
+    /// When the window opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` comes
+    /// first.
     pub schedule: Field<Text<'a>>,
     /// How long the window stays open.
     pub duration: Field<Text<'a>>,
@@ -75,7 +78,8 @@ impl<'de> Decode<'de> for MaintenanceWindow<'de> {
     const EXPECTED: &'static str = Window::EXPECTED;
 
     fn object<A: MapAccess<'de>>(object: A) -> Result<Field<Self>, A::Error> {
-        let Field::Set(Window { mut schedule, duration, time_zone }) = Window::object(object)? else {
+        let Field::Set(Window { mut schedule, duration, time_zone }) = Window::object(object)?
+        else {
             return Ok(Field::Absent);
         };
 
@@ -118,7 +122,8 @@ impl Schema for MaintenanceWindow<'_> {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "OwnedWindow", into = "OwnedWindow")]
 pub struct OwnedMaintenanceWindow {
-    /// When the window opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` comes first.
+    /// When the window opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` comes
+    /// first.
     pub schedule: String,
     /// How long the window stays open.
     pub duration: String,
@@ -142,7 +147,11 @@ impl From<OwnedWindow> for OwnedMaintenanceWindow {
 impl From<OwnedMaintenanceWindow> for OwnedWindow {
     fn from(window: OwnedMaintenanceWindow) -> Self {
         let (zone, schedule) = split_time_zone(&window.schedule);
-        Self { schedule: schedule.to_owned(), duration: window.duration, time_zone: zone.map(str::to_owned) }
+        Self {
+            schedule: schedule.to_owned(),
+            duration: window.duration,
+            time_zone: zone.map(str::to_owned),
+        }
     }
 }
 
@@ -154,7 +163,8 @@ impl OwnedMaintenanceWindow {
 }
 
 impl OwnedWindow {
-    /// Returns when the first window opens that isn't over yet. A local time that daylight saving time skips counts as the time an hour later, and a repeated local time counts once.
+    /// Returns when the first window opens that isn't over yet. A local time that daylight saving
+    /// time skips counts as the time an hour later, and a repeated local time counts once.
     fn find_opening(&self, now: Timestamp) -> Option<Timestamp> {
         const LONGEST_SHIFT: SignedDuration = SignedDuration::from_hours(2);
 
@@ -164,7 +174,8 @@ impl OwnedWindow {
         let seconds = Duration::read_with_days(&self.duration)?.seconds()?;
 
         let earliest = now.checked_sub(std::time::Duration::from_secs(seconds)).ok()?;
-        let offset = zone.to_offset(earliest).min(zone.to_offset(earliest.checked_sub(LONGEST_SHIFT).ok()?));
+        let offset =
+            zone.to_offset(earliest).min(zone.to_offset(earliest.checked_sub(LONGEST_SHIFT).ok()?));
 
         // A schedule knows only UTC, so the zone's wall clock is passed as if it were UTC.
         let wall_clock = Offset::UTC.to_timestamp(offset.to_datetime(earliest)).ok()?;
@@ -180,8 +191,10 @@ mod tests {
 
     #[test]
     fn window_is_open_from_its_time_for_its_duration() {
-        let berlin = json!({"schedule": "30 2 * * SUN", "duration": "30m", "timeZone": "Europe/Berlin"});
-        let auckland = json!({"schedule": "@weekly", "duration": "1d", "timeZone": "Pacific/Auckland"});
+        let berlin =
+            json!({"schedule": "30 2 * * SUN", "duration": "30m", "timeZone": "Europe/Berlin"});
+        let auckland =
+            json!({"schedule": "@weekly", "duration": "1d", "timeZone": "Pacific/Auckland"});
         for (window, opens, closes) in [
             (&json!({"schedule": "0 22 * * 6"}), "2026-12-26T22:00Z", "2026-12-27T02:00Z"),
             (&berlin, "2026-12-27T01:30Z", "2026-12-27T02:00Z"),
@@ -193,7 +206,9 @@ mod tests {
         ] {
             let read = OwnedMaintenanceWindow::deserialize(window).unwrap();
             let is_open = |(time, seconds): (&str, i64)| {
-                read.is_open(time.parse::<Timestamp>().unwrap() + SignedDuration::from_secs(seconds))
+                read.is_open(
+                    time.parse::<Timestamp>().unwrap() + SignedDuration::from_secs(seconds),
+                )
             };
             let times = [(opens, -1), (opens, 0), (closes, -1), (closes, 0), (closes, 2000)];
             assert_eq!(times.map(is_open), [false, true, true, false, false], "{window} {opens}");

@@ -41,8 +41,13 @@ pub(crate) enum OldFileError {
 }
 
 impl Before {
-    /// Reads the stored objects from a file. `is_complete` says that the manifests replace all stored objects.
-    pub(crate) fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, OldFileError> {
+    /// Reads the stored objects from a file. `is_complete` says that the manifests replace all
+    /// stored objects.
+    pub(crate) fn read_old(
+        path: &Path,
+        is_complete: bool,
+        lint: &Lint,
+    ) -> Result<Self, OldFileError> {
         let input = Input::from_path(path);
         let text = input.read_text()?;
         if input.is_empty_pipe(&text) {
@@ -56,9 +61,9 @@ impl Before {
         }
         if stored.is_empty() && !linted.unreadable {
             let first = linted.report.findings.into_iter().next();
-            return Err(
-                first.map_or(OldFileError::NoEtcd, |finding| OldFileError::NoUsableEtcd(finding.message))
-            );
+            return Err(first.map_or(OldFileError::NoEtcd, |finding| {
+                OldFileError::NoUsableEtcd(finding.message)
+            }));
         }
 
         Ok(Self::Same(Box::new(stored), linted))
@@ -80,7 +85,9 @@ impl Before {
     /// Validates a file's text as an update.
     pub(super) fn validate(&self, lint: &Lint, input: &Input, text: String) -> LintedUpdate {
         let (linted, keys) = match self {
-            Self::Nothing => lint.text_with_keys(Source::new(&input.name, text), &Stored::default()),
+            Self::Nothing => {
+                lint.text_with_keys(Source::new(&input.name, text), &Stored::default())
+            }
             Self::Same(stored, _) | Self::Complete(stored, _) => {
                 lint.text_with_keys(Source::new(&input.name, text), stored)
             }
@@ -89,8 +96,9 @@ impl Before {
         LintedUpdate { linted, keys, former: None }
     }
 
-    /// Returns the findings in the stored objects that every file is compared with, and the findings about the Etcds that are gone
-    /// from these paths. `present` has the Etcds of the inputs, unless an input can't be read: the Etcds of that input would look removed.
+    /// Returns the findings in the stored objects that every file is compared with, and the
+    /// findings about the Etcds that are gone from these paths. `present` has the Etcds of the
+    /// inputs, unless an input can't be read: the Etcds of that input would look removed.
     pub(super) fn into_findings(
         self,
         paths: &[PathBuf],
@@ -102,7 +110,8 @@ impl Before {
             (Self::Nothing, _) | (Self::At(_), None) => Vec::new(),
             (Self::Same(_, linted), _) | (Self::Complete(_, linted), None) => vec![linted],
             (Self::Complete(stored, linted), Some(present)) => {
-                let removed = lint.removed(linted.report.source.clone(), &Removed::between(&stored, present));
+                let removed =
+                    lint.removed(linted.report.source.clone(), &Removed::between(&stored, present));
                 vec![linted, removed]
             }
             (Self::At(revision), Some(_)) => revision.removed(paths, inputs, lint),
@@ -135,16 +144,17 @@ fn validate_against(revision: &Revision, lint: &Lint, input: &Input, text: Strin
     LintedUpdate { linted, keys, former }
 }
 
-/// Keeps and explains only the syntax errors in a file's former text. The errors may hide the objects that the file's
-/// new Etcds replace. If the file has no new Etcds, nothing is hidden, and the errors are only warnings: a user must be
-/// able to fix the file.
+/// Keeps and explains only the syntax errors in a file's former text. The errors may hide the
+/// objects that the file's new Etcds replace. If the file has no new Etcds, nothing is hidden, and
+/// the errors are only warnings: a user must be able to fix the file.
 fn keep_syntax_errors(mut before: Linted, creations: usize, lint: &Lint) -> Linted {
     before.unreadable = creations > 0;
     before.report.findings.retain(|finding| finding.rule == "syntax");
     for finding in &mut before.report.findings {
         if creations > 0 {
             finding.add_help(
-                "what is new in the file may be an update: compare with another revision, or with --old",
+                "what is new in the file may be an update: compare with another revision, or with \
+                 --old",
             );
         } else if !lint.deny_warnings {
             finding.level = Level::Warning;

@@ -42,7 +42,8 @@ struct InputResult {
     linted: Linted,
     /// The syntax errors in the input's former text, if the input has changed.
     former: Option<Linted>,
-    /// The keys of the input's Etcds, or none for a patch or a template. `None` if the input can't be read.
+    /// The keys of the input's Etcds, or none for a patch or a template. `None` if the input can't
+    /// be read.
     present: Option<Vec<Key>>,
     /// Whether the input lacks fields that a kustomize overlay sets.
     is_base: bool,
@@ -55,13 +56,20 @@ impl From<Linted> for InputResult {
 }
 
 /// Validates all inputs, several at a time. The results keep the order of the inputs.
-pub(crate) fn validate(lint: &Lint, paths: &[PathBuf], inputs: &[Input], before: Before) -> BatchResult {
+pub(crate) fn validate(
+    lint: &Lint,
+    paths: &[PathBuf],
+    inputs: &[Input],
+    before: Before,
+) -> BatchResult {
     let checked = check_in_parallel(lint, inputs, &Kustomizations::near(inputs), &before);
 
     let bases = checked.iter().filter(|file| file.is_base).count();
     let changed_kustomizations = before.changed_kustomizations(inputs);
-    let present: Option<Vec<&Vec<Key>>> = checked.iter().map(|file| file.present.as_ref()).collect();
-    let present: Option<HashSet<Key>> = present.map(|files| files.into_iter().flatten().cloned().collect());
+    let present: Option<Vec<&Vec<Key>>> =
+        checked.iter().map(|file| file.present.as_ref()).collect();
+    let present: Option<HashSet<Key>> =
+        present.map(|files| files.into_iter().flatten().cloned().collect());
 
     let (files, former): (Vec<_>, Vec<_>) =
         checked.into_iter().map(|file| (file.linted, file.former)).unzip();
@@ -85,9 +93,12 @@ fn check_in_parallel(
     };
 
     thread::scope(|scope| {
-        let started: Vec<_> =
-            inputs.chunks(chunk_size).map(|chunk| (chunk, scope.spawn(move || check_chunk(chunk)))).collect();
-        // If a worker panicked, the worker's inputs are validated again here, where the panic is visible.
+        let started: Vec<_> = inputs
+            .chunks(chunk_size)
+            .map(|chunk| (chunk, scope.spawn(move || check_chunk(chunk))))
+            .collect();
+        // If a worker panicked, the worker's inputs are validated again here, where the panic is
+        // visible.
         started
             .into_iter()
             .flat_map(|(chunk, worker)| worker.join().unwrap_or_else(|_| check_chunk(chunk)))
@@ -95,7 +106,12 @@ fn check_in_parallel(
     })
 }
 
-fn check_input(lint: &Lint, input: &Input, kustomizations: &Kustomizations, before: &Before) -> InputResult {
+fn check_input(
+    lint: &Lint,
+    input: &Input,
+    kustomizations: &Kustomizations,
+    before: &Before,
+) -> InputResult {
     static LARGE_INPUT_LOCK: Mutex<()> = Mutex::new(());
 
     let _alone = input.is_large().then(|| LARGE_INPUT_LOCK.lock());

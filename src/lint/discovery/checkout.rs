@@ -1,13 +1,15 @@
 //! Finds the Git checkout of a folder from the folder itself.
 //!
-//! Git gives a hook variables that describe one repository, relative to the hook's working directory. With these variables, a command
-//! in another folder would take that folder for the top of the checkout.
+//! Git gives a hook variables that describe one repository, relative to the hook's working
+//! directory. With these variables, a command in another folder would take that folder for the top
+//! of the checkout.
 
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The variables of `git rev-parse --local-env-vars` that locate a repository's files. The variables with Git's configuration are kept.
+/// The variables of `git rev-parse --local-env-vars` that locate a repository's files. The
+/// variables with Git's configuration are kept.
 const LOCATION_VARIABLES: [&str; 10] = [
     "GIT_ALTERNATE_OBJECT_DIRECTORIES",
     "GIT_COMMON_DIR",
@@ -21,8 +23,8 @@ const LOCATION_VARIABLES: [&str; 10] = [
     "GIT_WORK_TREE",
 ];
 
-/// Returns the top folder of the checkout that contains a folder. The search needs no Git, which a container may lack, and which
-/// refuses another user's checkout.
+/// Returns the top folder of the checkout that contains a folder. The search needs no Git, which a
+/// container may lack, and which refuses another user's checkout.
 pub(super) fn find_top(folder: &Path) -> Option<PathBuf> {
     let folder = folder.canonicalize().ok()?;
     let named = path_from_env("GIT_WORK_TREE");

@@ -13,7 +13,8 @@ use walkdir::{DirEntry, WalkDir};
 /// The path that means standard input on a command line.
 pub(crate) const STDIN: &str = "-";
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
-/// How the names of files begin that programs leave next to a manifest: the lock of Emacs, and the attributes of macOS.
+/// How the names of files begin that programs leave next to a manifest: the lock of Emacs, and the
+/// attributes of macOS.
 const LEFTOVER_PREFIXES: [&str; 2] = [".#", "._"];
 
 /// Maximum size of a file in bytes: many times more than an API server accepts.
@@ -110,7 +111,8 @@ impl Input {
 
     /// Whether the input may take much memory.
     pub(crate) fn is_large(&self) -> bool {
-        self.path().is_none_or(|path| fs::metadata(path).is_ok_and(|found| found.len() > LARGE_FILE_BYTES))
+        self.path()
+            .is_none_or(|path| fs::metadata(path).is_ok_and(|found| found.len() > LARGE_FILE_BYTES))
     }
 
     /// Returns a path that is the same for all names of one file.
@@ -162,25 +164,31 @@ fn decode_within_limits(bytes: Vec<u8>) -> Result<String, ReadError> {
     if text.len() as u64 > SIZE_MAX { Err(ReadError::TooLarge) } else { Ok(text) }
 }
 
-/// Returns the inputs in the order of the paths, with a folder's files sorted by name. Includes each file once, under the
-/// first name that is found.
+/// Returns the inputs in the order of the paths, with a folder's files sorted by name. Includes
+/// each file once, under the first name that is found.
 pub(crate) fn find_inputs(paths: &[PathBuf]) -> Vec<Input> {
     let mut seen = HashSet::new();
-    // pre-commit and `git ls-files` name leftovers, too. Someone who names nothing else means the leftovers.
+    // pre-commit and `git ls-files` name leftovers, too. Someone who names nothing else means the
+    // leftovers.
     let has_others = paths.iter().any(|path| !is_leftover(path));
     paths
         .iter()
         .filter(|path| !(has_others && is_leftover(path)))
-        .flat_map(|path| if path.is_dir() { find_in_folder(path) } else { vec![Input::from_path(path)] })
+        .flat_map(
+            |path| if path.is_dir() { find_in_folder(path) } else { vec![Input::from_path(path)] },
+        )
         .filter(|input| seen.insert(input.identity()))
         .collect()
 }
 
-/// Finds the manifests in a folder. A folder without manifests is as wrong as a missing file: the folder was mistyped or
-/// moved.
+/// Finds the manifests in a folder. A folder without manifests is as wrong as a missing file: the
+/// folder was mistyped or moved.
 fn find_in_folder(folder: &Path) -> Vec<Input> {
-    let entries =
-        WalkDir::new(folder).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_visible);
+    let entries = WalkDir::new(folder)
+        .follow_links(true)
+        .sort_by_file_name()
+        .into_iter()
+        .filter_entry(is_visible);
 
     let mut found = Vec::new();
     for entry in entries {
@@ -211,7 +219,8 @@ pub(super) fn is_visible(entry: &DirEntry) -> bool {
 /// Whether a file's name is a manifest's name.
 pub(crate) fn is_manifest(path: &Path) -> bool {
     let extension = path.extension().and_then(OsStr::to_str).map(str::to_lowercase);
-    extension.is_some_and(|extension| EXTENSIONS.contains(&extension.as_str())) && !is_leftover(path)
+    extension.is_some_and(|extension| EXTENSIONS.contains(&extension.as_str()))
+        && !is_leftover(path)
 }
 
 fn is_leftover(path: &Path) -> bool {

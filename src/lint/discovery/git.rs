@@ -19,8 +19,8 @@ use std::process::Stdio;
 use std::sync::OnceLock;
 use std::thread;
 
-/// Names the inputs by the paths in the repository, which code scanning and pull requests need. Outside of a
-/// repository, the names are kept.
+/// Names the inputs by the paths in the repository, which code scanning and pull requests need.
+/// Outside of a repository, the names are kept.
 pub(crate) fn name_by_repository(inputs: &mut [Input]) {
     let Some(root) = find_top(Path::new(".")) else { return };
     for input in inputs {
@@ -39,19 +39,21 @@ fn path_in_repository(file: &Path, root: &Path) -> Option<PathBuf> {
 pub(crate) struct Revision {
     name: String,
     repositories: Vec<Repository>,
-    /// For the folder of each input, the index of the repository and the folder's path in the repository.
+    /// For the folder of each input, the index of the repository and the folder's path in the
+    /// repository.
     folders: HashMap<PathBuf, (usize, PathBuf)>,
 }
 
-/// What Git knows about the files of a repository. Git is asked once for all files, because a process for each file or
-/// folder would take longer than all the validation.
+/// What Git knows about the files of a repository. Git is asked once for all files, because a
+/// process for each file or folder would take longer than all the validation.
 struct Repository {
     root: PathBuf,
     /// The commit of the revision in this repository.
     commit: String,
     /// Files that existed at the revision, and whether each was a symbolic link.
     known: HashMap<PathBuf, bool>,
-    /// The manifests that have changed since, and the inputs that are new, each with the content at the revision.
+    /// The manifests that have changed since, and the inputs that are new, each with the content at
+    /// the revision.
     changed: HashMap<PathBuf, Vec<u8>>,
     moved: OnceLock<Moved>,
 }
@@ -95,8 +97,13 @@ impl Revision {
             folders.insert(folder.to_owned(), (index, within.to_owned()));
         }
 
-        let repositories = found.into_iter().map(|(root, files)| Repository::read(revision, root, files));
-        Ok(Self { name: revision.to_owned(), repositories: repositories.collect::<Result<_, _>>()?, folders })
+        let repositories =
+            found.into_iter().map(|(root, files)| Repository::read(revision, root, files));
+        Ok(Self {
+            name: revision.to_owned(),
+            repositories: repositories.collect::<Result<_, _>>()?,
+            folders,
+        })
     }
 
     /// Returns the repository of an input, and the input's path in the repository.
@@ -114,7 +121,8 @@ impl Revision {
 
     /// Reports the Etcds that were in these files and folders, and are in none of the inputs now.
     pub(crate) fn removed(&self, paths: &[PathBuf], inputs: &[Input], lint: &Lint) -> Vec<Linted> {
-        let given: HashSet<PathBuf> = paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        let given: HashSet<PathBuf> =
+            paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
         let mut gone = HashSet::new();
         let checked: HashSet<PathBuf> = inputs
             .iter()
@@ -130,7 +138,9 @@ impl Revision {
                 if checked.contains(&repository.root.join(to)) {
                     // A folder that is gone may be the former name of a given folder.
                     let from = repository.root.join(from);
-                    gone.extend(from.ancestors().take_while(|path| !path.exists()).map(Path::to_owned));
+                    gone.extend(
+                        from.ancestors().take_while(|path| !path.exists()).map(Path::to_owned),
+                    );
                 } else {
                     left.push((from, Removed::by_move(key, to)));
                 }
@@ -141,17 +151,17 @@ impl Revision {
                 .map(|(file, removed)| (*file, removed))
                 .filter(|(file, _)| repository.is_within(file, &given));
 
-            let removed = moved
-                .removed
-                .iter()
-                .filter(|(file, _)| repository.is_within(file, &given) || repository.is_within(file, &gone));
+            let removed = moved.removed.iter().filter(|(file, _)| {
+                repository.is_within(file, &given) || repository.is_within(file, &gone)
+            });
             let patches = LazyCell::new(|| repository.former_patches());
             for (file, removed) in removed.chain(left) {
                 if !patches.contains(file) {
                     let text = repository.former_text(file).unwrap_or_default();
-                    found.push(
-                        lint.removed(Source::new(format!("{}:{}", self.name, file.display()), text), removed),
-                    );
+                    found.push(lint.removed(
+                        Source::new(format!("{}:{}", self.name, file.display()), text),
+                        removed,
+                    ));
                 }
             }
         }
@@ -169,8 +179,13 @@ impl Revision {
             .count()
     }
 
-    /// Returns the text of a file at the revision: the present text for an unchanged file, and an empty text for a new file.
-    pub(crate) fn former_text(&self, input: &Input, present: &str) -> Result<String, FormerTextError> {
+    /// Returns the text of a file at the revision: the present text for an unchanged file, and an
+    /// empty text for a new file.
+    pub(crate) fn former_text(
+        &self,
+        input: &Input,
+        present: &str,
+    ) -> Result<String, FormerTextError> {
         let Some((repository, file)) = self.find(input) else { return Ok(String::new()) };
         let bytes = match (repository.known.get(&file), repository.changed.get(&file)) {
             (None, _) => return Ok(String::new()),
@@ -188,12 +203,19 @@ impl Revision {
         format!("{}:{}", self.name, input.name)
     }
 
-    /// Returns what the target of a link contained at the revision. Git follows the link, also through other links and
-    /// folders.
-    fn follow_link(&self, repository: &Repository, file: &Path) -> Result<Vec<u8>, FormerTextError> {
+    /// Returns what the target of a link contained at the revision. Git follows the link, also
+    /// through other links and folders.
+    fn follow_link(
+        &self,
+        repository: &Repository,
+        file: &Path,
+    ) -> Result<Vec<u8>, FormerTextError> {
         let object = format!("{}:./{}\n", repository.commit, file.to_string_lossy());
-        let answer =
-            run_git_with_input(&repository.root, &["cat-file", "--batch", "--follow-symlinks"], &object)?;
+        let answer = run_git_with_input(
+            &repository.root,
+            &["cat-file", "--batch", "--follow-symlinks"],
+            &object,
+        )?;
         let end = answer.iter().position(|byte| *byte == b'\n').unwrap_or(answer.len());
         let (line, rest) = answer.split_at(end);
         let line = String::from_utf8_lossy(line).into_owned();
@@ -220,13 +242,16 @@ fn read_git_line(folder: &Path, arguments: &[&str]) -> Result<OsString, GitError
 fn find_root(revision: &str, folder: &Path) -> Result<PathBuf, AgainstError> {
     let root = read_git_line(folder, &["rev-parse", "--show-toplevel"])
         .map_err(|error| AgainstError::from_git(revision, folder, error))?;
-    Path::new(&root).canonicalize().map_err(|cause| AgainstError::unresolved_root(revision, folder, cause))
+    Path::new(&root)
+        .canonicalize()
+        .map_err(|cause| AgainstError::unresolved_root(revision, folder, cause))
 }
 
-/// Resolves a revision to a commit. For a submodule, returns the commit that the superproject recorded at the revision,
-/// unless the command runs in the submodule.
+/// Resolves a revision to a commit. For a submodule, returns the commit that the superproject
+/// recorded at the revision, unless the command runs in the submodule.
 fn find_commit(revision: &str, root: &Path) -> Result<String, AgainstError> {
-    let outer = PathBuf::from(read_git_line(root, &["rev-parse", "--show-superproject-working-tree"])?);
+    let outer =
+        PathBuf::from(read_git_line(root, &["rev-parse", "--show-superproject-working-tree"])?);
     let is_inside = Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(root));
 
     let found = match root.strip_prefix(&outer) {
@@ -236,7 +261,9 @@ fn find_commit(revision: &str, root: &Path) -> Result<String, AgainstError> {
             // A submodule that is new had the empty tree.
             recorded.or_else(|_| read_git_line(root, &["hash-object", "-t", "tree", "--stdin"]))
         }
-        _ if revision.starts_with('^') => return Err(AgainstError::unknown_revision(revision, root)),
+        _ if revision.starts_with('^') => {
+            return Err(AgainstError::unknown_revision(revision, root));
+        }
         _ => resolve_object(root, &format!("{revision}^{{commit}}")),
     };
 
@@ -256,11 +283,14 @@ impl Repository {
         // Only a submodule can lack the commit.
         let tree = run_git(&root, &["ls-tree", "-r", "-z", &commit])
             .map_err(|_| AgainstError::unknown_revision(&commit, &root))?;
-        let blobs: HashMap<&Path, Blob<'_>> = split_names(&tree).filter_map(parse_tree_entry).collect();
+        let blobs: HashMap<&Path, Blob<'_>> =
+            split_names(&tree).filter_map(parse_tree_entry).collect();
 
-        let differing = run_git(&root, &["diff", "--name-only", "--no-renames", "-z", &commit, "--"])?;
+        let differing =
+            run_git(&root, &["diff", "--name-only", "--no-renames", "-z", &commit, "--"])?;
         let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
-        let differing = split_names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
+        let differing =
+            split_names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
         let new = inputs.iter().map(PathBuf::as_path).filter(|file| !blobs.contains_key(file));
 
         let mut changed = HashMap::new();
@@ -279,10 +309,16 @@ impl Repository {
         let mut contents = parse_batch_output(&answer);
         for file in wanted {
             let Some(content) = contents.next() else {
-                return Err(AgainstError::NoContent { revision: revision.to_owned(), file: file.to_owned() });
+                return Err(AgainstError::NoContent {
+                    revision: revision.to_owned(),
+                    file: file.to_owned(),
+                });
             };
-            let decrypted =
-                if manifest::is_git_crypt(content) { read_checked_out(&root, &commit, file) } else { None };
+            let decrypted = if manifest::is_git_crypt(content) {
+                read_checked_out(&root, &commit, file)
+            } else {
+                None
+            };
             changed.insert(file.to_owned(), decrypted.unwrap_or_else(|| content.to_vec()));
         }
 
@@ -305,7 +341,9 @@ impl Repository {
     fn former_patches(&self) -> HashSet<PathBuf> {
         let kustomizations = self.known.keys().filter(|file| kustomize::is_kustomization(file));
         kustomizations
-            .flat_map(|file| kustomize::patches_in(file, &self.former_text(file).unwrap_or_default()))
+            .flat_map(|file| {
+                kustomize::patches_in(file, &self.former_text(file).unwrap_or_default())
+            })
             .collect()
     }
 
@@ -330,22 +368,24 @@ impl Repository {
     }
 }
 
-/// Reads the Etcds of a file. A file that was deleted, or that kubectl can't read, has no text and no Etcds.
+/// Reads the Etcds of a file. A file that was deleted, or that kubectl can't read, has no text and
+/// no Etcds.
 fn read_etcds(lint: &Lint, text: Option<String>) -> Stored {
     let Some(text) = text.filter(|text| text.contains(KIND)) else { return Stored::default() };
     let (stored, _) = lint.stored(Source::new("", text));
     stored
 }
 
-/// Returns a file of a commit after Git's checkout filters. In an unlocked repository, git-crypt decrypts the file.
+/// Returns a file of a commit after Git's checkout filters. In an unlocked repository, git-crypt
+/// decrypts the file.
 fn read_checked_out(root: &Path, commit: &str, file: &Path) -> Option<Vec<u8>> {
     let mut object = OsString::from(format!("{commit}:"));
     object.push(file);
     run_git(root, &[OsStr::new("cat-file"), OsStr::new("--filters"), &object]).ok()
 }
 
-/// Returns the contents in the output of `git cat-file --batch`: for each object a line with type and size, the
-/// content, and a line break. Ends at a missing object.
+/// Returns the contents in the output of `git cat-file --batch`: for each object a line with type
+/// and size, the content, and a line break. Ends at a missing object.
 fn parse_batch_output(mut output: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let end = output.iter().position(|byte| *byte == b'\n')?;
@@ -373,7 +413,8 @@ struct Blob<'t> {
     hash: &'t str,
 }
 
-/// Parses a line of `ls-tree`: mode, type and hash, a tab, the name. Returns `None` unless the line is about a file.
+/// Parses a line of `ls-tree`: mode, type and hash, a tab, the name. Returns `None` unless the line
+/// is about a file.
 fn parse_tree_entry(line: &Path) -> Option<(&Path, Blob<'_>)> {
     const LINK_MODE: &str = "120000";
 

@@ -42,24 +42,27 @@ impl GitError {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AgainstError {
     #[error(
-        "--against names no revision: write one, such as origin/main or HEAD~1, or leave it out (is a variable empty?)"
+        "--against names no revision: write one, such as origin/main or HEAD~1, or leave it out \
+         (is a variable empty?)"
     )]
     EmptyRevision,
     #[error("--against compares files, and standard input is none: use --old")]
     Stdin,
     #[error(
-        "--against {revision}: {} is in no Git repository, and what its files held isn't known: name files of one, or use --old",
+        "--against {revision}: {} is in no Git repository, and what its files held isn't known: \
+         name files of one, or use --old",
         .folder.display()
     )]
     NoRepository { revision: String, folder: PathBuf },
     #[error(
-        "--against {revision}: this is no single revision: write one commit, such as origin/main, HEAD~1, v1.2.0 or \
-         0a1b2c3; --against takes neither a range nor a path"
+        "--against {revision}: this is no single revision: write one commit, such as origin/main, \
+         HEAD~1, v1.2.0 or 0a1b2c3; --against takes neither a range nor a path"
     )]
     NoSingleRevision { revision: String },
     #[error(
-        "--against {revision}: Git knows no such commit in {}. CI jobs often clone only the newest commit: fetch the revision \
-         (git fetch origin BRANCH), or clone everything (actions/checkout: fetch-depth: 0)",
+        "--against {revision}: Git knows no such commit in {}. CI jobs often clone only the newest \
+         commit: fetch the revision (git fetch origin BRANCH), or clone everything \
+         (actions/checkout: fetch-depth: 0)",
         .folder.display()
     )]
     UnknownCommit { revision: String, folder: PathBuf },
@@ -79,9 +82,11 @@ impl AgainstError {
         match cause {
             GitError::NoRepository(_) => Self::no_repository(revision, folder),
             GitError::Silent => Self::unknown_revision(revision, folder),
-            GitError::NotRun(_) | GitError::Failed(_) => {
-                Self::LookupFailed { revision: revision.to_owned(), folder: absolute(folder), cause }
-            }
+            GitError::NotRun(_) | GitError::Failed(_) => Self::LookupFailed {
+                revision: revision.to_owned(),
+                folder: absolute(folder),
+                cause,
+            },
         }
     }
 
@@ -121,9 +126,10 @@ fn absolute(folder: &Path) -> PathBuf {
     folder.canonicalize().unwrap_or_else(|_| folder.to_owned())
 }
 
-/// Whether a text may be one revision: not a range, a revision with a path, or several. A search in messages
-/// (`HEAD^{/text}`) and a time (`main@{2 days ago}`) may contain any text.
+/// Whether a text may be one revision: not a range, a revision with a path, or several. A search in
+/// messages (`HEAD^{/text}`) and a time (`main@{2 days ago}`) may contain any text.
 fn is_single_revision(revision: &str) -> bool {
     let has_free_text = revision.contains("^{/") || revision.contains("@{");
-    has_free_text || !(revision.starts_with('^') || revision.contains("..") || revision.contains([':', ' ']))
+    has_free_text
+        || !(revision.starts_with('^') || revision.contains("..") || revision.contains([':', ' ']))
 }

@@ -1,4 +1,5 @@
-//! Recognizes the templates of Helm charts. A template isn't YAML until Helm has rendered the chart.
+//! Recognizes the templates of Helm charts. A template isn't YAML until Helm has rendered the
+//! chart.
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
-//! Finds the files that kustomize combines with others: patches, and the bases that the patches complete.
+//! Finds the files that kustomize combines with others: patches, and the bases that the patches
+//! complete.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs;
@@ -11,9 +12,11 @@ use crate::etcd::KIND;
 use crate::manifest::{self, Part};
 
 const KUSTOMIZATION_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-/// How many folders above a patch the kustomization can be, such as for `patches/prod/replicas.yaml`.
+/// How many folders above a patch the kustomization can be, such as for
+/// `patches/prod/replicas.yaml`.
 const FOLDERS_ABOVE: usize = 3;
-/// How deep kustomizations are searched next to a file's folder, such as `overlays/prod` next to `base`.
+/// How deep kustomizations are searched next to a file's folder, such as `overlays/prod` next to
+/// `base`.
 const FOLDERS_BESIDE: usize = 2;
 
 /// What a kustomization names.
@@ -44,10 +47,15 @@ impl Kustomization {
 
         // An entry is a path, or an object with one.
         let path = |entry: &Part<'_>| resolve(entry.text().or_else(|| entry.text_of("path"))?);
-        let patches =
-            list_entries(root, &["patches", "patchesStrategicMerge", "patchesJson6902", "replacements"]);
+        let patches = list_entries(
+            root,
+            &["patches", "patchesStrategicMerge", "patchesJson6902", "replacements"],
+        );
         Self {
-            resources: list_entries(root, &["resources", "bases"]).iter().filter_map(path).collect(),
+            resources: list_entries(root, &["resources", "bases"])
+                .iter()
+                .filter_map(path)
+                .collect(),
             components: list_entries(root, &["components"]).iter().filter_map(path).collect(),
             patches: patches
                 .iter()
@@ -57,7 +65,8 @@ impl Kustomization {
     }
 
     fn read(folder: &Path) -> Option<Self> {
-        let file = KUSTOMIZATION_NAMES.iter().map(|name| folder.join(name)).find(|file| file.is_file())?;
+        let file =
+            KUSTOMIZATION_NAMES.iter().map(|name| folder.join(name)).find(|file| file.is_file())?;
         let text = Input::from_path(&file).read_text().ok()?;
         Some(Self::parse(&text, |path| fs::canonicalize(folder.join(path)).ok()))
     }
@@ -84,14 +93,19 @@ impl Kustomizations {
     /// Reads the kustomizations in, above and next to the folders of the inputs.
     pub(crate) fn near(inputs: &[Input]) -> Self {
         let files = inputs.iter().filter_map(|input| fs::canonicalize(input.path()?).ok());
-        let own: HashSet<PathBuf> = files.filter_map(|file| Some(file.parent()?.to_owned())).collect();
-        let above =
-            own.iter().flat_map(|folder| folder.ancestors().take(FOLDERS_ABOVE + 1)).map(Path::to_owned);
+        let own: HashSet<PathBuf> =
+            files.filter_map(|file| Some(file.parent()?.to_owned())).collect();
+        let above = own
+            .iter()
+            .flat_map(|folder| folder.ancestors().take(FOLDERS_ABOVE + 1))
+            .map(Path::to_owned);
         let parents: HashSet<&Path> = own.iter().flat_map(|folder| search_roots(folder)).collect();
-        let folders: HashSet<PathBuf> = above.chain(parents.into_iter().flat_map(subfolders)).collect();
+        let folders: HashSet<PathBuf> =
+            above.chain(parents.into_iter().flat_map(subfolders)).collect();
 
-        let read =
-            folders.into_iter().filter_map(|folder| Kustomization::read(&folder).map(|read| (folder, read)));
+        let read = folders
+            .into_iter()
+            .filter_map(|folder| Kustomization::read(&folder).map(|read| (folder, read)));
         let by_folder: HashMap<PathBuf, Kustomization> = read.collect();
 
         let mut includers: HashMap<PathBuf, Vec<PathBuf>> = HashMap::new();
@@ -110,12 +124,15 @@ impl Kustomizations {
 
     /// Whether a kustomization uses a file as a patch.
     pub(crate) fn is_patch(&self, path: &Path) -> bool {
-        !self.patches.is_empty() && fs::canonicalize(path).is_ok_and(|file| self.patches.contains(&file))
+        !self.patches.is_empty()
+            && fs::canonicalize(path).is_ok_and(|file| self.patches.contains(&file))
     }
 
-    /// Returns the texts of the patches for Etcds that apply to a file. Returns `None` if no kustomization includes the file.
+    /// Returns the texts of the patches for Etcds that apply to a file. Returns `None` if no
+    /// kustomization includes the file.
     pub(crate) fn patches_of(&self, path: &Path) -> Option<Vec<String>> {
-        let mut open: Vec<&PathBuf> = self.includers.get(&fs::canonicalize(path).ok()?)?.iter().collect();
+        let mut open: Vec<&PathBuf> =
+            self.includers.get(&fs::canonicalize(path).ok()?)?.iter().collect();
         let mut folders = BTreeSet::new();
         while let Some(folder) = open.pop() {
             if folders.insert(folder) {
@@ -128,16 +145,18 @@ impl Kustomizations {
         let components = overlays.iter().flat_map(|overlay| &overlay.components);
         let components: Vec<Kustomization> =
             components.filter_map(|folder| Kustomization::read(folder)).collect();
-        let texts = overlays.into_iter().chain(&components).flat_map(|found| &found.patches).map(|patch| {
-            let text = patch.file.as_ref().and_then(|file| Input::from_path(file).read_text().ok());
-            format!("{}\n{}", patch.entry, text.unwrap_or_default())
-        });
+        let texts =
+            overlays.into_iter().chain(&components).flat_map(|found| &found.patches).map(|patch| {
+                let text =
+                    patch.file.as_ref().and_then(|file| Input::from_path(file).read_text().ok());
+                format!("{}\n{}", patch.entry, text.unwrap_or_default())
+            });
         Some(texts.filter(|text| text.contains(KIND)).collect())
     }
 }
 
-/// Returns the folders below which kustomizations are searched: the folder itself, and up to two parents in a Git
-/// repository, otherwise one parent.
+/// Returns the folders below which kustomizations are searched: the folder itself, and up to two
+/// parents in a Git repository, otherwise one parent.
 fn search_roots(folder: &Path) -> impl Iterator<Item = &Path> {
     let to_root = folder.ancestors().position(|above| above.join(".git").exists());
     folder.ancestors().take(1 + to_root.map_or(1, |steps| steps.min(FOLDERS_BESIDE)))
@@ -180,8 +199,10 @@ mod tests {
     #[test]
     fn patches_are_found_in_every_notation() {
         let files = |text| patches_in(Path::new("prod/kustomization.yaml"), text);
-        let text = "\u{feff}patches:\n- path: ./a.yaml\n- patch: |-\n    kind: Etcd\npatchesStrategicMerge: [../b.yaml]\n\
-                    patchesJson6902:\n- target: {kind: Etcd}\n  path: c.yaml\nresources: [d.yaml]\n";
+        let text = "\u{feff}patches:\n- path: ./a.yaml\n- patch: |-\n    kind: Etcd\n\
+                    patchesStrategicMerge: [../b.yaml]\n\
+                    patchesJson6902:\n- target: {kind: Etcd}\n  path: c.yaml\nresources: \
+                    [d.yaml]\n";
         assert_eq!(files(text), ["prod/a.yaml", "b.yaml", "prod/c.yaml"].map(PathBuf::from));
         assert!(files("").is_empty());
         assert!(files("{{").is_empty());

@@ -24,7 +24,8 @@ pub(super) struct UnknownValue<'v> {
 /// What the other object of an update has in the same place.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Counterpart {
-    /// The other object lacks the field. An item of a list never counts as absent, since the item may have moved.
+    /// The other object lacks the field. An item of a list never counts as absent, since the item
+    /// may have moved.
     Absent,
     Same,
     Different,
@@ -109,11 +110,15 @@ impl<'v> PlaceholderSearch<'v> {
                 }
             }
             Value::Array(items) => {
-                // An entry that only one of two lists has may be what a placeholder in both stands for.
+                // An entry that only one of two lists has may be what a placeholder in both stands
+                // for.
                 let is_resized =
                     other.and_then(Value::as_array).is_some_and(|other| other.len() != items.len());
-                let other =
-                    if is_resized && items.iter().all(Value::is_string) { Some(&Value::Null) } else { other };
+                let other = if is_resized && items.iter().all(Value::is_string) {
+                    Some(&Value::Null)
+                } else {
+                    other
+                };
 
                 for (index, item) in items.iter().enumerate() {
                     self.steps.push(PathStep::Index(index));
@@ -129,7 +134,9 @@ impl<'v> PlaceholderSearch<'v> {
                     });
 
                     match placeholder::find(key) {
-                        Some(placeholder) => self.add(placeholder, None, compare_counterpart(field, other)),
+                        Some(placeholder) => {
+                            self.add(placeholder, None, compare_counterpart(field, other))
+                        }
                         None => self.visit(field, other),
                     }
                     self.steps.pop();
@@ -150,8 +157,11 @@ impl<'v> PlaceholderSearch<'v> {
             [.., PathStep::Key("env"), PathStep::Index(_), PathStep::Key("value")]
                 | [.., PathStep::Key("subPathExpr")]
         );
-        let found =
-            if is_expanded { text.split("$(").find_map(placeholder::find) } else { placeholder::find(text) };
+        let found = if is_expanded {
+            text.split("$(").find_map(placeholder::find)
+        } else {
+            placeholder::find(text)
+        };
         if found.is_none() && self.replaces_keys { placeholder::find_key(text) } else { found }
     }
 

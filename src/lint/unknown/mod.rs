@@ -1,6 +1,7 @@
 //! Keeps values that aren't known yet from causing findings.
 //!
-//! The rules take a placeholder for a value. Each finding that depends on a placeholder is replaced by the warning `variable`.
+//! The rules take a placeholder for a value. Each finding that depends on a placeholder is replaced
+//! by the warning `variable`.
 
 mod fields;
 mod reads;
@@ -26,7 +27,8 @@ impl<'v> Unknowns<'v> {
         Self { manifest, new: fields::find(manifest, old), old: of_old.unwrap_or_default() }
     }
 
-    /// Replaces what depends on an unknown value by a warning at that value. `as_new` validates the manifest as a creation.
+    /// Replaces what depends on an unknown value by a warning at that value. `as_new` validates the
+    /// manifest as a creation.
     pub(super) fn excuse(&self, found: &mut Findings, as_new: impl FnOnce() -> Findings) {
         if self.new.is_empty() && self.old.is_empty() {
             return;
@@ -43,12 +45,15 @@ impl<'v> Unknowns<'v> {
         found.all.extend(variables);
 
         // Most rules about changes report nothing if the former value can't be parsed.
-        let changed =
-            self.old.iter().filter(|old| old.counterpart == Counterpart::Different && old.is_setting());
+        let changed = self
+            .old
+            .iter()
+            .filter(|old| old.counterpart == Counterpart::Different && old.is_setting());
         found.all.extend(changed.map(warn_of_former));
     }
 
-    /// Adds the violations of a value that the rejection of a change hides, if that rejection won't stand.
+    /// Adds the violations of a value that the rejection of a change hides, if that rejection won't
+    /// stand.
     fn add_hidden(&self, found: &mut Findings, as_new: impl FnOnce() -> Findings) {
         let is_excused =
             |finding: &&Finding| is_about_change(finding.id) && self.find_cause(finding).is_some();
@@ -88,11 +93,12 @@ impl<'v> Unknowns<'v> {
         let is_known = |text: &str| placeholder::find(text).is_none();
         match finding.id {
             _ if finding.is_at_key => true,
-            "etcd-settings" => {
-                unknown.etcd_setting().is_some_and(|name| settings::known().all(|(known, ..)| known != name))
-            }
+            "etcd-settings" => unknown
+                .etcd_setting()
+                .is_some_and(|name| settings::known().all(|(known, ..)| known != name)),
             "image-minor-jump" | "image-unusable" => {
-                unknown.key() == "image" && value.rsplit_once(':').is_some_and(|(_, tag)| is_known(tag))
+                unknown.key() == "image"
+                    && value.rsplit_once(':').is_some_and(|(_, tag)| is_known(tag))
             }
             "member-name-prefix" => {
                 raw::at(self.manifest, "spec.memberNamePrefix").as_str().is_some_and(|prefix| {
@@ -106,11 +112,13 @@ impl<'v> Unknowns<'v> {
 
 /// Whether a violation is among the findings already, as such or as a warning.
 fn is_reported(found: &Findings, violation: &Finding) -> bool {
-    let is_tolerated = found.warnings().any(|kept| kept.id == violation.id && kept.field == violation.field);
+    let is_tolerated =
+        found.warnings().any(|kept| kept.id == violation.id && kept.field == violation.field);
     is_tolerated || found.all.contains(violation)
 }
 
-/// Whether an unknown value is at one of the paths that a finding reads. `.**` at the end of a path includes all fields below.
+/// Whether an unknown value is at one of the paths that a finding reads. `.**` at the end of a path
+/// includes all fields below.
 fn is_read(unknown: &UnknownValue<'_>, paths: &[String]) -> bool {
     paths.iter().any(|path| match path.strip_suffix(".**") {
         Some(block) => unknown.relation(block) != Relation::Apart,
@@ -118,7 +126,8 @@ fn is_read(unknown: &UnknownValue<'_>, paths: &[String]) -> bool {
     })
 }
 
-/// Whether an unknown value affects a finding's own field. A finding about a change ignores an unchanged value.
+/// Whether an unknown value affects a finding's own field. A finding about a change ignores an
+/// unchanged value.
 fn is_at_field(unknown: &UnknownValue<'_>, field: &str, is_change: bool) -> bool {
     match unknown.relation(field) {
         Relation::Covers => !is_change || unknown.counterpart != Counterpart::Same,

@@ -1,4 +1,5 @@
-//! Resolves the paths of the fields that a finding reads, which may be relative to the finding's own field.
+//! Resolves the paths of the fields that a finding reads, which may be relative to the finding's
+//! own field.
 
 use crate::rules::Finding;
 
@@ -11,7 +12,11 @@ fn resolve_path(field: &str, path: &str) -> String {
     if let Some(rest) = path.strip_prefix("../") {
         let last = if field.ends_with(']') { '[' } else { '.' };
         let parent = field.rsplit_once(last).map_or("", |(parent, _)| parent);
-        return if rest.starts_with("../") { resolve_path(parent, rest) } else { join_path(parent, rest) };
+        return if rest.starts_with("../") {
+            resolve_path(parent, rest)
+        } else {
+            join_path(parent, rest)
+        };
     }
     path.strip_prefix("./").map_or_else(|| path.to_owned(), |rest| join_path(field, rest))
 }

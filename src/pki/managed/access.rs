@@ -40,15 +40,19 @@ pub(super) enum CaError {
     CaExpired,
     #[error("a new CA signs, and not every webhook configuration trusts it: the old leaf is kept")]
     NewCaUntrusted,
-    #[error("{kind} {name:?} does not trust this replica's CA yet: the replica with the lease corrects that")]
+    #[error(
+        "{kind} {name:?} does not trust this replica's CA yet: the replica with the lease corrects \
+         that"
+    )]
     ReplicaUntrusted { kind: &'static str, name: String },
     #[error(
-        "{kind} {name:?} is not there, and nothing calls this server by it: install it, or name it with --webhook-configuration"
+        "{kind} {name:?} is not there, and nothing calls this server by it: install it, or name it \
+         with --webhook-configuration"
     )]
     NoConfiguration { kind: &'static str, name: String },
     #[error(
-        "clientConfig.caBundle of {kind} {name:?} is overwritten again and again by {writer}: it is restored later and \
-         later; that client must leave the field alone"
+        "clientConfig.caBundle of {kind} {name:?} is overwritten again and again by {writer}: it \
+         is restored later and later; that client must leave the field alone"
     )]
     BundleConflict { kind: &'static str, name: String, writer: String },
 }
@@ -67,7 +71,8 @@ impl Access {
         Ok(secret.map(CaSecret::from_secret).transpose()?.unwrap_or_default())
     }
 
-    /// Replaces the Secret at the resource version in `metadata`, or creates the Secret if `metadata` is `None`.
+    /// Replaces the Secret at the resource version in `metadata`, or creates the Secret if
+    /// `metadata` is `None`.
     pub(super) async fn write_secret(
         &self,
         authorities: &Authorities,
@@ -90,7 +95,9 @@ impl Access {
     }
 
     /// Returns both webhook configurations, with `None` for a missing one.
-    pub(super) async fn read_configurations(&self) -> Result<[Option<WebhookConfiguration>; 2], CallError> {
+    pub(super) async fn read_configurations(
+        &self,
+    ) -> Result<[Option<WebhookConfiguration>; 2], CallError> {
         let [validating, mutating] = KINDS;
         let (validating, mutating) =
             tokio::join!(self.read_configuration(validating), self.read_configuration(mutating));
@@ -103,12 +110,14 @@ impl Access {
     ) -> Result<Option<WebhookConfiguration>, CallError> {
         let name = &self.settings.configuration;
         let target = Target::of_cluster("get", kind.resource, name);
-        let Some(found) = target.clone().call(self.api(kind).get_opt(name)).await? else { return Ok(None) };
+        let Some(found) = target.clone().call(self.api(kind).get_opt(name)).await? else {
+            return Ok(None);
+        };
 
         match find_foreign_service(&found, &self.settings) {
             Some(service) => Err(target.odd(format!(
-                "it belongs to another installation, whose Service is {service}: remove that one, or give this one a name of its \
-                 own (--webhook-configuration)"
+                "it belongs to another installation, whose Service is {service}: remove that one, \
+                 or give this one a name of its own (--webhook-configuration)"
             ))),
             None => Ok(Some(WebhookConfiguration::from_object(found))),
         }
@@ -125,7 +134,9 @@ impl Access {
         let patch = Patch::Apply(hooks.bundle_patch(kind, name, bundle));
         let params = PatchParams::apply(FIELD_MANAGER).force();
         let target = Target::of_cluster("patch", kind.resource, name);
-        Ok(WebhookConfiguration::from_object(target.call(self.api(kind).patch(name, &params, &patch)).await?))
+        Ok(WebhookConfiguration::from_object(
+            target.call(self.api(kind).patch(name, &params, &patch)).await?,
+        ))
     }
 
     /// Returns a stream with an item for every change of a configuration, and for every
@@ -143,7 +154,9 @@ impl Access {
                 | Error::WatchStartFailed(error)
                 | Error::WatchFailed(error) => target.clone().failed(error),
                 Error::WatchError(status) => target.clone().failed(kube::Error::Api(status)),
-                Error::NoResourceVersion => target.clone().odd("the answer has no resource version"),
+                Error::NoResourceVersion => {
+                    target.clone().odd("the answer has no resource version")
+                }
             })
         })
     }
@@ -174,8 +187,8 @@ impl Access {
             name: None,
         };
 
-        // A new recorder for each event: a shared recorder only counts further events about the same object and drops the
-        // notes, which may name another field manager.
+        // A new recorder for each event: a shared recorder only counts further events about the
+        // same object and drops the notes, which may name another field manager.
         let recorder = Recorder::new(self.client.clone(), self.reporter.clone());
 
         // The caller has logged the note, too.
@@ -193,7 +206,8 @@ impl Access {
     }
 }
 
-/// Returns the Service that a webhook configuration leads to, unless the Service belongs to this installation.
+/// Returns the Service that a webhook configuration leads to, unless the Service belongs to this
+/// installation.
 fn find_foreign_service(configuration: &DynamicObject, settings: &Settings) -> Option<String> {
     let hooks = configuration.data.get("webhooks")?.as_array()?;
     let mut services = hooks.iter().filter_map(|hook| {

@@ -73,8 +73,9 @@ impl Certificate {
     }
 
     fn is_ca_named(&self, name: &str) -> bool {
-        inspect::parse(&self.der)
-            .is_some_and(|parsed| parsed.is_ca() && inspect::common_names(&parsed).iter().any(|n| n == name))
+        inspect::parse(&self.der).is_some_and(|parsed| {
+            parsed.is_ca() && inspect::common_names(&parsed).iter().any(|n| n == name)
+        })
     }
 }
 
@@ -82,10 +83,12 @@ impl Authority {
     pub(super) fn make(now: SystemTime, life: Duration) -> Result<Self, rcgen::Error> {
         let key = Zeroizing::new(issue::generate_key()?);
         let pem = issue::ca_certificate(MANAGED_CA_NAME, &key, now, life)?;
-        Self::read(&pem, key.serialize_pem().into()).map_err(|_| rcgen::Error::CouldNotParseCertificate)
+        Self::read(&pem, key.serialize_pem().into())
+            .map_err(|_| rcgen::Error::CouldNotParseCertificate)
     }
 
-    /// Reads a CA made by etcd-warden. The error explains what is wrong with the certificate or with the key.
+    /// Reads a CA made by etcd-warden. The error explains what is wrong with the certificate or
+    /// with the key.
     pub(super) fn read(pem: &str, key: Zeroizing<String>) -> Result<Self, Fault> {
         let certificate = Certificate::read(pem).ok_or(Fault::NoCertificate)?;
         if !certificate.is_ca_named(MANAGED_CA_NAME) {
@@ -100,19 +103,27 @@ impl Authority {
     }
 
     /// Signs a leaf certificate with a new key. The leaf expires no later than this CA.
-    pub(super) fn sign(&self, name: &str, now: SystemTime, life: Duration) -> Result<Leaf, rcgen::Error> {
+    pub(super) fn sign(
+        &self,
+        name: &str,
+        now: SystemTime,
+        life: Duration,
+    ) -> Result<Leaf, rcgen::Error> {
         let ca_key = Zeroizing::new(KeyPair::from_pem(&self.key)?);
         let key = Zeroizing::new(issue::generate_key()?);
         let issuer = Issuer::from_ca_cert_pem(&self.pem, &*ca_key)?;
         let life = life.min(self.remaining_life(now));
-        let certificate = issue::serving_certificate(name, vec![name.to_owned()], &key, &issuer, now, life)?;
+        let certificate =
+            issue::serving_certificate(name, vec![name.to_owned()], &key, &issuer, now, life)?;
         let validity =
             Certificate::read(&certificate).ok_or(rcgen::Error::CouldNotParseCertificate)?.validity;
         Ok(Leaf { certificate, key: key.serialize_pem().into(), validity })
     }
 
     fn remaining_life(&self, now: SystemTime) -> Duration {
-        from_unix_seconds(self.certificate.validity.not_after).duration_since(now).unwrap_or_default()
+        from_unix_seconds(self.certificate.validity.not_after)
+            .duration_since(now)
+            .unwrap_or_default()
     }
 }
 
@@ -136,8 +147,8 @@ impl Fault {
     }
 }
 
-/// Returns when two thirds of a certificate's lifetime are over. The lifetime counts from an hour after `not_before`,
-/// when the certificate was created.
+/// Returns when two thirds of a certificate's lifetime are over. The lifetime counts from an hour
+/// after `not_before`, when the certificate was created.
 pub(super) fn two_thirds(validity: Validity) -> SystemTime {
     let made = from_unix_seconds(validity.not_before) + BACKDATED;
     let end = from_unix_seconds(validity.not_after);
@@ -151,13 +162,19 @@ pub(super) fn from_unix_seconds(seconds: i64) -> SystemTime {
 
 impl fmt::Debug for Certificate {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Certificate").field("validity", &self.validity).finish_non_exhaustive()
+        formatter
+            .debug_struct("Certificate")
+            .field("validity", &self.validity)
+            .finish_non_exhaustive()
     }
 }
 
 impl fmt::Debug for Authority {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Authority").field("certificate", &self.certificate).finish_non_exhaustive()
+        formatter
+            .debug_struct("Authority")
+            .field("certificate", &self.certificate)
+            .finish_non_exhaustive()
     }
 }
 

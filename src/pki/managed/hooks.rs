@@ -1,9 +1,9 @@
 //! Reads the CA bundles of the webhook configurations, and applies only that field.
 //!
-//! Server-side apply makes this field manager an owner of each webhook's entry. `kubectl apply` can still remove
-//! an entry. But the API server rejects `kubectl apply --server-side` of a configuration with one webhook less,
-//! because the entry would remain with nothing but the bundle. For such an upgrade, delete the entry with
-//! `kubectl apply` or `kubectl edit`.
+//! Server-side apply makes this field manager an owner of each webhook's entry. `kubectl apply` can
+//! still remove an entry. But the API server rejects `kubectl apply --server-side` of a
+//! configuration with one webhook less, because the entry would remain with nothing but the bundle.
+//! For such an upgrade, delete the entry with `kubectl apply` or `kubectl edit`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -66,7 +66,8 @@ impl WebhookConfiguration {
     pub(super) fn from_object(object: DynamicObject) -> Self {
         let hooks = object.data.get("webhooks").and_then(Value::as_array);
         let bundles = hooks.into_iter().flatten().map(|hook| {
-            let text = |place: &str| hook.pointer(place).and_then(Value::as_str).unwrap_or_default();
+            let text =
+                |place: &str| hook.pointer(place).and_then(Value::as_str).unwrap_or_default();
             let bundle = STANDARD.decode(text("/clientConfig/caBundle")).unwrap_or_default();
             (text("/name").to_owned(), bundle)
         });
@@ -103,8 +104,8 @@ impl WebhookConfiguration {
             .collect()
     }
 
-    /// Returns the patch to apply: the CA bundle of every webhook, and nothing else. The uid prevents the patch from creating
-    /// a configuration that was deleted in the meantime.
+    /// Returns the patch to apply: the CA bundle of every webhook, and nothing else. The uid
+    /// prevents the patch from creating a configuration that was deleted in the meantime.
     pub(super) fn bundle_patch(&self, kind: ConfigurationKind, name: &str, bundle: &str) -> Value {
         let bundle = STANDARD.encode(bundle);
         let hooks: Vec<Value> = self
@@ -121,8 +122,9 @@ impl WebhookConfiguration {
         })
     }
 
-    /// Returns the field manager that last wrote a bundle, other than [`FIELD_MANAGER`], with the operation. Returns `None` if
-    /// there is none, for example because the writer removed the field, and so doesn't own the field.
+    /// Returns the field manager that last wrote a bundle, other than [`FIELD_MANAGER`], with the
+    /// operation. Returns `None` if there is none, for example because the writer removed the
+    /// field, and so doesn't own the field.
     pub(super) fn writer(&self) -> Option<String> {
         let others = self.managed.iter().filter(|entry| {
             entry.manager.as_deref() != Some(FIELD_MANAGER)
@@ -136,10 +138,9 @@ impl WebhookConfiguration {
 
 fn owns_bundle(fields: &Value) -> bool {
     let hooks = fields.get("f:webhooks").and_then(Value::as_object);
-    hooks
-        .into_iter()
-        .flatten()
-        .any(|(_, hook)| hook.get("f:clientConfig").is_some_and(|config| config.get("f:caBundle").is_some()))
+    hooks.into_iter().flatten().any(|(_, hook)| {
+        hook.get("f:clientConfig").is_some_and(|config| config.get("f:caBundle").is_some())
+    })
 }
 
 #[cfg(test)]
@@ -154,9 +155,22 @@ mod tests {
         let webhooks: Vec<Value> = bundles
             .iter()
             .enumerate()
-            .map(|(index, bundle)| json!({"name": format!("hook-{index}"), "clientConfig": {"caBundle": STANDARD.encode(bundle), "service": {"name": "s", "namespace": "n"}}}))
+            .map(|(index, bundle)| {
+                json!({
+                    "name": format!("hook-{index}"),
+                    "clientConfig": {
+                        "caBundle": STANDARD.encode(bundle),
+                        "service": {"name": "s", "namespace": "n"}
+                    }
+                })
+            })
             .collect();
-        json!({"apiVersion": ConfigurationKind::api_version(), "kind": KINDS[0].name, "metadata": {"name": "w", "uid": "u"}, "webhooks": webhooks})
+        json!({
+            "apiVersion": ConfigurationKind::api_version(),
+            "kind": KINDS[0].name,
+            "metadata": {"name": "w", "uid": "u"},
+            "webhooks": webhooks
+        })
     }
 
     #[test]
@@ -192,7 +206,11 @@ mod tests {
     fn writer_returns_latest_other_manager() {
         let entry = |manager: &str, operation: &str, time: &str, field: &str| {
             json!({
-                "manager": manager, "operation": operation, "time": time, "apiVersion": "v1", "fieldsType": "FieldsV1",
+                "manager": manager,
+                "operation": operation,
+                "time": time,
+                "apiVersion": "v1",
+                "fieldsType": "FieldsV1",
                 "fieldsV1": {"f:webhooks": {"k:{\"name\":\"x\"}": {"f:clientConfig": {field: {}}}}}
             })
         };

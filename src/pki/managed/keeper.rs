@@ -49,7 +49,8 @@ impl Keeper {
 
     /// Runs until `over` is cancelled, because this replica is no longer the leader.
     pub async fn run(self, over: CancellationToken) {
-        let [validating, mutating] = KINDS.map(|kind| self.access.watch_configuration(kind).boxed());
+        let [validating, mutating] =
+            KINDS.map(|kind| self.access.watch_configuration(kind).boxed());
         let mut changes = pin!(select(validating, mutating));
         let mut term = LeaderTerm::default();
         let mut backoff = Backoff::new(Duration::from_secs(1), ROUND_INTERVAL);
@@ -59,7 +60,10 @@ impl Keeper {
                 biased;
                 () = over.cancelled() => break,
                 Some(change) = changes.next() => {
-                    self.status.set_fault(Task::Watch, change.as_ref().err().map(ToString::to_string));
+                    self.status.set_fault(
+                        Task::Watch,
+                        change.as_ref().err().map(ToString::to_string)
+                    );
                     if change.is_err() {
                         continue;
                     }
@@ -89,7 +93,9 @@ impl Keeper {
     ) -> Duration {
         let Ok(has_more) = round else {
             // A delayed repair isn't a failure, so the back-off must not delay the repair further.
-            return term.until_due().map_or_else(|| backoff.failed(), |due| due.min(ROUND_INTERVAL));
+            return term
+                .until_due()
+                .map_or_else(|| backoff.failed(), |due| due.min(ROUND_INTERVAL));
         };
         backoff.succeeded();
         if *has_more { Duration::ZERO } else { self.pause(term) }
@@ -99,7 +105,8 @@ impl Keeper {
         // Tests use lifetimes of seconds, which must be kept, too.
         let settings = &self.access.settings;
         let settle = if settings.settle.is_zero() { ROUND_INTERVAL } else { settings.settle / 4 };
-        let usual = ROUND_INTERVAL.min(settle).min(settings.ca_life / 60).max(Duration::from_millis(100));
+        let usual =
+            ROUND_INTERVAL.min(settle).min(settings.ca_life / 60).max(Duration::from_millis(100));
         term.until_due().map_or(usual, |due| due.min(usual))
     }
 
@@ -132,8 +139,10 @@ impl Keeper {
         hooks: &[Option<WebhookConfiguration>; 2],
         term: &LeaderTerm,
     ) -> RotationStep {
-        let trusted: Vec<_> = hooks.iter().flatten().flat_map(WebhookConfiguration::trusted).collect();
-        let settled = term.trusted_since.is_some_and(|since| since.elapsed() >= self.access.settings.settle);
+        let trusted: Vec<_> =
+            hooks.iter().flatten().flat_map(WebhookConfiguration::trusted).collect();
+        let settled =
+            term.trusted_since.is_some_and(|since| since.elapsed() >= self.access.settings.settle);
         Observation { authorities, trusted: &trusted, settled, now: SystemTime::now() }.step()
     }
 
@@ -156,7 +165,9 @@ impl Keeper {
         };
 
         let promotes = step == RotationStep::Promote;
-        let Some(written) = step.applied(authorities, || Authority::make(SystemTime::now(), life))? else {
+        let Some(written) =
+            step.applied(authorities, || Authority::make(SystemTime::now(), life))?
+        else {
             return Ok(false);
         };
 
@@ -166,7 +177,8 @@ impl Keeper {
         Ok(true)
     }
 
-    /// Repairs the bundles that differ. An error for one configuration doesn't prevent the repair of the other.
+    /// Repairs the bundles that differ. An error for one configuration doesn't prevent the repair
+    /// of the other.
     async fn keep_bundles(
         &self,
         bundle: &str,
@@ -231,11 +243,15 @@ impl Keeper {
         found: &WebhookConfiguration,
         repeat: bool,
     ) -> String {
-        let often = if repeat { ", again and again: the next repairs are made later and later" } else { "" };
+        let often = if repeat {
+            ", again and again: the next repairs are made later and later"
+        } else {
+            ""
+        };
         let name = &self.access.settings.configuration;
         format!(
-            "clientConfig.caBundle of {} {name:?} was overwritten by {} and restored{often}; that client must leave \
-             the field alone",
+            "clientConfig.caBundle of {} {name:?} was overwritten by {} and restored{often}; that \
+             client must leave the field alone",
             kind.name,
             describe_writer(found)
         )
@@ -248,18 +264,21 @@ fn describe_writer(hooks: &WebhookConfiguration) -> String {
 }
 
 impl LeaderTerm {
-    /// Returns how long until a delayed repair is due. Returns `None` if no repair is delayed, or if the repair is overdue.
+    /// Returns how long until a delayed repair is due. Returns `None` if no repair is delayed, or
+    /// if the repair is overdue.
     fn until_due(&self) -> Option<Duration> {
         self.due?.checked_duration_since(Instant::now()).filter(|wait| !wait.is_zero())
     }
 
     /// Updates since when the next CA has been trusted. Ignores configurations that don't exist.
     fn update(&mut self, next: Option<&Authority>, hooks: &[Option<WebhookConfiguration>; 2]) {
-        let trusted =
-            next.is_some_and(|next| hooks.iter().flatten().all(|hooks| hooks.all_trust(&next.certificate)));
+        let trusted = next.is_some_and(|next| {
+            hooks.iter().flatten().all(|hooks| hooks.all_trust(&next.certificate))
+        });
         self.trusted_since = trusted.then(|| self.trusted_since.unwrap_or_else(Instant::now));
 
-        // If the configuration is created again, the missing bundle must not be reported as overwritten.
+        // If the configuration is created again, the missing bundle must not be reported as
+        // overwritten.
         for (applied, hooks) in self.applied.iter_mut().zip(hooks) {
             if hooks.is_none() {
                 *applied = None;

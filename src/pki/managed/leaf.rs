@@ -1,4 +1,5 @@
-//! Every replica's task: signs the replica's own leaf certificate, and renews the certificate in time.
+//! Every replica's task: signs the replica's own leaf certificate, and renews the certificate in
+//! time.
 
 use std::io;
 use std::sync::Arc;
@@ -63,13 +64,17 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         CHECK_INTERVAL.min(self.access.settings.leaf_life / 20).max(Duration::from_millis(100))
     }
 
-    /// Checks the clock, the Secret and the configurations, and serves a new leaf certificate if one is due. Returns a
-    /// problem that needs attention although the reconciliation succeeded.
+    /// Checks the clock, the Secret and the configurations, and serves a new leaf certificate if
+    /// one is due. Returns a problem that needs attention although the reconciliation succeeded.
     async fn reconcile(&mut self) -> Result<Option<String>, CaError> {
         let now = SystemTime::now();
         let authorities = self.access.read_secret().await?.authorities;
         let Some(current) = authorities.current else {
-            return Err(if authorities.next.is_some() { CaError::CaOnlyAnnounced } else { CaError::NoCa });
+            return Err(if authorities.next.is_some() {
+                CaError::CaOnlyAnnounced
+            } else {
+                CaError::NoCa
+            });
         };
 
         let hooks = self.access.read_configurations().await;
@@ -83,7 +88,9 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         self.trusted = true;
         self.status.mark_trusted();
         Ok(current.certificate.validity.has_not_begun(now).then(|| {
-            "the CA begins in the future: this machine's clock is behind, or the one of who made it is ahead".to_owned()
+            "the CA begins in the future: this machine's clock is behind, or the one of who made \
+             it is ahead"
+                .to_owned()
         }))
     }
 
@@ -98,8 +105,10 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
             return Err(CaError::CaExpired);
         }
 
-        let serves_valid = self.served.as_ref().is_some_and(|(validity, _)| !validity.has_expired(now));
-        let distrusted = hooks.is_none_or(|hooks| find_distrusting(hooks, &current.certificate).is_some());
+        let serves_valid =
+            self.served.as_ref().is_some_and(|(validity, _)| !validity.has_expired(now));
+        let distrusted =
+            hooks.is_none_or(|hooks| find_distrusting(hooks, &current.certificate).is_some());
         if action == LeafAction::Replace && serves_valid && distrusted {
             return Err(CaError::NewCaUntrusted);
         }
@@ -123,9 +132,10 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         let signer = self.served.as_ref().map_or(current, |(_, signer)| signer);
         match find_distrusting(hooks, signer) {
             None => Ok(()),
-            Some(kind) => {
-                Err(CaError::ReplicaUntrusted { kind, name: self.access.settings.configuration.clone() })
-            }
+            Some(kind) => Err(CaError::ReplicaUntrusted {
+                kind,
+                name: self.access.settings.configuration.clone(),
+            }),
         }
     }
 }

@@ -25,7 +25,8 @@ pub(super) enum RotationStep {
     Keep,
     /// Create a CA that signs at once: no certificate that is served now is trusted anyway.
     Begin,
-    /// Create a CA that signs later, once the configurations trust the new CA. These certificates stay trusted.
+    /// Create a CA that signs later, once the configurations trust the new CA. These certificates
+    /// stay trusted.
     Announce(Vec<Certificate>),
     /// Let the next CA sign from now on.
     Promote,
@@ -37,12 +38,15 @@ impl Observation<'_> {
     /// Returns the next step.
     pub(super) fn step(&self) -> RotationStep {
         let Authorities { current, next, previous, .. } = self.authorities;
-        let current = current.as_ref().filter(|authority| self.is_unexpired(&authority.certificate));
+        let current =
+            current.as_ref().filter(|authority| self.is_unexpired(&authority.certificate));
         let next = next.as_ref().filter(|authority| self.is_unexpired(&authority.certificate));
         match (current, next) {
             (None, None) => self.start_over(),
             (_, Some(_)) if self.settled => RotationStep::Promote,
-            (Some(current), None) if self.is_due(current) => RotationStep::Announce(self.unexpired(previous)),
+            (Some(current), None) if self.is_due(current) => {
+                RotationStep::Announce(self.unexpired(previous))
+            }
             (Some(_), None) if self.unexpired(previous).len() < previous.len() => {
                 RotationStep::Forget(self.unexpired(previous))
             }
@@ -50,12 +54,14 @@ impl Observation<'_> {
         }
     }
 
-    /// Returns the step if there is no valid CA. A certificate from any CA that the configurations trust may still be
-    /// served, so these CAs stay trusted.
+    /// Returns the step if there is no valid CA. A certificate from any CA that the configurations
+    /// trust may still be served, so these CAs stay trusted.
     fn start_over(&self) -> RotationStep {
         let mut trusted: Vec<Certificate> = Vec::new();
-        for certificate in
-            self.unexpired(self.trusted).into_iter().chain(self.unexpired(&self.authorities.previous))
+        for certificate in self
+            .unexpired(self.trusted)
+            .into_iter()
+            .chain(self.unexpired(&self.authorities.previous))
         {
             if !trusted.contains(&certificate) {
                 trusted.push(certificate);
@@ -90,13 +96,24 @@ impl RotationStep {
             Self::Begin => Authorities { current: Some(make()?), ..Authorities::default() },
             Self::Announce(previous) => {
                 // A CA in `previous` is only trusted from now on, and no longer signs.
-                let current = stored.current.filter(|current| !previous.contains(&current.certificate));
-                Authorities { current, next: Some(make()?), previous, unknown_keys: stored.unknown_keys }
+                let current =
+                    stored.current.filter(|current| !previous.contains(&current.certificate));
+                Authorities {
+                    current,
+                    next: Some(make()?),
+                    previous,
+                    unknown_keys: stored.unknown_keys,
+                }
             }
             Self::Promote => {
                 let mut previous = stored.previous;
                 previous.extend(stored.current.map(|current| current.certificate));
-                Authorities { current: stored.next, next: None, previous, unknown_keys: stored.unknown_keys }
+                Authorities {
+                    current: stored.next,
+                    next: None,
+                    previous,
+                    unknown_keys: stored.unknown_keys,
+                }
             }
             Self::Forget(previous) => Authorities { previous, ..stored },
         }))
@@ -116,7 +133,12 @@ mod tests {
         Authority::make(from_unix_seconds(0) + Duration::from_secs(10_000 + second), LIFE).unwrap()
     }
 
-    fn step(authorities: &Authorities, trusted: &[Certificate], settled: bool, second: u64) -> RotationStep {
+    fn step(
+        authorities: &Authorities,
+        trusted: &[Certificate],
+        settled: bool,
+        second: u64,
+    ) -> RotationStep {
         let now = from_unix_seconds(0) + Duration::from_secs(10_000 + second);
         Observation { authorities, trusted, settled, now }.step()
     }
@@ -141,7 +163,10 @@ mod tests {
     fn missing_secret_keeps_trusted_cas() {
         let old = made(0).certificate;
         let trusted = [old.clone(), old.clone()];
-        assert_eq!(step(&Authorities::default(), &trusted, false, 10), RotationStep::Announce(vec![old]));
+        assert_eq!(
+            step(&Authorities::default(), &trusted, false, 10),
+            RotationStep::Announce(vec![old])
+        );
     }
 
     #[test]
@@ -183,11 +208,17 @@ mod tests {
     #[test]
     fn rotation_keeps_old_certificate_without_key() {
         let (first, second) = (made(0), made(600));
-        let announced =
-            RotationStep::Announce(vec![]).applied(&only(&first), || Ok(second.clone())).unwrap().unwrap();
-        assert_eq!((&announced.current, &announced.next), (&Some(first.clone()), &Some(second.clone())));
+        let announced = RotationStep::Announce(vec![])
+            .applied(&only(&first), || Ok(second.clone()))
+            .unwrap()
+            .unwrap();
+        assert_eq!(
+            (&announced.current, &announced.next),
+            (&Some(first.clone()), &Some(second.clone()))
+        );
 
-        let promoted = RotationStep::Promote.applied(&announced, || panic!("makes one")).unwrap().unwrap();
+        let promoted =
+            RotationStep::Promote.applied(&announced, || panic!("makes one")).unwrap().unwrap();
         assert_eq!((&promoted.current, &promoted.next), (&Some(second), &None));
         assert_eq!(promoted.previous, std::slice::from_ref(&first.certificate));
         assert_eq!(step(&promoted, &[], false, 900), RotationStep::Keep);

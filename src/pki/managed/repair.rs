@@ -7,10 +7,12 @@ use tokio::time::Instant;
 /// Repairs older than this no longer count.
 const COUNTING_WINDOW: Duration = Duration::from_mins(10);
 
-/// Number of repairs without a delay: enough for a person, or for a tool that applies the manifests again.
+/// Number of repairs without a delay: enough for a person, or for a tool that applies the manifests
+/// again.
 const UNDELAYED_REPAIRS: usize = 3;
 
-/// The first delay if another writer overwrites the bundle again and again. Each further delay is twice as long.
+/// The first delay if another writer overwrites the bundle again and again. Each further delay is
+/// twice as long.
 const FIRST_DELAY: Duration = Duration::from_secs(5);
 
 /// The longest delay: API servers can't reach the webhook until the repair.
@@ -23,7 +25,11 @@ pub(super) struct Repairs(Vec<Instant>);
 impl Repairs {
     /// Returns when the next repair is due.
     pub(super) fn due(&self, now: Instant) -> Instant {
-        let recent = self.0.iter().filter(|at| now.saturating_duration_since(**at) < COUNTING_WINDOW).count();
+        let recent = self
+            .0
+            .iter()
+            .filter(|at| now.saturating_duration_since(**at) < COUNTING_WINDOW)
+            .count();
         if recent < UNDELAYED_REPAIRS {
             return now;
         }
@@ -50,7 +56,11 @@ mod tests {
         let (mut repairs, mut now) = (Repairs::default(), Instant::now());
         for wait in [0, 0, 0, 5, 10, 20, 40, 80, 120, 120] {
             let due = repairs.due(now);
-            assert_eq!(due.saturating_duration_since(now), Duration::from_secs(wait), "wait {wait}");
+            assert_eq!(
+                due.saturating_duration_since(now),
+                Duration::from_secs(wait),
+                "wait {wait}"
+            );
             now = due.max(now);
             assert_eq!(repairs.repaired(now), wait > 0);
         }

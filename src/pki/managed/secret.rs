@@ -34,8 +34,8 @@ pub(super) struct Authorities {
     pub(super) unknown_keys: UnknownKeys,
 }
 
-/// Keys of the Secret that this release doesn't know. These keys are written back unchanged, so that a rollback
-/// to this release loses nothing.
+/// Keys of the Secret that this release doesn't know. These keys are written back unchanged, so
+/// that a rollback to this release loses nothing.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct UnknownKeys(BTreeMap<String, Zeroizing<Vec<u8>>>);
 
@@ -50,15 +50,18 @@ impl fmt::Debug for UnknownKeys {
 #[derive(Debug, Default)]
 pub(super) struct CaSecret {
     pub(super) authorities: Authorities,
-    /// Metadata to keep when the content is replaced: the resource version, and other writers' labels and annotations.
-    /// `None` if there is no Secret.
+    /// Metadata to keep when the content is replaced: the resource version, and other writers'
+    /// labels and annotations. `None` if there is no Secret.
     pub(super) metadata: Option<ObjectMeta>,
 }
 
 /// A Secret that etcd-warden must not change, because the content is foreign or damaged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "Secret {name:?} in namespace {namespace:?}: {field} {fault}: it is left as it is; empty it (kubectl -n {namespace} patch secret {name} --type json --patch '[{{\"op\":\"remove\",\"path\":\"/data\"}}]') to have a new CA made, or give another name with --ca-secret"
+    "Secret {name:?} in namespace {namespace:?}: {field} {fault}: it is left as it is; empty it \
+     (kubectl -n {namespace} patch secret {name} --type json --patch \
+     '[{{\"op\":\"remove\",\"path\":\"/data\"}}]') to have a new CA made, or give another name \
+     with --ca-secret"
 )]
 pub(super) struct NotOurs {
     namespace: String,
@@ -162,11 +165,18 @@ impl Authorities {
         bundle.concat()
     }
 
-    /// Returns the Secret with these CAs. `metadata` is the metadata of the existing Secret, if any.
-    /// Pass what was sent to [`wipe`].
-    pub(super) fn secret(&self, namespace: &str, name: &str, metadata: Option<ObjectMeta>) -> Secret {
+    /// Returns the Secret with these CAs. `metadata` is the metadata of the existing Secret, if
+    /// any. Pass what was sent to [`wipe`].
+    pub(super) fn secret(
+        &self,
+        namespace: &str,
+        name: &str,
+        metadata: Option<ObjectMeta>,
+    ) -> Secret {
         let mut data = Data::new();
-        for (CaKeys { certificate, key }, authority) in [(CURRENT, &self.current), (NEXT, &self.next)] {
+        for (CaKeys { certificate, key }, authority) in
+            [(CURRENT, &self.current), (NEXT, &self.next)]
+        {
             let Some(authority) = authority else { continue };
             data.insert(certificate.to_owned(), ByteString(authority.pem.clone().into_bytes()));
             data.insert(key.to_owned(), ByteString(authority.key.as_bytes().to_vec()));
@@ -178,14 +188,19 @@ impl Authorities {
         }
 
         data.extend(
-            self.unknown_keys.0.iter().map(|(field, value)| (field.clone(), ByteString(value.to_vec()))),
+            self.unknown_keys
+                .0
+                .iter()
+                .map(|(field, value)| (field.clone(), ByteString(value.to_vec()))),
         );
         let mut metadata = metadata.unwrap_or_default();
         metadata.name = Some(name.to_owned());
         metadata.namespace = Some(namespace.to_owned());
 
         let labels = metadata.labels.get_or_insert_default();
-        labels.entry("app.kubernetes.io/managed-by".to_owned()).or_insert_with(|| "etcd-warden".to_owned());
+        labels
+            .entry("app.kubernetes.io/managed-by".to_owned())
+            .or_insert_with(|| "etcd-warden".to_owned());
         Secret { metadata, data: Some(data), type_: Some("Opaque".to_owned()), ..Secret::default() }
     }
 }
@@ -214,7 +229,9 @@ mod tests {
             current: Some(made()),
             next: Some(made()),
             previous: vec![made().certificate, made().certificate],
-            unknown_keys: UnknownKeys([("profile".to_owned(), Zeroizing::new(b"x".to_vec()))].into()),
+            unknown_keys: UnknownKeys(
+                [("profile".to_owned(), Zeroizing::new(b"x".to_vec()))].into(),
+            ),
         }
     }
 
@@ -240,7 +257,8 @@ mod tests {
         assert_eq!(kept.labels.unwrap()["team"], "storage");
     }
 
-    /// Each release reads the Secrets of all earlier ones. `BLESS=1` writes this release's file if it doesn't exist.
+    /// Each release reads the Secrets of all earlier ones. `BLESS=1` writes this release's file if
+    /// it doesn't exist.
     #[test]
     fn secrets_of_all_releases_are_read() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat");
@@ -266,7 +284,10 @@ mod tests {
 
     #[test]
     fn empty_secret_has_no_cas() {
-        assert_eq!(CaSecret::from_secret(Secret::default()).unwrap().authorities, Authorities::default());
+        assert_eq!(
+            CaSecret::from_secret(Secret::default()).unwrap().authorities,
+            Authorities::default()
+        );
     }
 
     #[test]
@@ -300,7 +321,9 @@ mod tests {
                 let other = data["next.key"].clone();
                 data.insert("ca.key".into(), other);
             }),
-            ("profile is nothing that etcd-warden wrote", |data| data.retain(|field, _| field == "profile")),
+            ("profile is nothing that etcd-warden wrote", |data| {
+                data.retain(|field, _| field == "profile")
+            }),
         ];
 
         for (expected, spoil) in spoils {

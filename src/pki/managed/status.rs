@@ -101,7 +101,8 @@ impl Status {
         }
     }
 
-    /// Marks this replica as ready: the configurations trust the replica, or there are no configurations.
+    /// Marks this replica as ready: the configurations trust the replica, or there are no
+    /// configurations.
     pub(super) fn mark_trusted(&self) {
         self.lock().trusted = true;
     }

@@ -17,8 +17,8 @@ pub struct Entry {
     pub runs: String,
     /// What the rule requires, or when the warning is given, in one sentence.
     pub summary: &'static str,
-    /// What the CRD can't enforce of the rule. `None` if the CRD enforces the whole rule, and for warnings, which a CRD
-    /// doesn't have.
+    /// What the CRD can't enforce of the rule. `None` if the CRD enforces the whole rule, and for
+    /// warnings, which a CRD doesn't have.
     pub beyond_crd: Option<&'static str>,
     page: &'static str,
 }
@@ -33,14 +33,23 @@ pub enum Kind {
 }
 
 impl Entry {
-    /// Creates an entry for a finding of `lint` about files and their text, which has no row in the catalogue.
+    /// Creates an entry for a finding of `lint` about files and their text, which has no row in the
+    /// catalogue.
     pub(crate) fn beside_the_catalogue(
         id: &'static str,
         kind: Kind,
         summary: &'static str,
         page: &'static str,
     ) -> Self {
-        Self { id, kind, group: Group::Files, runs: "lint".to_owned(), summary, beyond_crd: None, page }
+        Self {
+            id,
+            kind,
+            group: Group::Files,
+            runs: "lint".to_owned(),
+            summary,
+            beyond_crd: None,
+            page,
+        }
     }
 
     /// Returns the page that explains the rule or warning.

@@ -1,7 +1,7 @@
 //! The rules and warnings, with a folder for each chapter of the manual.
 //!
-//! A rule is registered only in the table of its chapter, and everything that lists rules reads [`RULES`] and [`WARNINGS`].
-//! A function that serves one rule is named after its id.
+//! A rule is registered only in the table of its chapter, and everything that lists rules reads
+//! [`RULES`] and [`WARNINGS`]. A function that serves one rule is named after its id.
 
 mod entry;
 mod joining;
@@ -22,7 +22,8 @@ pub(crate) const TYPE: &str = "type";
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
 /// Id of the warning that mutation gives for each URL whose spelling was changed.
 pub const CANONICAL_URL: &str = "canonical-url";
-/// Id of the warning about a key without a value, which only kubectl's copy of the manifest may show.
+/// Id of the warning about a key without a value, which only kubectl's copy of the manifest may
+/// show.
 pub(crate) const BARE_KEY: &str = "bare-key";
 /// Id of the warning about the prefixes of two Etcds.
 pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
@@ -30,7 +31,8 @@ pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
 pub const MORE_WARNINGS: &str = "more-warnings";
 /// Id of the warning that replaces a rejection without a rule under `--enforcement warn`.
 pub const NOT_VALIDATED: &str = "not-judged";
-/// Id of the warning about a review that lacks a field, so that its verdict may differ from a cluster's.
+/// Id of the warning about a review that lacks a field, so that its verdict may differ from a
+/// cluster's.
 pub(crate) const REVIEW_INCOMPLETE: &str = "review-incomplete";
 /// Id of the warning about a misspelt or misplaced field in a review.
 pub(crate) const REVIEW_TYPO: &str = "review-typo";
@@ -43,7 +45,8 @@ pub(crate) const WITHOUT_LEVEL: [&str; 5] =
 pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];
 
 /// Every rule, in the order of the documentation.
-pub const RULES: &[Rule] = row::join!(Rule: joining::RULES, life::RULES, object::RULES, status::RULES);
+pub const RULES: &[Rule] =
+    row::join!(Rule: joining::RULES, life::RULES, object::RULES, status::RULES);
 
 /// Every warning, in the order in which responses list warnings.
 pub const WARNINGS: &[WarningRule] =

@@ -1,9 +1,11 @@
-//! Parses the pages in `docs/rules/` that explain the rules. Supports only the part of Markdown that these pages use.
+//! Parses the pages in `docs/rules/` that explain the rules. Supports only the part of Markdown
+//! that these pages use.
 //!
-//! A page begins with the rule's id as its title, and has the sections *Example*, *Fix*, *Why* and *Related*. If there is
-//! something to say, a page also has *What happens without it* (for a warning: *If you ignore it*) and *Applies to*.
-//! Code after *Example* and *Fix* is YAML that is merged into a small Etcd. The second
-//! word after the opening fence is the purpose of the code: `create`, `stored`, `update`, `status` or `delete`.
+//! A page begins with the rule's id as its title, and has the sections *Example*, *Fix*, *Why* and
+//! *Related*. If there is something to say, a page also has *What happens without it* (for a
+//! warning: *If you ignore it*) and *Applies to*. Code after *Example* and *Fix* is YAML that is
+//! merged into a small Etcd. The second word after the opening fence is the purpose of the code:
+//! `create`, `stored`, `update`, `status` or `delete`.
 
 use std::fmt;
 
@@ -83,8 +85,8 @@ impl<'a> Page<'a> {
 }
 
 impl<'a> Section<'a> {
-    /// Adds a line of text. The line begins a list item, continues the last item or paragraph, or begins a new
-    /// paragraph. An empty paragraph at the end represents an empty line.
+    /// Adds a line of text. The line begins a list item, continues the last item or paragraph, or
+    /// begins a new paragraph. An empty paragraph at the end represents an empty line.
     fn add_text(&mut self, line: &str) {
         let text = line.trim();
         match (text.strip_prefix("- "), self.blocks.last_mut()) {
@@ -115,13 +117,15 @@ impl<'a> Section<'a> {
         self.blocks.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n\n")
     }
 
-    /// Returns the code for a purpose (`create`, `stored`, …), preceded by the options after its fence.
+    /// Returns the code for a purpose (`create`, `stored`, …), preceded by the options after its
+    /// fence.
     pub fn code(&self, kind: &str) -> Option<(&'a str, &str)> {
         self.blocks.iter().find_map(|block| match block {
             Block::Code { info, text } => {
                 let (language, rest) = info.split_once(' ').unwrap_or((info, ""));
                 let (word, options) = rest.split_once(' ').unwrap_or((rest, ""));
-                (word == kind || (word.is_empty() && language == kind)).then_some((options, text.as_str()))
+                (word == kind || (word.is_empty() && language == kind))
+                    .then_some((options, text.as_str()))
             }
             Block::Paragraph(_) | Block::Item(_) => None,
         })
@@ -137,8 +141,10 @@ impl<'a> Section<'a> {
 mod tests {
     use super::*;
 
-    const TEXT: &str = "before\n# `ports`\n\n<!-- x -->\nOne\nparagraph.\n\n## Why\n\n- an entry\n  of a list\n- another\n\n\
-                        Text:\n\n```yaml create allowed=x\na: 1\n\nb: 2\n```\n\n## Related\n\n[`a`](a.md), [`b-c`](b-c.md)\n";
+    const TEXT: &str = "before\n# `ports`\n\n<!-- x -->\nOne\nparagraph.\n\n## Why\n\n- an \
+                        entry\n  of a list\n- another\n\n\
+                        Text:\n\n```yaml create allowed=x\na: 1\n\nb: 2\n```\n\n## Related\n\n\
+                        [`a`](a.md), [`b-c`](b-c.md)\n";
 
     #[test]
     fn page_is_parsed_into_sections_and_blocks() {

@@ -16,7 +16,8 @@ pub struct Rule {
     pub scale: bool,
     /// What the rule requires, in one sentence.
     pub summary: &'static str,
-    /// What the CRD can't enforce of the rule and why, in half a sentence. `None` if the CRD enforces the whole rule.
+    /// What the CRD can't enforce of the rule and why, in half a sentence. `None` if the CRD
+    /// enforces the whole rule.
     pub beyond_crd: Option<&'static str>,
     /// The page that explains the rule, in Markdown: `docs/rules/<id>.md`.
     pub page: &'static str,
@@ -25,8 +26,8 @@ pub struct Rule {
 /// What a rule checks, with the checking function.
 #[derive(Clone, Copy, Debug)]
 pub enum Check {
-    /// The value of one field: on CREATE and UPDATE. The resource's own validation runs the check, see
-    /// [`crate::etcd::checks`].
+    /// The value of one field: on CREATE and UPDATE. The resource's own validation runs the check,
+    /// see [`crate::etcd::checks`].
     Field,
     /// The object: on CREATE and, with ratcheting, on UPDATE.
     Object(fn(&View<'_>, &Settings, &mut Report)),
@@ -34,8 +35,8 @@ pub enum Check {
     Created(fn(&View<'_>, &mut Report)),
     /// The change: on UPDATE.
     Changed(fn(&Change<'_>, &mut Report)),
-    /// The change of an immutable value: on UPDATE, like [`Check::Changed`]. Other violations of the same value aren't
-    /// reported.
+    /// The change of an immutable value: on UPDATE, like [`Check::Changed`]. Other violations of
+    /// the same value aren't reported.
     Frozen(fn(&Change<'_>, &mut Report)),
     /// The change of the status: on UPDATE of `etcds/status`.
     Status(fn(&Change<'_>, &mut Report)),
@@ -146,7 +147,8 @@ pub enum WarningCheck {
     Changed(fn(&Change<'_>, &mut WarningCollector)),
     /// The object that is deleted: on DELETE.
     Deleted(fn(&View<'_>, &Settings, &mut WarningCollector)),
-    /// No check in the catalogue: the warning comes from mutation, is about several Etcds, or summarizes other warnings.
+    /// No check in the catalogue: the warning comes from mutation, is about several Etcds, or
+    /// summarizes other warnings.
     Elsewhere,
 }
 
@@ -189,7 +191,8 @@ macro_rules! only_under {
     };
 }
 
-/// Joins tables at compile time. Each row is copied field by field, since a released type must not become `Copy`.
+/// Joins tables at compile time. Each row is copied field by field, since a released type must not
+/// become `Copy`.
 macro_rules! join {
     ($row:ident: $($table:path),+) => {{
         #[allow(clippy::indexing_slicing, reason = "it runs when the program is compiled")]

@@ -19,16 +19,25 @@ pub(in crate::rules) const VARIABLE_FIELD_PATHS: &[&str] = &[
     "status.podIP",
     "status.podIPs",
 ];
-pub(in crate::rules) const FILE_FIELD_PATHS: &[&str] =
-    &["metadata.name", "metadata.namespace", "metadata.uid", "metadata.labels", "metadata.annotations"];
+pub(in crate::rules) const FILE_FIELD_PATHS: &[&str] = &[
+    "metadata.name",
+    "metadata.namespace",
+    "metadata.uid",
+    "metadata.labels",
+    "metadata.annotations",
+];
 
 const CPU_DIVISORS: &[&str] = &["1m", "1"];
 const BYTE_DIVISORS: &[&str] =
     &["1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"];
 
-/// Checks `fieldRef` and `resourceFieldRef` of an object. `fields` are the pod's fields that a reference may name, besides single labels
-/// and annotations.
-pub(in crate::rules) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str], report: &mut Report) {
+/// Checks `fieldRef` and `resourceFieldRef` of an object. `fields` are the pod's fields that a
+/// reference may name, besides single labels and annotations.
+pub(in crate::rules) fn check(
+    source: &JsonNode<'_, '_>,
+    fields: &[&'static str],
+    report: &mut Report,
+) {
     let field = source.field("fieldRef");
     report.add(field.given("apiVersion").check_word(&["v1"]));
     report.add(check_field_path(&field.given("fieldPath"), fields));
@@ -37,7 +46,8 @@ pub(in crate::rules) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str]
     report.add(reference.given("containerName").check_word(&[CONTAINER, BACKUP_CONTAINER]));
     let resource = reference.given("resource");
     if resource.fails(is_resource) {
-        let fix = phrase!("write one such as {} or {}", choice("limits.memory"), choice("requests.cpu"));
+        let fix =
+            phrase!("write one such as {} or {}", choice("limits.memory"), choice("requests.cpu"));
         report.add(resource.invalid().because("a container has no such resource").fix(fix));
     }
 

@@ -36,5 +36,8 @@ pub(in crate::rules) fn check_length<T: Debug>(
 }
 
 fn remove_excess(length: usize, most: usize) -> Mistake {
-    Mistake::new(phrase!("must have at most {} entries", most), phrase!("remove {} of them", length - most))
+    Mistake::new(
+        phrase!("must have at most {} entries", most),
+        phrase!("remove {} of them", length - most),
+    )
 }

@@ -1,4 +1,5 @@
-//! Checks that several rules share. Each check skips a value of the wrong type, which the rule `type` reports.
+//! Checks that several rules share. Each check skips a value of the wrong type, which the rule
+//! `type` reports.
 
 pub(super) mod downward;
 pub(super) mod effects;

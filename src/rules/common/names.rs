@@ -35,17 +35,22 @@ pub(in crate::rules) fn check_member_name(
     let own = view.member_names();
     if name.is_absent() {
         let first = own.map_or_else(|| "main-0".to_owned(), |own| format!("{own}-0"));
-        let fix = phrase!("write which member the URLs belong to, such as {}", value(quote(&first)));
+        let fix =
+            phrase!("write which member the URLs belong to, such as {}", value(quote(&first)));
         return Some(required(field).fix(fix).reads(&[NAME]));
     }
 
     let own = own?;
     let name = name.text()?;
     let Some(ordinal) = own.ordinal(name) else {
-        let problem =
-            phrase!("is no member of this Etcd: they are called {}-0, {}-1, …", bare(own), bare(own));
-        let finding =
-            invalid(field, name).because(problem).fix("write one of these names, or remove the entry");
+        let problem = phrase!(
+            "is no member of this Etcd: they are called {}-0, {}-1, …",
+            bare(own),
+            bare(own)
+        );
+        let finding = invalid(field, name)
+            .because(problem)
+            .fix("write one of these names, or remove the entry");
         return Some(finding.depends_on(own).related_to(MEMBER_NAME_PREFIX).reads(&[NAME]));
     };
 
@@ -60,6 +65,7 @@ pub(in crate::rules) fn check_member_name(
         bare(own),
         replicas - 1
     );
-    let finding = invalid(field, name).because(problem).fix("remove the entry, or raise spec.replicas");
+    let finding =
+        invalid(field, name).because(problem).fix("remove the entry, or raise spec.replicas");
     Some(finding.depends_on(replicas).related_to(REPLICAS).reads(&[NAME]))
 }

@@ -4,7 +4,9 @@ use std::ops::RangeInclusive;
 
 use super::names::{check_object_name, is_key};
 use crate::etcd::checks::Quantity;
-use crate::rules::finding::{Draft, Finding, forbidden, invalid, invalid_number, required, unsupported};
+use crate::rules::finding::{
+    Draft, Finding, forbidden, invalid, invalid_number, required, unsupported,
+};
 use crate::rules::input::node::JsonNode;
 use crate::text::phrase::{Phrase, choices, phrase, string, value};
 
@@ -85,8 +87,10 @@ impl JsonNode<'_, '_> {
             return None;
         }
 
-        let draft = if self.value.is_string() { self.invalid() } else { self.outside(&(1..=i64::MAX))? };
-        let fix = phrase!("write a number with a unit, such as {} or {}", string("1Gi"), string("500M"));
+        let draft =
+            if self.value.is_string() { self.invalid() } else { self.outside(&(1..=i64::MAX))? };
+        let fix =
+            phrase!("write a number with a unit, such as {} or {}", string("1Gi"), string("500M"));
         Some(draft.because("is no size").fix(fix))
     }
 }

@@ -28,11 +28,17 @@ pub(in crate::rules) fn check_requirement(
 
     match operator.text() {
         "In" | "NotIn" if values.len() == 0 => {
-            report.add(values.forbidden().because("this operator needs values").fix("write at least one"));
+            report.add(
+                values.forbidden().because("this operator needs values").fix("write at least one"),
+            );
         }
         "Exists" | "DoesNotExist" if values.len() > 0 => {
-            report
-                .add(values.forbidden().because("this operator takes no values").fix(removal("remove them")));
+            report.add(
+                values
+                    .forbidden()
+                    .because("this operator takes no values")
+                    .fix(removal("remove them")),
+            );
         }
         "Gt" | "Lt" => check_comparison(&values, report),
         _ => {}
@@ -45,7 +51,9 @@ pub(in crate::rules) fn check_requirement(
 
 fn check_comparison(values: &JsonNode<'_, '_>, report: &mut Report) {
     if values.len() != 1 {
-        report.add(values.forbidden().because("this operator needs one number").fix("write exactly one"));
+        report.add(
+            values.forbidden().because("this operator needs one number").fix("write exactly one"),
+        );
     }
     for value in values.items() {
         // The caller reports a text that isn't a valid label value.
@@ -60,8 +68,11 @@ pub(in crate::rules) fn check_labels(labels: &JsonNode<'_, '_>, report: &mut Rep
     for (name, value) in labels.entries() {
         if !is_qualified_name(name) {
             report.add(
-                explain_invalid_label_key(invalid(value.path, name), key("\"kubernetes.io/hostname\""))
-                    .at_key(),
+                explain_invalid_label_key(
+                    invalid(value.path, name),
+                    key("\"kubernetes.io/hostname\""),
+                )
+                .at_key(),
             );
         }
         report.add(check_label_value(&value));
@@ -83,5 +94,9 @@ pub(in crate::rules) fn check_label_value(node: &JsonNode<'_, '_>) -> Option<Fin
     if !node.fails(is_label_value) {
         return None;
     }
-    Some(node.invalid().because("is no value of a label").fix("write at most 63 of A-Z a-z 0-9 - _ ."))
+    Some(
+        node.invalid()
+            .because("is no value of a label")
+            .fix("write at most 63 of A-Z a-z 0-9 - _ ."),
+    )
 }

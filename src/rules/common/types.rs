@@ -12,8 +12,9 @@ use crate::text::typos::nearest;
 
 /// Returns the finding about a value whose JSON type isn't that of its field.
 pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
-    let mut finding =
-        type_draft(path, wrong).because(phrase!("this is {}", wrong.found)).fix(fix_type(path, wrong));
+    let mut finding = type_draft(path, wrong)
+        .because(phrase!("this is {}", wrong.found))
+        .fix(fix_type(path, wrong));
     finding.needs_string = wrong.expected == Text::EXPECTED;
     match path {
         Path::Entry(_, key) => finding.depends_on(key),
@@ -64,8 +65,8 @@ pub(in crate::rules) fn check_shape(
         // etcd-druid may know the fields of a later Kubernetes.
         Misfit::Unknown(..) if settings.operator() == Operator::Druid => {}
         Misfit::Unknown(name, known) => {
-            let draft =
-                forbidden(format_args!("{path}.{name}")).because("the controller knows no such field");
+            let draft = forbidden(format_args!("{path}.{name}"))
+                .because("the controller knows no such field");
             report.add(draft.fix(fix_unknown_field(name, known)));
         }
     });
@@ -79,8 +80,11 @@ fn has_field(shape: &Shape, name: &str) -> bool {
 }
 
 fn fix_unknown_field(name: &str, known: &[(&'static str, Shape)]) -> Phrase {
-    let parents: Vec<&'static str> =
-        known.iter().filter(|(_, shape)| has_field(shape, name)).map(|(parent, _)| *parent).collect();
+    let parents: Vec<&'static str> = known
+        .iter()
+        .filter(|(_, shape)| has_field(shape, name))
+        .map(|(parent, _)| *parent)
+        .collect();
 
     let meant = nearest(name, known.iter().map(|(known, _)| *known));
     match (parents.as_slice(), meant) {

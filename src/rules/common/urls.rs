@@ -1,4 +1,5 @@
-//! Checks lists of URLs: a source cluster's URLs, and the URLs that the Etcd's own members advertise.
+//! Checks lists of URLs: a source cluster's URLs, and the URLs that the Etcd's own members
+//! advertise.
 
 use std::fmt::Display;
 
@@ -6,12 +7,14 @@ use crate::etcd::desired::Port;
 use crate::etcd::{Address, CLIENT_PORT, PEER_PORT, Place};
 use crate::rules::finding::{Report, duplicate, invalid};
 use crate::rules::input::hash::{HashMap, map_with_capacity};
-use crate::rules::input::security::{CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse};
+use crate::rules::input::security::{
+    CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse,
+};
 use crate::rules::input::{CLIENT_TLS, PEER_TLS, UrlAt, View};
 use crate::text::phrase::{Phrase, phrase, plain, quote, value};
 
-/// What the URLs of a list lead to, which decides the fix. A source's URLs can't be chosen freely, since the join
-/// compares them with the cluster's member list.
+/// What the URLs of a list lead to, which decides the fix. A source's URLs can't be chosen freely,
+/// since the join compares them with the cluster's member list.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::rules) enum UrlKind {
     SourcePeers,
@@ -47,8 +50,10 @@ pub(in crate::rules) fn check_syntax(
             Ok(mut address) if view.tls(port).is_on == Some(!address.https) => {
                 address.https = !address.https;
                 let example = value(quote(&format!("{address}:{usual_port}")));
-                mistake.fix =
-                    phrase!("write the port, and the scheme that the TLS settings need, as in {}", example);
+                mistake.fix = phrase!(
+                    "write the port, and the scheme that the TLS settings need, as in {}",
+                    example
+                );
             }
             _ => {}
         }
@@ -72,7 +77,9 @@ pub(in crate::rules) fn check_scheme(
     };
 
     for url in urls {
-        let Some(address) = url.address().filter(|address| address.https != has_tls) else { continue };
+        let Some(address) = url.address().filter(|address| address.https != has_tls) else {
+            continue;
+        };
         let problem = if has_tls {
             phrase!("{} is set, so etcd connects with TLS", tls.field())
         } else {
@@ -93,19 +100,24 @@ pub(in crate::rules) fn check_scheme(
     }
 }
 
-/// Names both fixes: another scheme, or other TLS settings. For a source, members can join only with the fix that
-/// matches the existing cluster.
+/// Names both fixes: another scheme, or other TLS settings. For a source, members can join only
+/// with the fix that matches the existing cluster.
 fn fix_scheme(url: Phrase, kind: UrlKind, has_tls: bool, field: &'static str) -> Phrase {
     let is_source = matches!(kind, UrlKind::SourcePeers | UrlKind::SourceClients);
     match (is_source, has_tls) {
-        (true, true) => phrase!("write {} if the existing cluster uses TLS, or else remove {}", url, field),
-        (true, false) => phrase!("set {} if the existing cluster uses TLS, or else write {}", field, url),
+        (true, true) => {
+            phrase!("write {} if the existing cluster uses TLS, or else remove {}", url, field)
+        }
+        (true, false) => {
+            phrase!("set {} if the existing cluster uses TLS, or else write {}", field, url)
+        }
         (false, true) => phrase!("write {}, or remove {}", url, field),
         (false, false) => phrase!("write {}, or set {}", url, field),
     }
 }
 
-/// Reports every URL that has the same address as an earlier URL. `is_same_list` says whether two places are in one list.
+/// Reports every URL that has the same address as an earlier URL. `is_same_list` says whether two
+/// places are in one list.
 pub(in crate::rules) fn check_unique<P: Display>(
     urls: &[UrlAt<'_, P>],
     kind: UrlKind,
@@ -126,20 +138,29 @@ pub(in crate::rules) fn check_unique<P: Display>(
 
         let fix = match kind {
             _ if is_same_list(&first.place, &url.place) => "remove one of the two",
-            UrlKind::SourcePeers => "write the peer URLs that each member has (etcdctl member list)",
+            UrlKind::SourcePeers => {
+                "write the peer URLs that each member has (etcdctl member list)"
+            }
             _ => "give each member an address of its own",
         };
         let problem = phrase!("{} already has this address", plain(&first.place));
-        report.add(duplicate(&url.place, url.text).because(problem).fix(fix).between(first.text, url.text));
+        report.add(
+            duplicate(&url.place, url.text).because(problem).fix(fix).between(first.text, url.text),
+        );
     }
 }
 
 /// Reports every URL whose host other pods can't reach.
-pub(in crate::rules) fn check_host(urls: &[UrlAt<'_, impl Display>], kind: UrlKind, report: &mut Report) {
+pub(in crate::rules) fn check_host(
+    urls: &[UrlAt<'_, impl Display>],
+    kind: UrlKind,
+    report: &mut Report,
+) {
     for url in urls {
         let Some(host) = url.address().and_then(Address::unreachable) else { continue };
         let fix: Phrase = if kind == UrlKind::SourcePeers {
-            "give the member a peer URL that every pod can reach (etcdctl member update), and write that"
+            "give the member a peer URL that every pod can reach (etcdctl member update), and \
+             write that"
                 .into()
         } else {
             "write a name or an address that every pod can reach".into()

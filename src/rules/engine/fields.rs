@@ -40,8 +40,8 @@ fn report_errors(path: &str, errors: &ValidationErrors, report: &mut Report) {
 }
 
 fn report_error(path: &str, error: &ValidationError, report: &mut Report) {
-    // `etcd::checks` writes every code as a literal. Any other code wouldn't be a rule's id, and the fixtures would
-    // fail.
+    // `etcd::checks` writes every code as a literal. Any other code wouldn't be a rule's id, and
+    // the fixtures would fail.
     let Cow::Borrowed(rule) = error.code else { return };
 
     let value = error.params.get("value").unwrap_or(&Value::Null);

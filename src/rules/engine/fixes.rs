@@ -1,4 +1,5 @@
-//! Adapts the fixes of the rules about an object to an update. Such rules don't see the stored object.
+//! Adapts the fixes of the rules about an object to an update. Such rules don't see the stored
+//! object.
 
 use serde_json::Value;
 
@@ -7,7 +8,9 @@ use crate::etcd::fields::Walk;
 use crate::etcd::json::path::is_within;
 use crate::rules::finding::{Finding, Findings, Origin};
 use crate::rules::input::ports::etcd_ports;
-use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME};
+use crate::rules::input::{
+    ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME,
+};
 use crate::text::phrase::{Phrase, bare, phrase, value};
 
 /// The fields that no update of a valid Etcd can correct.
@@ -29,15 +32,16 @@ pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
     }
 }
 
-/// Returns another fix for a ratcheted violation, if a rule would reject the usual fix, or if the usual fix would
-/// disturb a running cluster.
+/// Returns another fix for a ratcheted violation, if a rule would reject the usual fix, or if the
+/// usual fix would disturb a running cluster.
 fn fix_for_ratcheted(finding: &Finding, change: &Change<'_>) -> Option<&'static str> {
     let field = finding.field.as_str();
     if IMMUTABLE_FIELDS.contains(&field) {
         Some("leave it, since no update can change it")
     } else if field == STORAGE_CLASS && change.settings.operator() == Operator::Warden {
         Some(
-            "leave it, or correct it together with spec.replaceVolumes, which moves the members to new volumes",
+            "leave it, or correct it together with spec.replaceVolumes, which moves the members to \
+             new volumes",
         )
     } else if field == STORAGE_CLASS {
         Some("leave it, since no update can change it")
@@ -58,8 +62,9 @@ fn is_frozen_by_join(field: &str, change: &Change<'_>) -> bool {
 
 /// Advises going back to the stored value, if the field had a usable one.
 fn advise_stored_value(field: &str, change: &Change<'_>) -> Option<Phrase> {
-    let stored =
-        field.split('.').try_fold(change.old.etcd as &dyn Walk, |parent, name| parent.field(name))?;
+    let stored = field
+        .split('.')
+        .try_fold(change.old.etcd as &dyn Walk, |parent, name| parent.field(name))?;
     match stored.json() {
         Value::Object(_) => Some("put the field back, with what it had".into()),
         Value::Number(number) if !change.was_wrong(field) => {

@@ -1,4 +1,5 @@
-//! The fields that only etcd-warden's CRD has. For etcd-druid, these fields don't affect the verdict on any other field.
+//! The fields that only etcd-warden's CRD has. For etcd-druid, these fields don't affect the
+//! verdict on any other field.
 
 use crate::etcd::json::path::is_within;
 use crate::etcd::{Etcd, Field};
@@ -50,8 +51,8 @@ pub(super) fn list_ignored_fields(view: &View<'_>) -> Vec<&'static str> {
     present.map(|field| field.path).collect()
 }
 
-/// Names the ignored fields in each violation that those fields would have prevented. `with_ignored` has the findings
-/// for the Etcd as it is written.
+/// Names the ignored fields in each violation that those fields would have prevented.
+/// `with_ignored` has the findings for the Etcd as it is written.
 pub(super) fn explain_violations(found: &mut Findings, with_ignored: &Findings, ignored: &[&str]) {
     let shared: HashSet<_> =
         with_ignored.all.iter().map(|finding| (finding.id, finding.field.as_str())).collect();

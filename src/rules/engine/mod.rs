@@ -1,4 +1,5 @@
-//! Runs the catalogue on a request. If several rules find the same mistake, only one rule reports the mistake.
+//! Runs the catalogue on a request. If several rules find the same mistake, only one rule reports
+//! the mistake.
 
 mod fields;
 mod fixes;
@@ -61,16 +62,21 @@ pub(crate) fn find(
     };
 
     // The finalizer shows that etcd-warden's controller runs the cluster, whatever the flags say.
-    let is_run_by_druid =
-        settings.operator() == Operator::Druid && !old.is_some_and(|old| old.has_finalizer(LEAVE_FINALIZER));
+    let is_run_by_druid = settings.operator() == Operator::Druid
+        && !old.is_some_and(|old| old.has_finalizer(LEAVE_FINALIZER));
     let ignored = list_ignored_fields(new);
-    if !is_run_by_druid || (ignored.is_empty() && old.is_none_or(|old| list_ignored_fields(old).is_empty())) {
+    if !is_run_by_druid
+        || (ignored.is_empty() && old.is_none_or(|old| list_ignored_fields(old).is_empty()))
+    {
         return run_catalogue(request, settings, user, levels, more_warnings);
     }
 
     let new_etcd = without_ignored_fields(new);
     let old_etcd = old.map(without_ignored_fields);
-    let new = &View { backup_place_of: new.backup_place_of.clone(), ..View::new(&new_etcd, new.namespace) };
+    let new = &View {
+        backup_place_of: new.backup_place_of.clone(),
+        ..View::new(&new_etcd, new.namespace)
+    };
     let old = old_etcd.as_ref().map(|old| View::new(old, new.namespace));
 
     let druid_request = match (request, &old) {
@@ -126,7 +132,9 @@ fn run_catalogue(
     found.all.extend(more_warnings);
     if !levels.is_default() {
         let preexisting = match *request {
-            Request::Update { old, new } => warnings::PreexistingWarnings::new(&change(old, old), new),
+            Request::Update { old, new } => {
+                warnings::PreexistingWarnings::new(&change(old, old), new)
+            }
             _ => warnings::PreexistingWarnings::default(),
         };
         warnings::apply_levels(&mut found, levels, &preexisting);

@@ -63,7 +63,8 @@ pub(super) fn check_update(change: &Change<'_>) -> Findings {
     found
 }
 
-/// Runs the rules about the new object. Ratcheting tolerates the violations that the old object had with the same value.
+/// Runs the rules about the new object. Ratcheting tolerates the violations that the old object had
+/// with the same value.
 fn check_new_object(change: &Change<'_>) -> Findings {
     if change.waives_object_rules() {
         return Findings::default();
@@ -76,8 +77,8 @@ fn check_new_object(change: &Change<'_>) -> Findings {
     check_object(change.new, change.settings, Report::ratcheting(change.old_report())).found
 }
 
-/// Whether a violation only repeats the mistake of a rejected edit. That is the case if the edit changes the same
-/// immutable value, or the other value that the violation depends on.
+/// Whether a violation only repeats the mistake of a rejected edit. That is the case if the edit
+/// changes the same immutable value, or the other value that the violation depends on.
 fn is_silenced(finding: &Finding, frozen: &Findings, changed: &Findings) -> bool {
     if !finding.is_violation() {
         return false;

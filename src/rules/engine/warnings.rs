@@ -7,8 +7,10 @@ use crate::rules::input::replicas::{REPLICAS, wakes_with_same_size};
 use crate::rules::input::{Change, Settings, View};
 
 /// The fixes of a raised warning that only announces an effect.
-const UNDO_CHANGE_FIX: &str = "undo this change, or ask the administrator to allow it (--rule-levels)";
-const KEEP_ETCD_FIX: &str = "keep the Etcd, or ask the administrator to allow its deletion (--rule-levels)";
+const UNDO_CHANGE_FIX: &str =
+    "undo this change, or ask the administrator to allow it (--rule-levels)";
+const KEEP_ETCD_FIX: &str =
+    "keep the Etcd, or ask the administrator to allow its deletion (--rule-levels)";
 
 fn collect_warnings(
     settings: &Settings,
@@ -31,8 +33,8 @@ pub(super) fn check_object(view: &View<'_>, settings: &Settings) -> Vec<Finding>
     })
 }
 
-/// Returns the warnings that an update causes. A warning about the new object is omitted if the old object had the same
-/// warning.
+/// Returns the warnings that an update causes. A warning about the new object is omitted if the old
+/// object had the same warning.
 pub(super) fn check_update(change: &Change<'_>) -> Vec<Finding> {
     let mut found = check_object(change.new, change.settings);
     if !found.is_empty() {
@@ -68,7 +70,8 @@ pub(super) fn check_deletion(view: &View<'_>, settings: &Settings) -> Vec<Findin
     })
 }
 
-/// The warnings of an update that are about an old mistake. Such warnings never reject, so that no controller is blocked.
+/// The warnings of an update that are about an old mistake. Such warnings never reject, so that no
+/// controller is blocked.
 #[derive(Default)]
 pub(super) struct PreexistingWarnings {
     /// The warnings that an update without any change would get too.
@@ -79,7 +82,10 @@ pub(super) struct PreexistingWarnings {
 
 impl PreexistingWarnings {
     pub(super) fn new(no_change: &Change<'_>, new: &View<'_>) -> Self {
-        Self { unchanged: check_change(no_change), keeps_size: wakes_with_same_size(no_change.old, new) }
+        Self {
+            unchanged: check_change(no_change),
+            keeps_size: wakes_with_same_size(no_change.old, new),
+        }
     }
 
     fn contains(&self, warning: &Finding) -> bool {
@@ -96,13 +102,14 @@ pub(super) fn apply_levels(
     levels: &EffectiveLevels,
     preexisting: &PreexistingWarnings,
 ) {
-    found
-        .all
-        .retain(|finding| finding.origin != Origin::Warning || levels.of_warning(finding.id) != Level::Off);
+    found.all.retain(|finding| {
+        finding.origin != Origin::Warning || levels.of_warning(finding.id) != Level::Off
+    });
 
     for warning in found.all.iter_mut().filter(|finding| finding.origin == Origin::Warning) {
         if levels.of_warning(warning.id) == Level::Reject && !preexisting.contains(warning) {
-            let is_about_deletion = matches!(find_check(warning.id), Some(WarningCheck::Deleted(_)));
+            let is_about_deletion =
+                matches!(find_check(warning.id), Some(WarningCheck::Deleted(_)));
             warning.raise(if is_about_deletion { KEEP_ETCD_FIX } else { UNDO_CHANGE_FIX });
         }
     }
@@ -123,7 +130,8 @@ impl Findings {
         let rejects_replicas = self.rejecting().any(|finding| finding.field == REPLICAS);
         self.all.retain(|finding| {
             finding.is_violation()
-                || !(is_about_effects(finding.id) || (rejects_replicas && finding.field == REPLICAS))
+                || !(is_about_effects(finding.id)
+                    || (rejects_replicas && finding.field == REPLICAS))
         });
     }
 }

@@ -4,8 +4,8 @@ use std::fmt::{Debug, Display};
 
 use super::identity::Identity;
 use super::{
-    Cause, Draft, Finding, Report, duplicate, fingerprint, forbidden, invalid, invalid_number, required,
-    unsupported,
+    Cause, Draft, Finding, Report, duplicate, fingerprint, forbidden, invalid, invalid_number,
+    required, unsupported,
 };
 use crate::text::phrase::{bare, plain};
 
@@ -38,8 +38,8 @@ impl Report {
         self.change_last(|last| last.identity.set_pair(one, other))
     }
 
-    /// Gives the last violation the same identity at whichever field of a relation it is reported. `value` combines the
-    /// values of all these fields.
+    /// Gives the last violation the same identity at whichever field of a relation it is reported.
+    /// `value` combines the values of all these fields.
     pub fn same_at(&mut self, place: &'static str, value: String) -> &mut Self {
         self.change_last(|last| last.identity = Identity::at_place(place, value))
     }
@@ -50,7 +50,12 @@ impl Report {
     }
 
     /// Reports an invalid number.
-    pub fn invalid_number(&mut self, field: impl Display, value: i64, detail: impl Display) -> &mut Self {
+    pub fn invalid_number(
+        &mut self,
+        field: impl Display,
+        value: i64,
+        detail: impl Display,
+    ) -> &mut Self {
         self.add_text(invalid_number(field, value), detail)
     }
 
@@ -60,17 +65,32 @@ impl Report {
     }
 
     /// Reports a duplicate value.
-    pub fn duplicate(&mut self, field: impl Display, value: &str, detail: impl Display) -> &mut Self {
+    pub fn duplicate(
+        &mut self,
+        field: impl Display,
+        value: &str,
+        detail: impl Display,
+    ) -> &mut Self {
         self.add_text(duplicate(field, value), detail)
     }
 
     /// Reports a duplicate number.
-    pub fn duplicate_number(&mut self, field: impl Display, number: &str, detail: impl Display) -> &mut Self {
+    pub fn duplicate_number(
+        &mut self,
+        field: impl Display,
+        number: &str,
+        detail: impl Display,
+    ) -> &mut Self {
         self.add_text(Draft::new(Cause::Duplicate, field, bare(number), number), detail)
     }
 
     /// Reports a value that isn't supported.
-    pub fn not_supported(&mut self, field: impl Display, value: &str, detail: impl Display) -> &mut Self {
+    pub fn not_supported(
+        &mut self,
+        field: impl Display,
+        value: &str,
+        detail: impl Display,
+    ) -> &mut Self {
         self.add_text(unsupported(field, value), detail)
     }
 
@@ -89,11 +109,19 @@ impl Report {
     ) -> &mut Self {
         let excess = have.saturating_sub(most);
         let draft = Draft::new(Cause::TooMany, field, plain(have), fingerprint(value));
-        self.add_text(draft, format_args!("must have at most {most} entries; remove {excess} of them"))
+        self.add_text(
+            draft,
+            format_args!("must have at most {most} entries; remove {excess} of them"),
+        )
     }
 
     /// Reports a value whose JSON type isn't that of its field.
-    pub fn type_invalid(&mut self, field: impl Display, shown: &str, detail: impl Display) -> &mut Self {
+    pub fn type_invalid(
+        &mut self,
+        field: impl Display,
+        shown: &str,
+        detail: impl Display,
+    ) -> &mut Self {
         self.add_text(Draft::new(Cause::TypeInvalid, field, bare(shown), shown), detail)
     }
 }

@@ -107,7 +107,8 @@ pub(in crate::rules) fn too_many(field: impl Display, list: &[impl Debug]) -> Dr
     Draft::new(Cause::TooMany, field, plain(list.len()), fingerprint(&list))
 }
 
-/// Begins a warning about a field. `problem` is a whole sentence, since kubectl shows a warning without the field.
+/// Begins a warning about a field. `problem` is a whole sentence, since kubectl shows a warning
+/// without the field.
 pub(crate) fn warning(field: impl Display, problem: impl Into<Phrase>) -> Draft {
     let Draft(finding) = forbidden(field).because(problem);
     Draft(Finding { origin: Origin::Warning, level: Level::Warn, ..finding })

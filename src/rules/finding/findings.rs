@@ -68,7 +68,8 @@ impl Findings {
         self.all.iter().any(|finding| finding.origin == Origin::Ratcheted)
     }
 
-    /// Removes the violations that ratcheting tolerates. Such a violation is worth a warning only if a request changes `spec`.
+    /// Removes the violations that ratcheting tolerates. Such a violation is worth a warning only
+    /// if a request changes `spec`.
     pub(crate) fn remove_ratcheted(&mut self) {
         self.all.retain(|finding| finding.origin != Origin::Ratcheted);
     }
@@ -78,12 +79,13 @@ impl Findings {
         self.left_out += other.left_out;
     }
 
-    /// Sorts the findings by class, and the violations of one class by field. Warnings keep their order.
+    /// Sorts the findings by class, and the violations of one class by field. Warnings keep their
+    /// order.
     pub(in crate::rules) fn sort(&mut self) {
         self.all.sort_by(|one, other| match one.class().cmp(&other.class()) {
-            Ordering::Equal if one.class() != FindingClass::Warning => {
-                path_segments(&one.field).cmp(path_segments(&other.field)).then(one.id.cmp(other.id))
-            }
+            Ordering::Equal if one.class() != FindingClass::Warning => path_segments(&one.field)
+                .cmp(path_segments(&other.field))
+                .then(one.id.cmp(other.id)),
             order => order,
         });
     }

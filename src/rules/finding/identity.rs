@@ -31,7 +31,8 @@ impl Identity {
         self.add(one.max(other));
     }
 
-    /// Returns a hash that is equal for the same rule and values, regardless of their position in a list.
+    /// Returns a hash that is equal for the same rule and values, regardless of their position in a
+    /// list.
     pub(super) fn hash_with(self, rule: &str, field: &str) -> u64 {
         let place = self.place.map_or_else(|| without_indices(field), str::to_owned);
         let mut hasher = DefaultHasher::new();
@@ -64,15 +65,17 @@ fn hash_text(earlier: u64, text: impl Display) -> u64 {
     digest.0.finish()
 }
 
-/// Removes list indices from a field path, because a value may move within its list. A key of a map may look like an
-/// index, so a rule about a map's value adds the key to the identity.
+/// Removes list indices from a field path, because a value may move within its list. A key of a map
+/// may look like an index, so a rule about a map's value adds the key to the identity.
 fn without_indices(field: &str) -> String {
     let mut out = String::with_capacity(field.len());
     let mut rest = field;
     while let Some((before, after)) = rest.split_once('[') {
         out.push_str(before);
         match after.split_once(']') {
-            Some((index, behind)) if index.bytes().all(|byte| byte.is_ascii_digit()) => rest = behind,
+            Some((index, behind)) if index.bytes().all(|byte| byte.is_ascii_digit()) => {
+                rest = behind
+            }
             _ => return out + "[" + after,
         }
     }

@@ -33,7 +33,8 @@ impl Level {
     }
 }
 
-/// The levels in one namespace. Only levels that differ from the defaults are stored, so the usual case costs no lookup.
+/// The levels in one namespace. Only levels that differ from the defaults are stored, so the usual
+/// case costs no lookup.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EffectiveLevels(Option<Arc<BTreeMap<&'static str, Level>>>);
 

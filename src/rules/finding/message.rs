@@ -61,7 +61,8 @@ impl Finding {
             let (start_and_problem, fix) = text.split_at(problem_bytes);
             let (start, problem) = start_and_problem.split_at(start_bytes);
 
-            // In a warning, the field has to stand for the value, so that the problem stays readable.
+            // In a warning, the field has to stand for the value, so that the problem stays
+            // readable.
             let is_long_warning = max < WARNING_MAX
                 && !self.is_plain_warning()
                 && !self.problem.is_empty()
@@ -95,7 +96,8 @@ impl Finding {
         }
 
         text.push_str(self.cause.prefix());
-        // The message of a raised warning has Kubernetes' form of `Forbidden`, which shows no value.
+        // The message of a raised warning has Kubernetes' form of `Forbidden`, which shows no
+        // value.
         if self.origin != Origin::Warning && !self.value.is_empty() {
             text.extend([": ", self.value.as_str()]);
         }
@@ -110,7 +112,8 @@ impl Finding {
     }
 }
 
-/// Joins the parts of a message within `max` characters. Field and fix matter most, so the problem is shortened first.
+/// Joins the parts of a message within `max` characters. Field and fix matter most, so the problem
+/// is shortened first.
 fn fit_message(
     start: &str,
     problem: &str,
@@ -123,8 +126,10 @@ fn fit_message(
     let room = max - length(&start);
 
     let before_fix = room.saturating_sub(length(fix));
-    let problem =
-        shorten(problem, if before_fix < PROBLEM_MIN { PROBLEM_FALLBACK_LENGTH } else { before_fix });
+    let problem = shorten(
+        problem,
+        if before_fix < PROBLEM_MIN { PROBLEM_FALLBACK_LENGTH } else { before_fix },
+    );
     let fix = shortened(fix, room.saturating_sub(length(&problem)));
 
     start + &problem + &fix
@@ -173,14 +178,16 @@ mod tests {
     #[test]
     fn long_warning_keeps_its_whole_fix() {
         let fix = "write something else, ".repeat(10);
-        let text = warning("spec.a", plain("ä".repeat(1000))).fix(plain(&fix)).with_id("id").warning("");
+        let text =
+            warning("spec.a", plain("ä".repeat(1000))).fix(plain(&fix)).with_id("id").warning("");
         assert_eq!(text.chars().count(), 256);
         assert!(text.ends_with(&format!("ä; {fix} [id]")), "{text}");
     }
 
     #[test]
     fn raised_warning_keeps_its_fix_and_names_its_field_once() {
-        let mut finding = field_warning("spec.a", "is odd").showing(4_i64).fix("write 5").with_id("id");
+        let mut finding =
+            field_warning("spec.a", "is odd").showing(4_i64).fix("write 5").with_id("id");
         assert_eq!(finding.warning(""), "spec.a 4: is odd; write 5 [id]");
         finding.raise("undo it");
         assert_eq!(

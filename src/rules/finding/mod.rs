@@ -1,6 +1,7 @@
 //! A finding as data: the field, its value, the problem and the fix.
 //!
-//! A rule begins a draft with a function that is named after the cause, and gets a [`Finding`] only by giving a fix:
+//! A rule begins a draft with a function that is named after the cause, and gets a [`Finding`] only
+//! by giving a fix:
 //!
 //! ```text
 //! report.add(invalid(field, name).because("is reserved").fix("write another name"));
@@ -18,8 +19,8 @@ mod report;
 pub use cause::Cause;
 pub(crate) use draft::warning;
 pub(super) use draft::{
-    Draft, duplicate, duplicate_number, field_warning, forbidden, invalid, invalid_number, required,
-    too_many, unsupported,
+    Draft, duplicate, duplicate_number, field_warning, forbidden, invalid, invalid_number,
+    required, too_many, unsupported,
 };
 pub(crate) use findings::Findings;
 pub(super) use identity::fingerprint;
@@ -53,28 +54,33 @@ pub(crate) struct Finding {
     pub(crate) is_at_key: bool,
     /// Whether the field needs a string, and has another type.
     pub(crate) needs_string: bool,
-    /// Whether the fix is for a new Etcd, and would change a running cluster. An update then gets the advice to restore the stored value.
+    /// Whether the fix is for a new Etcd, and would change a running cluster. An update then gets
+    /// the advice to restore the stored value.
     pub(super) prefers_stored_value: bool,
-    /// The fix for a cluster that already runs with the mistake, if such a cluster needs more steps.
+    /// The fix for a cluster that already runs with the mistake, if such a cluster needs more
+    /// steps.
     pub(super) fix_if_kept: Option<&'static str>,
-    /// The other fields that the finding depends on. `lint` omits the finding if one of these fields has a placeholder.
+    /// The other fields that the finding depends on. `lint` omits the finding if one of these
+    /// fields has a placeholder.
     ///
-    /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything within.
+    /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything
+    /// within.
     pub(crate) reads: &'static [&'static str],
-    /// The other field of a rule about two fields. If an edit of that field is rejected, this finding isn't reported as
-    /// a second mistake.
+    /// The other field of a rule about two fields. If an edit of that field is rejected, this
+    /// finding isn't reported as a second mistake.
     pub(crate) related: Option<&'static str>,
     /// The original field, if the finding is reported at another field.
     pub(crate) found_at: Option<String>,
     /// Whether the finding is a warning whose message begins with the field path.
     names_field: bool,
-    /// Whether the finding is a warning about the effect of a request. The fix then prepares for the effect instead of
-    /// preventing the effect.
+    /// Whether the finding is a warning about the effect of a request. The fix then prepares for
+    /// the effect instead of preventing the effect.
     is_announcement: bool,
     identity: Identity,
 }
 
-/// The parts that make two warnings the same. The fix doesn't count, since a fix may depend on other fields.
+/// The parts that make two warnings the same. The fix doesn't count, since a fix may depend on
+/// other fields.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct WarningKey<'f> {
     id: &'static str,
@@ -116,7 +122,8 @@ impl Finding {
         Self { fix_if_kept: Some(fix), ..self }
     }
 
-    /// Names the other fields that the finding depends on. `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.
+    /// Names the other fields that the finding depends on.
+    /// `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.
     pub(super) fn reads(self, fields: &'static [&'static str]) -> Self {
         Self { reads: fields, ..self }
     }
@@ -126,7 +133,8 @@ impl Finding {
         Self { related: Some(field), ..self }
     }
 
-    /// Adds a second value that the finding depends on. If the value changes, ratcheting doesn't tolerate the finding any more.
+    /// Adds a second value that the finding depends on. If the value changes, ratcheting doesn't
+    /// tolerate the finding any more.
     pub(super) fn depends_on(mut self, value: impl Display) -> Self {
         self.identity.add(value);
         self
@@ -138,8 +146,8 @@ impl Finding {
         self
     }
 
-    /// Makes the finding the same for ratcheting, at whichever field of a relation the finding is reported. `value` combines the values of
-    /// all these fields.
+    /// Makes the finding the same for ratcheting, at whichever field of a relation the finding is
+    /// reported. `value` combines the values of all these fields.
     pub(super) fn same_at(mut self, place: &'static str, value: impl Display) -> Self {
         self.identity = Identity::at_place(place, value);
         self
@@ -155,7 +163,8 @@ impl Finding {
         }
     }
 
-    /// Turns a warning into an error. `way_out` replaces the fix of a warning that only announces an effect.
+    /// Turns a warning into an error. `way_out` replaces the fix of a warning that only announces
+    /// an effect.
     pub(super) fn raise(&mut self, way_out: &'static str) {
         self.level = Level::Reject;
         if self.is_announcement {
@@ -175,11 +184,16 @@ impl Finding {
         self.value.has_quotes() || self.problem.has_quotes() || self.fix.has_quotes()
     }
 
-    /// Returns a copy in which each quote is replaced by the text that `replace` returns for the quote, if any.
+    /// Returns a copy in which each quote is replaced by the text that `replace` returns for the
+    /// quote, if any.
     pub(crate) fn replace_quotes<'r>(&self, replace: impl Fn(&str) -> Option<&'r str>) -> Self {
         Self {
             // The manifest shows its keys as they are.
-            value: if self.is_at_key { self.value.clone() } else { self.value.replace_quotes(&replace) },
+            value: if self.is_at_key {
+                self.value.clone()
+            } else {
+                self.value.replace_quotes(&replace)
+            },
             problem: self.problem.replace_quotes(&replace),
             fix: self.fix.replace_quotes(&replace),
             ..self.clone()

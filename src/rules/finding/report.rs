@@ -6,8 +6,8 @@ use super::findings::FindingClass;
 use super::{Draft, EffectiveLevels, Finding, Findings, Level, Origin};
 use crate::etcd::Operator;
 
-/// Maximum number of violations of one class that a report keeps. The limit is many times what a response has room for,
-/// and prevents a manifest from filling gigabytes of memory.
+/// Maximum number of violations of one class that a report keeps. The limit is many times what a
+/// response has room for, and prevents a manifest from filling gigabytes of memory.
 const KEPT_VIOLATIONS_MAX: usize = 2000;
 
 /// Collects the violations of one rule after the other.
@@ -16,7 +16,8 @@ pub struct Report {
     rule: &'static str,
     levels: EffectiveLevels,
     pub(in crate::rules) found: Findings,
-    /// How many violations of each class there are. Each class has its own limit, so that no class displaces another.
+    /// How many violations of each class there are. Each class has its own limit, so that no class
+    /// displaces another.
     counts: BTreeMap<FindingClass, usize>,
     /// The identities of all violations, whether kept or not.
     identities: Vec<u64>,
@@ -112,7 +113,8 @@ impl WarningCollector {
         self.announce_with_advice(effect.without_fix());
     }
 
-    /// Adds a warning about the effect of a request, with a fix that says how to prepare for the effect.
+    /// Adds a warning about the effect of a request, with a fix that says how to prepare for the
+    /// effect.
     pub(in crate::rules) fn announce_with_advice(&mut self, finding: Finding) {
         self.add(Finding { is_announcement: true, ..finding });
     }

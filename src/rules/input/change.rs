@@ -56,8 +56,9 @@ impl<'a> Change<'a> {
 
     /// Returns the violations of the old object.
     pub(in crate::rules) fn old_report(&self) -> &Report {
-        self.old_report
-            .get_or_init(|| (self.validate_object)(self.old, self.settings, Report::with_levels(self.levels)))
+        self.old_report.get_or_init(|| {
+            (self.validate_object)(self.old, self.settings, Report::with_levels(self.levels))
+        })
     }
 
     /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
@@ -70,10 +71,11 @@ impl<'a> Change<'a> {
         self.old_report().found.rejecting().any(|violation| is_within(&violation.field, field))
     }
 
-    /// Whether a controller removes the members that the spec no longer has from the cluster. That is etcd-warden's
-    /// controller, or another controller that reports such changes in the status.
+    /// Whether a controller removes the members that the spec no longer has from the cluster. That
+    /// is etcd-warden's controller, or another controller that reports such changes in the status.
     pub fn takes_members_out(&self) -> bool {
-        self.settings.operator() == Operator::Warden || self.old.status().is_some_and(Status::can_scale_in)
+        self.settings.operator() == Operator::Warden
+            || self.old.status().is_some_and(Status::can_scale_in)
     }
 
     /// Whether etcd-druid runs the cluster. The release of etcd-druid isn't known.
@@ -81,7 +83,8 @@ impl<'a> Change<'a> {
         self.settings.operator() == Operator::Druid && self.old.is_run_by_druid()
     }
 
-    /// Whether the cluster has members. A manifest from Git has no status, so `spec.replicas` decides then.
+    /// Whether the cluster has members. A manifest from Git has no status, so `spec.replicas`
+    /// decides then.
     pub(in crate::rules) fn has_members(&self) -> bool {
         match self.old.status().and_then(|status| status.members.get()) {
             Some(members) => !members.is_empty(),
@@ -108,7 +111,8 @@ impl<'a> Change<'a> {
         Some(effects(&edit, &cluster))
     }
 
-    /// Returns the source members of a complete join. If the status has no record of the join, as in Git, the stored spec names the members.
+    /// Returns the source members of a complete join. If the status has no record of the join, as
+    /// in Git, the stored spec names the members.
     fn recorded_sources(&self) -> Vec<&'a str> {
         let Some(status) = self.old.status() else { return Vec::new() };
         if !status.bootstrapped() || status.sources_left() {
@@ -120,8 +124,9 @@ impl<'a> Change<'a> {
         members.into_iter().flat_map(items).filter_map(|(_, member)| member.name.text()).collect()
     }
 
-    /// Whether the rules about the new object are waived, so that the finalizers of a terminating Etcd can always be removed.
-    /// A changed spec gets all rules, since the controller still applies the spec to repair members that must leave.
+    /// Whether the rules about the new object are waived, so that the finalizers of a terminating
+    /// Etcd can always be removed. A changed spec gets all rules, since the controller still
+    /// applies the spec to repair members that must leave.
     pub fn waives_object_rules(&self) -> bool {
         self.new.is_terminating() && self.old.etcd.spec == self.new.etcd.spec
     }

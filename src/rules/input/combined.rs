@@ -4,7 +4,8 @@ use super::settings::Settings;
 use super::view::{View, items};
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{
-    ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Operator, Snapshot, Status, Text,
+    ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Operator, Snapshot, Status,
+    Text,
 };
 
 /// The numbers of voters in a combined cluster.
@@ -23,21 +24,24 @@ pub(in crate::rules) struct CombinedCluster {
 pub(in crate::rules) enum OtherVoters {
     /// The members of the source cluster that this Etcd has joined.
     Joined,
-    /// Source members that the spec no longer names. Only the record of the join lists these members, and nothing updates that record.
+    /// Source members that the spec no longer names. Only the record of the join lists these
+    /// members, and nothing updates that record.
     PerhapsRemoved,
     /// The members of other Etcds that have joined this Etcd's cluster.
     Joiners,
 }
 
 impl CombinedCluster {
-    /// Returns the combined cluster that an Etcd is part of, or may be part of while its join isn't complete.
+    /// Returns the combined cluster that an Etcd is part of, or may be part of while its join isn't
+    /// complete.
     pub(in crate::rules) fn from_view(view: &View<'_>) -> Option<Self> {
         Self::from_status(view).or_else(|| Self::while_joining(view))
     }
 
-    /// Returns the combined cluster of an Etcd that has joined a source, or that other Etcds have joined. The other
-    /// members are the voters that the controller sees (`status.otherVoters`). Without a controller, the record of the
-    /// join counts until the source members have left, even if the condition of a complete join is missing.
+    /// Returns the combined cluster of an Etcd that has joined a source, or that other Etcds have
+    /// joined. The other members are the voters that the controller sees (`status.otherVoters`).
+    /// Without a controller, the record of the join counts until the source members have left, even
+    /// if the condition of a complete join is missing.
     fn from_status(view: &View<'_>) -> Option<Self> {
         let status = view.status()?;
         let record = status.bootstrap_with_existing_cluster.get();
@@ -56,12 +60,15 @@ impl CombinedCluster {
             Some(voters) if !voters.iter().all(|voter| is_recorded_source(record, voter)) => {
                 OtherVoters::Joiners
             }
-            _ if status.other_voters.is_absent() && view.bootstrap().is_none() => OtherVoters::PerhapsRemoved,
+            _ if status.other_voters.is_absent() && view.bootstrap().is_none() => {
+                OtherVoters::PerhapsRemoved
+            }
             _ => OtherVoters::Joined,
         };
         let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
 
-        // After a scale-in or a hibernation, members keep their votes until they have left the cluster.
+        // After a scale-in or a hibernation, members keep their votes until they have left the
+        // cluster.
         let targets = replicas.max(status.member_count());
         (sources > 0).then_some(Self { sources, targets, others })
     }
@@ -99,7 +106,8 @@ pub(in crate::rules) fn allows_quorum_loss(view: &View<'_>) -> bool {
     view.annotation(ALLOW_QUORUM_LOSS) == Some("true")
 }
 
-/// Returns the combined cluster that would lose its quorum if the Etcd were deleted. Returns `None` if an annotation allows the loss, or if the Etcd is terminating already.
+/// Returns the combined cluster that would lose its quorum if the Etcd were deleted. Returns `None`
+/// if an annotation allows the loss, or if the Etcd is terminating already.
 pub(in crate::rules) fn quorum_lost_by_deletion(
     view: &View<'_>,
     settings: &Settings,
@@ -111,13 +119,19 @@ pub(in crate::rules) fn quorum_lost_by_deletion(
 }
 
 /// Returns the combined cluster whose member list would keep the Etcd's members after its deletion.
-pub(in crate::rules) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<CombinedCluster> {
+pub(in crate::rules) fn left_behind(
+    view: &View<'_>,
+    settings: &Settings,
+) -> Option<CombinedCluster> {
     if leaves_first(view, settings) { None } else { CombinedCluster::from_view(view) }
 }
 
-/// Whether the controller removes the members from the cluster before the Etcd is deleted. The members of a source stay.
+/// Whether the controller removes the members from the cluster before the Etcd is deleted. The
+/// members of a source stay.
 pub(in crate::rules) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
-    settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER) && is_target(view)
+    settings.operator() == Operator::Warden
+        && view.has_finalizer(LEAVE_FINALIZER)
+        && is_target(view)
 }
 
 /// Whether the Etcd is joining a source cluster, or has joined a source whose members haven't left.
@@ -131,5 +145,6 @@ fn is_target(view: &View<'_>) -> bool {
 /// Whether an Etcd is protected from deletion.
 pub(in crate::rules) fn is_protected(view: &View<'_>, settings: &Settings) -> bool {
     // A value such as "True" may have been stored before a rule checked this annotation.
-    view.annotation(DELETION_PROTECTION).map_or(settings.deletion_protection, |value| value != "false")
+    view.annotation(DELETION_PROTECTION)
+        .map_or(settings.deletion_protection, |value| value != "false")
 }

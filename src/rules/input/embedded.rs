@@ -16,7 +16,8 @@ pub(in crate::rules) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuri
 pub(in crate::rules) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 /// The path of a field, and the function that finds the field.
-pub(in crate::rules) type EmbeddedField = (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
+pub(in crate::rules) type EmbeddedField =
+    (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
 
 pub(in crate::rules) const RESOURCES: &[EmbeddedField] = &[
     ("spec.etcd.resources", |view| Some(&view.config()?.resources)),

@@ -1,4 +1,5 @@
-//! Maps for the names and URLs of one review. The hasher has a random seed, and is several times as fast as the default hasher.
+//! Maps for the names and URLs of one review. The hasher has a random seed, and is several times as
+//! fast as the default hasher.
 
 use foldhash::fast::RandomState;
 

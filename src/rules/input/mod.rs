@@ -1,5 +1,5 @@
-//! What rules read: an Etcd, its change, the administrator's settings, and derived values. Nothing here
-//! reports a finding.
+//! What rules read: an Etcd, its change, the administrator's settings, and derived values. Nothing
+//! here reports a finding.
 
 mod change;
 pub(super) mod combined;

@@ -39,7 +39,9 @@ impl<'v> JsonNode<'_, 'v> {
 
     pub(in crate::rules) fn entries(&self) -> impl Iterator<Item = (&'v str, JsonNode<'_, 'v>)> {
         let entries = self.value.as_object().into_iter().flatten();
-        entries.map(|(key, value)| (key.as_str(), JsonNode { path: Path::Entry(&self.path, key), value }))
+        entries.map(|(key, value)| {
+            (key.as_str(), JsonNode { path: Path::Entry(&self.path, key), value })
+        })
     }
 
     /// Returns the names of the fields that have a value.

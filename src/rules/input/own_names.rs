@@ -10,8 +10,9 @@ pub(in crate::rules) struct OwnNames<'a> {
 }
 
 impl OwnNames<'_> {
-    /// Whether a host name is one of the Etcd's own: `<name>-client`, `<name>-members`, `<name>-peer` or a pod below such a Service, alone or followed by the
-    /// Etcd's namespace and optionally `svc…`. The host name must be in lower case and without a trailing dot.
+    /// Whether a host name is one of the Etcd's own: `<name>-client`, `<name>-members`,
+    /// `<name>-peer` or a pod below such a Service, alone or followed by the Etcd's namespace and
+    /// optionally `svc…`. The host name must be in lower case and without a trailing dot.
     pub(in crate::rules) fn contains(&self, host: &str) -> bool {
         if self.name.is_empty() || !host.contains(self.name) {
             return false;
@@ -20,8 +21,8 @@ impl OwnNames<'_> {
         let labels: Vec<&str> = host.split('.').collect();
         (0..labels.len()).any(|index| {
             let service = labels.get(index).and_then(|label| label.strip_prefix(self.name));
-            let is_own =
-                matches!(service, Some("-peer" | "-members")) || (index == 0 && service == Some("-client"));
+            let is_own = matches!(service, Some("-peer" | "-members"))
+                || (index == 0 && service == Some("-client"));
             is_own && self.is_in_namespace(labels.get(index + 1..).unwrap_or_default())
         })
     }

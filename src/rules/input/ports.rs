@@ -46,7 +46,9 @@ pub(in crate::rules) struct ChangedPort {
 pub(in crate::rules) fn changed_ports(change: &Change<'_>) -> impl Iterator<Item = ChangedPort> {
     let [old_peers, old_clients, _] = etcd_ports(change.old);
     let [new_peers, new_clients, _] = etcd_ports(change.new);
-    [compare_ports(old_peers, new_peers), compare_ports(old_clients, new_clients)].into_iter().flatten()
+    [compare_ports(old_peers, new_peers), compare_ports(old_clients, new_clients)]
+        .into_iter()
+        .flatten()
 }
 
 fn compare_ports(old: PodPort, new: PodPort) -> Option<ChangedPort> {

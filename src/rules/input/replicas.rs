@@ -31,17 +31,20 @@ pub(in crate::rules) fn known_size(view: &View<'_>) -> KnownSize {
 
 /// Whether a hibernated cluster wakes with the members that it had.
 pub(in crate::rules) fn wakes_with_same_size(old: &View<'_>, new: &View<'_>) -> bool {
-    old.replicas() == Some(0) && new.replicas().is_some_and(|new| new > 0 && new == known_size(old).members)
+    old.replicas() == Some(0)
+        && new.replicas().is_some_and(|new| new > 0 && new == known_size(old).members)
 }
 
-/// Returns the old and the new number of replicas, if the numbers differ and no rule about the object rejects the new number.
+/// Returns the old and the new number of replicas, if the numbers differ and no rule about the
+/// object rejects the new number.
 pub(in crate::rules) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
     let old = change.old.replicas()?;
     let new = new_replicas(change)?;
     (new >= 0 && new != old).then_some((old, new))
 }
 
-/// Returns the new number of replicas. A missing number that no rule rejects counts as 0, as for an operator.
+/// Returns the new number of replicas. A missing number that no rule rejects counts as 0, as for an
+/// operator.
 fn new_replicas(change: &Change<'_>) -> Option<i64> {
     match change.new.spec() {
         None if !change.rejects("required") => Some(0),
@@ -52,5 +55,7 @@ fn new_replicas(change: &Change<'_>) -> Option<i64> {
 
 /// Whether `bootstrap-replicas-frozen` rejects every other number.
 pub(in crate::rules) fn is_size_frozen(change: &Change<'_>) -> bool {
-    change.old.is_joining() && change.old.replicas() != Some(0) && change.rejects("bootstrap-replicas-frozen")
+    change.old.is_joining()
+        && change.old.replicas() != Some(0)
+        && change.rejects("bootstrap-replicas-frozen")
 }

@@ -10,8 +10,14 @@ pub(in crate::rules) fn druid_schedules<'a>(
     view: &View<'a>,
 ) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {
     let all = [
-        ("spec.etcd.defragmentationSchedule", view.config().map(|config| &config.defragmentation_schedule)),
-        ("spec.backup.fullSnapshotSchedule", view.backup().map(|backup| &backup.full_snapshot_schedule)),
+        (
+            "spec.etcd.defragmentationSchedule",
+            view.config().map(|config| &config.defragmentation_schedule),
+        ),
+        (
+            "spec.backup.fullSnapshotSchedule",
+            view.backup().map(|backup| &backup.full_snapshot_schedule),
+        ),
     ];
     all.into_iter().filter_map(|(field, value)| Some((field, value?.text()?)))
 }

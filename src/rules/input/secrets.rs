@@ -15,7 +15,12 @@ pub(in crate::rules) struct SecretReference<'a> {
 pub(in crate::rules) fn secret_references<'a>(view: &View<'a>) -> Vec<SecretReference<'a>> {
     let mut found = Vec::new();
     if let Some(etcd) = view.config() {
-        add_tls(&mut found, CLIENT_TLS, &etcd.client_url_tls, Some("the client certificate of the members"));
+        add_tls(
+            &mut found,
+            CLIENT_TLS,
+            &etcd.client_url_tls,
+            Some("the client certificate of the members"),
+        );
         add_tls(&mut found, PEER_TLS, &etcd.peer_url_tls, None);
     }
 
@@ -24,7 +29,12 @@ pub(in crate::rules) fn secret_references<'a>(view: &View<'a>) -> Vec<SecretRefe
     }
 
     if let Some(etcd) = view.config() {
-        add_if_set(&mut found, "spec.etcd.authSecretRef", &etcd.auth_secret_ref, "the password of root");
+        add_if_set(
+            &mut found,
+            "spec.etcd.authSecretRef",
+            &etcd.auth_secret_ref,
+            "the password of root",
+        );
     }
     if let Some(store) = view.store() {
         add_if_set(

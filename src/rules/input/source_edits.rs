@@ -1,4 +1,5 @@
-//! How an update edits the source cluster and the advertised URLs, in words. The order of URLs makes no difference.
+//! How an update edits the source cluster and the advertised URLs, in words. The order of URLs
+//! makes no difference.
 
 use super::change::Change;
 use super::hash::HashSet;
@@ -61,7 +62,9 @@ pub(in crate::rules) fn describe_advertised_edit(change: &Change<'_>) -> Option<
     names.sort_unstable();
 
     names.into_iter().find_map(|name| match (old.get(name), new.get(name)) {
-        (Some(old), Some(new)) => Some(phrase!("URLs of {}: {}", quote(name), describe_urls_edit(old, new)?)),
+        (Some(old), Some(new)) => {
+            Some(phrase!("URLs of {}: {}", quote(name), describe_urls_edit(old, new)?))
+        }
         (None, _) => Some(phrase!("URLs of {} would be added", quote(name))),
         (_, None) => Some(phrase!("URLs of {} would be removed", quote(name))),
     })
@@ -74,7 +77,9 @@ fn describe_urls_edit(old: &[&UrlAt<'_>], new: &[&UrlAt<'_>]) -> Option<Phrase> 
         (None, None) => None,
         (Some(added), None) => Some(phrase!("{} would be added", quote(added))),
         (None, Some(removed)) => Some(phrase!("{} would be removed", quote(removed))),
-        (Some(added), Some(removed)) => Some(phrase!("{} would replace {}", quote(added), quote(removed))),
+        (Some(added), Some(removed)) => {
+            Some(phrase!("{} would replace {}", quote(added), quote(removed)))
+        }
     }
 }
 

@@ -3,8 +3,8 @@
 use super::hash::{HashMap, map_with_capacity};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{
-    Address, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field, MemberNames,
-    Place, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
+    Address, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
+    MemberNames, Place, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
 };
 use std::fmt;
 use std::sync::LazyLock;
@@ -33,7 +33,8 @@ pub struct View<'a> {
     pub client_endpoints: Vec<UrlAt<'a>>,
     /// The further peer URLs of the Etcd's own members.
     pub advertised_urls: Vec<UrlAt<'a>>,
-    /// Another Etcd whose backups are already at this Etcd's backup place, if the caller has looked for such an Etcd.
+    /// Another Etcd whose backups are already at this Etcd's backup place, if the caller has looked
+    /// for such an Etcd.
     pub backup_place_of: Option<String>,
 }
 
@@ -91,7 +92,9 @@ impl UrlPlace {
 impl fmt::Display for UrlPlace {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Peer(member, url) => write!(formatter, "{BOOTSTRAP}.members[{member}].peerUrls[{url}]"),
+            Self::Peer(member, url) => {
+                write!(formatter, "{BOOTSTRAP}.members[{member}].peerUrls[{url}]")
+            }
             Self::Client(endpoint) => write!(formatter, "{BOOTSTRAP}.clientEndpoints[{endpoint}]"),
             Self::Advertised(entry, url) => write!(formatter, "{ADVERTISED}[{entry}].urls[{url}]"),
         }
@@ -125,18 +128,27 @@ impl<'a> View<'a> {
             .members
             .iter()
             .flat_map(|&(member, source)| {
-                parse_urls(&source.peer_urls, move |url| UrlPlace::Peer(member, url), parse_source_peer_url)
+                parse_urls(
+                    &source.peer_urls,
+                    move |url| UrlPlace::Peer(member, url),
+                    parse_source_peer_url,
+                )
             })
             .collect();
         self.client_endpoints =
-            parse_urls(&bootstrap.client_endpoints, UrlPlace::Client, parse_client_endpoint).collect();
+            parse_urls(&bootstrap.client_endpoints, UrlPlace::Client, parse_client_endpoint)
+                .collect();
     }
 
     fn read_advertised(&mut self) {
         let Some(etcd) = self.config() else { return };
         self.advertised_urls = items(&etcd.additional_advertise_peer_urls)
             .flat_map(|(entry, advertised)| {
-                parse_urls(&advertised.urls, move |url| UrlPlace::Advertised(entry, url), Address::with_port)
+                parse_urls(
+                    &advertised.urls,
+                    move |url| UrlPlace::Advertised(entry, url),
+                    Address::with_port,
+                )
             })
             .collect();
     }
@@ -190,7 +202,8 @@ impl<'a> View<'a> {
         self.etcd.metadata.get().and_then(|metadata| metadata.name.text()).unwrap_or_default()
     }
 
-    /// Returns the names of the Etcd's members. Returns `None` if the Etcd has no name yet or its prefix is invalid.
+    /// Returns the names of the Etcd's members. Returns `None` if the Etcd has no name yet or its
+    /// prefix is invalid.
     pub fn member_names(&self) -> Option<MemberNames<'a>> {
         let prefix = self.spec().map(|spec| &spec.member_name_prefix);
         let prefix = match prefix {
@@ -264,7 +277,8 @@ impl<'a> View<'a> {
         let mut named: HashMap<&str, Vec<&UrlAt<'a>>> =
             entries.values().map(|name| (*name, Vec::new())).collect();
         for url in &self.advertised_urls {
-            if let Some(urls) = entries.get(&url.place.owner()).and_then(|name| named.get_mut(name)) {
+            if let Some(urls) = entries.get(&url.place.owner()).and_then(|name| named.get_mut(name))
+            {
                 urls.push(url);
             }
         }
@@ -280,7 +294,8 @@ fn parse_client_endpoint(url: &str) -> Result<Address, Fault> {
     Address::with_underscores(url, Address::read)
 }
 
-/// Parses the URLs of a list with `read`. `place` turns an index into the URL's place in the manifest.
+/// Parses the URLs of a list with `read`. `place` turns an index into the URL's place in the
+/// manifest.
 fn parse_urls<'a>(
     list: &'a Field<Vec<Field<Text<'a>>>>,
     place: impl Fn(usize) -> UrlPlace,
@@ -290,7 +305,9 @@ fn parse_urls<'a>(
 }
 
 /// Returns the valid URLs by address. Of several URLs with one address, the first counts.
-pub(in crate::rules) fn by_address<'u, 'a>(urls: &'u [UrlAt<'a>]) -> HashMap<Place<'u>, &'u UrlAt<'a>> {
+pub(in crate::rules) fn by_address<'u, 'a>(
+    urls: &'u [UrlAt<'a>],
+) -> HashMap<Place<'u>, &'u UrlAt<'a>> {
     let mut places = map_with_capacity(urls.len());
     for url in urls {
         if let Ok(address) = &url.read {
@@ -302,5 +319,9 @@ pub(in crate::rules) fn by_address<'u, 'a>(urls: &'u [UrlAt<'a>]) -> HashMap<Pla
 
 /// Returns the entries of a list that have the right type, with their indices.
 pub(in crate::rules) fn items<T>(list: &Field<Vec<Field<T>>>) -> impl Iterator<Item = (usize, &T)> {
-    list.get().into_iter().flatten().enumerate().filter_map(|(index, item)| Some((index, item.get()?)))
+    list.get()
+        .into_iter()
+        .flatten()
+        .enumerate()
+        .filter_map(|(index, item)| Some((index, item.get()?)))
 }

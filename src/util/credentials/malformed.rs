@@ -1,5 +1,5 @@
-//! Finds what may be a credential in a malformed URL. The syntax of such a URL says nothing, so a value is only kept up to the first part
-//! that isn't plainly harmless.
+//! Finds what may be a credential in a malformed URL. The syntax of such a URL says nothing, so a
+//! value is only kept up to the first part that isn't plainly harmless.
 
 use super::place::names_credential;
 use super::{REMOVED, REMOVED_OLD};
@@ -7,8 +7,8 @@ use super::{REMOVED, REMOVED_OLD};
 /// What stands around a URL in a sentence or in a list.
 const PUNCTUATION: [char; 11] = ['"', '\'', '`', '(', ')', '<', '>', '[', ']', '.', '!'];
 
-/// Returns where the suspect part of a value begins. The credentials of well-formed URLs must be removed already.
-/// `is_url_field` is whether the value's field takes only a URL.
+/// Returns where the suspect part of a value begins. The credentials of well-formed URLs must be
+/// removed already. `is_url_field` is whether the value's field takes only a URL.
 pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> {
     if (!is_url_field && !may_have_url(text)) || is_plain_url(text) {
         return None;
@@ -68,18 +68,27 @@ fn is_suspect(word: &str, is_url_field: bool) -> bool {
 
     let word = word.replace(&user, "").replace(REMOVED, "");
     let lower_case = word.to_ascii_lowercase();
-    if ["password=", "passwd=", "pass=", "pwd=", "%3a%2f%2f"].iter().any(|label| lower_case.contains(label)) {
+    if ["password=", "passwd=", "pass=", "pwd=", "%3a%2f%2f"]
+        .iter()
+        .any(|label| lower_case.contains(label))
+    {
         return true;
     }
     let Some((scheme, rest)) = word.split_once("://") else {
         let is_flag = ["-u", "--user", "-p", "--pass"].iter().any(|flag| word.starts_with(flag));
         let is_labelled = names_credential(&word) && (word.contains('=') || word.ends_with(':'));
-        return is_flag || is_labelled || has_odd_colon(&word) || (is_url_field && has_odd_sign(&word));
+        return is_flag
+            || is_labelled
+            || has_odd_colon(&word)
+            || (is_url_field && has_odd_sign(&word));
     };
 
     // The path of a link can have any character.
-    let checked =
-        if is_url_field { rest } else { rest.split('/').find(|part| !part.is_empty()).unwrap_or_default() };
+    let checked = if is_url_field {
+        rest
+    } else {
+        rest.split('/').find(|part| !part.is_empty()).unwrap_or_default()
+    };
     scheme.trim_start_matches("git::").contains([':', '@', '%'])
         || has_odd_colon(checked)
         || has_odd_sign(checked)
@@ -101,7 +110,8 @@ fn has_odd_sign(text: &str) -> bool {
 fn has_odd_colon(text: &str) -> bool {
     let is_ipv6 = text.matches(':').count() > 2 || text.contains("::");
     text.split(':').skip(1).any(|after| {
-        let part = after.split(['/', '?', '#']).next().unwrap_or_default().trim_matches(PUNCTUATION);
+        let part =
+            after.split(['/', '?', '#']).next().unwrap_or_default().trim_matches(PUNCTUATION);
         let is_group = part.len() <= 4 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
         !(is_port(part) || (is_ipv6 && (is_group || part.parse::<std::net::Ipv4Addr>().is_ok())))
     })
@@ -111,7 +121,8 @@ fn is_port(text: &str) -> bool {
     text.len() <= "65535".len() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns how much of a suspect word can stay: the scheme, and a host with a domain that only has a wrong port.
+/// Returns how much of a suspect word can stay: the scheme, and a host with a domain that only has
+/// a wrong port.
 fn harmless_bytes(word: &str) -> usize {
     let Some((scheme, rest)) = word.split_once("://") else { return 0 };
     if !scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
@@ -119,7 +130,9 @@ fn harmless_bytes(word: &str) -> usize {
     }
 
     let suspect = match rest.split_once(':') {
-        Some((host, port)) if host.contains('.') && host.chars().all(is_of_host) && !has_odd_sign(port) => {
+        Some((host, port))
+            if host.contains('.') && host.chars().all(is_of_host) && !has_odd_sign(port) =>
+        {
             port
         }
         _ => rest,
@@ -169,7 +182,11 @@ mod tests {
             ("https://a.example.com:2379;", "password=hunter2"),
             ("etcdctl --endpoints a:2379 ", "--user root --password hunter2"),
         ] {
-            assert_eq!(find_suspect_end(&format!("{kept}{suspect}"), false), Some(kept.len()), "{suspect}");
+            assert_eq!(
+                find_suspect_end(&format!("{kept}{suspect}"), false),
+                Some(kept.len()),
+                "{suspect}"
+            );
             assert_eq!(find_suspect_end(&format!("{kept}{REMOVED}"), false), None, "{kept}");
         }
     }

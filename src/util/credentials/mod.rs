@@ -1,6 +1,7 @@
 //! Removes what may be a credential from manifests, and from the messages that quote them.
 //!
-//! A removed value keeps its form where rules read that: a variable still has a value, and a URL still has a user.
+//! A removed value keeps its form where rules read that: a variable still has a value, and a URL
+//! still has a user.
 
 mod malformed;
 mod older;
@@ -32,7 +33,8 @@ pub(crate) struct Credentials {
     secrets: Vec<(&'static str, String)>,
     /// What was removed from malformed URLs. These parts may well be ordinary words.
     suspects: Vec<String>,
-    /// The values with credentials in a URL, as messages quote them: from the original to the cleaned value.
+    /// The values with credentials in a URL, as messages quote them: from the original to the
+    /// cleaned value.
     urls: HashMap<String, String>,
 }
 
@@ -66,7 +68,9 @@ impl Credentials {
                     }
                 }
             }
-            Tree::List(items) => items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark)),
+            Tree::List(items) => {
+                items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark))
+            }
             Tree::Text(text) => self.remove_from_text(place, text, mark),
             Tree::Scalar(Value::Number(number)) if place.is_literal() => {
                 self.secrets.push((place.topic(), number.to_string()));
@@ -84,8 +88,11 @@ impl Credentials {
         }
 
         let secrets = urls::find_in_value(text);
-        let mut clean =
-            if secrets.is_empty() { Cow::from(&**text) } else { urls::replaced(text, &secrets, mark).into() };
+        let mut clean = if secrets.is_empty() {
+            Cow::from(&**text)
+        } else {
+            urls::replaced(text, &secrets, mark).into()
+        };
         if let Some(start) = find_suspect_end(&clean, place == Place::Url) {
             let suspect = clean.to_mut().split_off(start);
             self.suspects.push(suspect.replace(mark, ""));
@@ -108,10 +115,12 @@ impl Credentials {
         *text = clean.into();
     }
 
-    /// Returns what a record shows instead of a quote in a message, or `None` if the quote can stay.
+    /// Returns what a record shows instead of a quote in a message, or `None` if the quote can
+    /// stay.
     ///
-    /// A message quotes whole values of any field, but parts of values only of its own field. So all quotes are suspect in a
-    /// message about a field with a credential. In other messages, only a whole value with a credential is suspect.
+    /// A message quotes whole values of any field, but parts of values only of its own field. So
+    /// all quotes are suspect in a message about a field with a credential. In other messages, only
+    /// a whole value with a credential is suspect.
     pub(crate) fn replace_quote(&self, quote: &str, is_at_credential: bool) -> Option<&str> {
         match self.urls.get(quote) {
             Some(clean) => Some(clean),
@@ -124,7 +133,8 @@ fn is_mark(text: &str) -> bool {
     [REMOVED, REMOVED_OLD].contains(&text)
 }
 
-/// Whether a value was removed at the field of a finding or below it, or the field's path is too garbled to tell.
+/// Whether a value was removed at the field of a finding or below it, or the field's path is too
+/// garbled to tell.
 pub(crate) fn may_be_removed_at(object: &Tree<'_>, field: &str) -> bool {
     field.contains(['…', '\\']) || is_removed_within(object, field)
 }
@@ -135,12 +145,16 @@ pub(crate) fn is_removed_within(object: &Tree<'_>, field: &str) -> bool {
     match object {
         Tree::Scalar(_) => false,
         Tree::Text(text) => text.contains(REMOVED) || text.contains(REMOVED_OLD),
-        Tree::List(items) if field.is_empty() => items.iter().any(|item| is_removed_within(item, "")),
+        Tree::List(items) if field.is_empty() => {
+            items.iter().any(|item| is_removed_within(item, ""))
+        }
         Tree::Object(fields) if field.is_empty() => {
             fields.iter().any(|(_, child)| is_removed_within(child, ""))
         }
         Tree::List(items) => {
-            let Some((index, rest)) = field.trim_start_matches('[').split_once(']') else { return false };
+            let Some((index, rest)) = field.trim_start_matches('[').split_once(']') else {
+                return false;
+            };
             let item = index.parse().ok().and_then(|index: usize| items.get(index));
             item.is_some_and(|item| is_removed_within(item, rest))
         }
@@ -151,7 +165,9 @@ pub(crate) fn is_removed_within(object: &Tree<'_>, field: &str) -> bool {
             };
             // A key of a map may contain separators, so several can match.
             fields.iter().any(|(name, child)| {
-                let Some(rest) = field.strip_prefix(&**name).and_then(|rest| rest.strip_prefix(end)) else {
+                let Some(rest) =
+                    field.strip_prefix(&**name).and_then(|rest| rest.strip_prefix(end))
+                else {
                     return false;
                 };
                 (rest.is_empty() || rest.starts_with(SEPARATORS)) && is_removed_within(child, rest)
@@ -175,7 +191,9 @@ mod tests {
     #[test]
     fn what_is_no_credential_stays() {
         let manifest = json!({
-            "metadata": {"annotations": {"owner": "ask jane@example.com", "sum": "0f".repeat(64), "port": 80}},
+            "metadata": {
+                "annotations": {"owner": "ask jane@example.com", "sum": "0f".repeat(64), "port": 80}
+            },
             "spec": {"etcd": {
                 "image": "registry.example:5000/etcd:v3.6.4@sha256:0f",
                 "env": [
@@ -197,7 +215,11 @@ mod tests {
         });
         let expected = json!({
             "env": [{"name": "A", "value": "(removed)"}, {"name": "B=(removed)"}],
-            "urls": ["https://(removed)@host:1/path?(removed)", "(removed)@host:1", {"https://(removed)@a.io": 1}],
+            "urls": [
+                "https://(removed)@host:1/path?(removed)",
+                "(removed)@host:1",
+                {"https://(removed)@a.io": 1}
+            ],
         });
 
         assert_eq!(cleaned(manifest), expected);
@@ -209,10 +231,13 @@ mod tests {
 
     #[test]
     fn removed_value_is_found_at_its_field_and_above() {
-        let object = Tree::from_value(
-            json!({"spec": {"env": [{"name": "A"}, {"value": REMOVED}]}, "notes": {"a.b/c": REMOVED, ".[]": REMOVED}}),
-        );
-        for field in ["spec", "spec.env", "spec.env[1]", "spec.env[1].value", "notes[a.b/c]", "notes[.[]]"] {
+        let object = Tree::from_value(json!({
+            "spec": {"env": [{"name": "A"}, {"value": REMOVED}]},
+            "notes": {"a.b/c": REMOVED, ".[]": REMOVED}
+        }));
+        for field in
+            ["spec", "spec.env", "spec.env[1]", "spec.env[1].value", "notes[a.b/c]", "notes[.[]]"]
+        {
             assert!(is_removed_within(&object, field), "{field}");
         }
         for field in ["spec.env[0]", "spec.env[10]", "spec.environment", "notes[a.b/d]", "status"] {

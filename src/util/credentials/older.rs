@@ -1,5 +1,5 @@
-//! Removes credentials from the messages in an audit log of an earlier release. Such a message is only text, so each
-//! word is suspect.
+//! Removes credentials from the messages in an audit log of an earlier release. Such a message is
+//! only text, so each word is suspect.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -7,8 +7,8 @@ use std::collections::{HashMap, HashSet};
 use super::{Credentials, REMOVED, without_credentials};
 use crate::text::escaped;
 
-/// The words of the credentials of one record, by the topic of the messages that can quote them. Other messages keep
-/// such common words as `true`.
+/// The words of the credentials of one record, by the topic of the messages that can quote them.
+/// Other messages keep such common words as `true`.
 pub(crate) struct SecretWords {
     by_topic: HashMap<&'static str, HashSet<String>>,
     /// The words that only count between quotation marks.
@@ -21,7 +21,10 @@ impl SecretWords {
         for (topic, secret) in &credentials.secrets {
             by_topic.entry(*topic).or_default().extend(words_in(secret));
         }
-        Self { by_topic, if_quoted: credentials.suspects.iter().flat_map(|text| words_in(text)).collect() }
+        Self {
+            by_topic,
+            if_quoted: credentials.suspects.iter().flat_map(|text| words_in(text)).collect(),
+        }
     }
 
     fn without_quoted_words(&self, message: &str) -> String {
@@ -52,7 +55,8 @@ impl SecretWords {
         let is_about = |topic: &str| field.contains(topic) || sentence.contains(topic);
         let known: Vec<_> = self.by_topic.iter().filter(|(topic, _)| is_about(topic)).collect();
         if !known.is_empty() {
-            let is_secret = |word: &str| known.iter().any(|(_, words)| words.contains(&word.to_lowercase()));
+            let is_secret =
+                |word: &str| known.iter().any(|(_, words)| words.contains(&word.to_lowercase()));
             *message = without_words(sentence, is_secret) + id;
         }
     }
@@ -61,19 +65,21 @@ impl SecretWords {
 fn words_in(secret: &str) -> Vec<String> {
     let spellings = [secret.to_lowercase(), escaped(secret).to_lowercase()];
     let words = spellings.iter().flat_map(|text| text.split(is_separator));
-    // Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
+    // Several URLs in one value make a scheme look like a part of a password, and many fixes name
+    // one.
     words.filter(|word| !["", "http", "https"].contains(word)).map(str::to_owned).collect()
 }
 
-/// Replaces each run of secret words. Messages escape values, quote parts of them, and shorten them with an ellipsis. The
-/// words next to an ellipsis are incomplete, so they count as secret.
+/// Replaces each run of secret words. Messages escape values, quote parts of them, and shorten them
+/// with an ellipsis. The words next to an ellipsis are incomplete, so they count as secret.
 fn without_words(text: &str, is_secret: impl Fn(&str) -> bool) -> String {
     let mut clean = String::new();
     let mut rest = text;
     let mut follows_secret = false;
     while let Some(start) = rest.find(|character| !is_separator(character)) {
         let (gap, from_word) = rest.split_at(start);
-        let (word, after) = from_word.split_at(from_word.find(is_separator).unwrap_or(from_word.len()));
+        let (word, after) =
+            from_word.split_at(from_word.find(is_separator).unwrap_or(from_word.len()));
         let is_removed = is_secret(word) || gap.ends_with('…') || after.starts_with('…');
         match (is_removed, follows_secret && !gap.contains(": ")) {
             (true, true) => {}

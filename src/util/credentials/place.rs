@@ -1,5 +1,6 @@
-//! Decides whether a value may be a credential, by where the value is in a manifest. A rejected manifest can have any form, so the
-//! names of fields count wherever they are, and an unexpected value in such a place is removed.
+//! Decides whether a value may be a credential, by where the value is in a manifest. A rejected
+//! manifest can have any form, so the names of fields count wherever they are, and an unexpected
+//! value in such a place is removed.
 
 /// Length from which a text in Base64 can hold a manifest. A checksum in Base64 is shorter.
 const ENCODED_MIN: usize = 100;
@@ -48,7 +49,9 @@ impl Place {
                 Self::Source,
                 "secretKeyRef" | "configMapKeyRef" | "fieldRef" | "resourceFieldRef" | "fileKeyRef",
             ) => Self::Reference,
-            (Self::Variable | Self::Name | Self::Source, _) | (Self::Reference, "value") => Self::Literal,
+            (Self::Variable | Self::Name | Self::Source, _) | (Self::Reference, "value") => {
+                Self::Literal
+            }
             (Self::Annotations, key) if names_credential(key) => Self::SecretAnnotation,
             (Self::Annotations, _) => Self::Annotation,
             // A manifest that wasn't written as a string.
@@ -109,10 +112,13 @@ fn names_url(name: &str) -> bool {
         || ends_with(name, b"addresses")
 }
 
-/// Whether a name ends with these lower-case letters, in any case. A constant length makes this one comparison.
+/// Whether a name ends with these lower-case letters, in any case. A constant length makes this one
+/// comparison.
 fn ends_with<const N: usize>(name: &str, letters: &[u8; N]) -> bool {
     const LOWER_CASE: u8 = 0x20;
-    name.as_bytes().last_chunk::<N>().is_some_and(|end| end.map(|byte| byte | LOWER_CASE) == *letters)
+    name.as_bytes()
+        .last_chunk::<N>()
+        .is_some_and(|end| end.map(|byte| byte | LOWER_CASE) == *letters)
 }
 
 pub(super) fn names_credential(key: &str) -> bool {
@@ -132,8 +138,11 @@ fn may_be_manifest(text: &str) -> bool {
 
 /// Whether a text is a short number with a unit of bytes, or `off`.
 fn is_size(text: &str) -> bool {
-    let unit = text.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.');
-    let is_unit = |prefix| ["", "B", "i", "iB"].iter().any(|end| unit.strip_prefix(prefix) == Some(end));
+    let unit =
+        text.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.');
+    let is_unit =
+        |prefix| ["", "B", "i", "iB"].iter().any(|end| unit.strip_prefix(prefix) == Some(end));
     text == "off"
-        || ((1..=5).contains(&(text.len() - unit.len())) && ['K', 'M', 'G', 'T'].into_iter().any(is_unit))
+        || ((1..=5).contains(&(text.len() - unit.len()))
+            && ['K', 'M', 'G', 'T'].into_iter().any(is_unit))
 }

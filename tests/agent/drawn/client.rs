@@ -31,7 +31,8 @@ pub struct Content {
 impl Client {
     /// Returns a command that resolves the names of all members, and ends with the test.
     pub fn command(&self, program: impl Into<PathBuf>) -> Command {
-        let script = "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
+        let script =
+            "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
         let mut command = Command::new("unshare");
         command.gid(SOURCE_GROUP).env_clear().env("PATH", "/usr/bin:/bin").env("GOGC", "400");
         command.args(["--mount", "sh", "-c", script, "sh"]).arg(&self.hosts).arg(program.into());
@@ -63,9 +64,10 @@ impl Client {
     pub fn content(&self, endpoint: &str) -> Content {
         let mut keys: Value =
             serde_json::from_str(&self.run(endpoint, "get kept/ --prefix -w json")).unwrap();
-        let lease = keys["kvs"].as_array().into_iter().flatten().find_map(|key| key["lease"].as_i64());
-        let has_lease =
-            lease.is_some_and(|lease| self.run(endpoint, "lease list").contains(&format!("{lease:x}")));
+        let lease =
+            keys["kvs"].as_array().into_iter().flatten().find_map(|key| key["lease"].as_i64());
+        let has_lease = lease
+            .is_some_and(|lease| self.run(endpoint, "lease list").contains(&format!("{lease:x}")));
         Content { keys: keys["kvs"].take(), has_lease, users: self.run(endpoint, "user list") }
     }
 
@@ -83,15 +85,18 @@ impl Client {
         stop
     }
 
-    /// Writes to the endpoints in turn, until the sender is dropped. The thread returns the acknowledged keys.
+    /// Writes to the endpoints in turn, until the sender is dropped. The thread returns the
+    /// acknowledged keys.
     pub fn keep_writing(self, endpoints: Vec<String>) -> (Sender<()>, JoinHandle<Vec<String>>) {
         let (stop, stopped) = channel();
         let write = move || {
             let mut acknowledged = Vec::new();
             for (number, endpoint) in endpoints.iter().cycle().enumerate() {
                 let key = format!("written/{number}");
-                let mut put =
-                    self.etcdctl(endpoint, &format!("--dial-timeout=1s --command-timeout=1s put {key} x"));
+                let mut put = self.etcdctl(
+                    endpoint,
+                    &format!("--dial-timeout=1s --command-timeout=1s put {key} x"),
+                );
                 acknowledged.extend(put.output().unwrap().status.success().then_some(key));
 
                 if stopped.recv_timeout(Duration::from_secs(2)) != Err(RecvTimeoutError::Timeout) {

@@ -7,7 +7,8 @@ use fastrand::Rng;
 use super::strain::Strain;
 
 /// Sources in full size, each with one strain.
-pub const NAMED: [&str; 7] = ["cold", "tight", "backlog", "outrun", "distant", "firewall", "kubernetes"];
+pub const NAMED: [&str; 7] =
+    ["cold", "tight", "backlog", "outrun", "distant", "firewall", "kubernetes"];
 
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
@@ -60,7 +61,8 @@ impl Draw {
     /// Takes a seed, or one of `NAMED`.
     pub fn new(name: &str) -> Self {
         let usual = Strain { writes_per_second: 50, ..Strain::NONE };
-        let backlog = Strain { megabytes: 40, bytes_per_second: Some(2_000_000), value_bytes: 2500, ..usual };
+        let backlog =
+            Strain { megabytes: 40, bytes_per_second: Some(2_000_000), value_bytes: 2500, ..usual };
         let strain = match name {
             "cold" => Strain { megabytes: 200, reads_per_second: Some(3000), ..usual },
             "tight" => Strain {
@@ -71,12 +73,19 @@ impl Draw {
             },
             // The learner needs long to apply what was written during its copy.
             "backlog" => backlog,
-            "outrun" => Strain { bytes_per_second: Some(1_000_000), outruns_learner: true, ..backlog },
-            "distant" => Strain { writes_per_second: 280, round_trip: Duration::from_millis(80), ..usual },
-            "firewall" => Strain { drops_packets: true, ..usual },
-            "kubernetes" => {
-                Strain { megabytes: 50, reads_per_second: Some(800), has_kubernetes: true, ..Strain::NONE }
+            "outrun" => {
+                Strain { bytes_per_second: Some(1_000_000), outruns_learner: true, ..backlog }
             }
+            "distant" => {
+                Strain { writes_per_second: 280, round_trip: Duration::from_millis(80), ..usual }
+            }
+            "firewall" => Strain { drops_packets: true, ..usual },
+            "kubernetes" => Strain {
+                megabytes: 50,
+                reads_per_second: Some(800),
+                has_kubernetes: true,
+                ..Strain::NONE
+            },
             seed => return Self::random(seed.parse().unwrap()),
         };
 
@@ -103,7 +112,8 @@ impl Draw {
 
     fn random(seed: u64) -> Self {
         let random = &mut Rng::with_seed(seed);
-        let [minor, next] = one_of(random, &[["3.4", "3.5"], ["3.5", "3.6"], ["3.6", "3.7"], ["3.7", "3.7"]]);
+        let [minor, next] =
+            one_of(random, &[["3.4", "3.5"], ["3.5", "3.6"], ["3.6", "3.7"], ["3.7", "3.7"]]);
         let members = random.u8(1..=5);
         let flaw = match random.u8(..10) {
             0 => Some(Flaw::Diverged),
@@ -118,7 +128,10 @@ impl Draw {
             minor,
             first_minor: if random.bool() && can_upgrade { next } else { minor },
             members,
-            name: one_of(random, &["old-#", "cp#.example.org", "Shop_Etcd_#", "default", "rack=#, row+ü"]),
+            name: one_of(
+                random,
+                &["old-#", "cp#.example.org", "Shop_Etcd_#", "default", "rack=#, row+ü"],
+            ),
             host: one_of(random, &["10.9.0.#", "[fd09::#]", "node#.example.org", "shop_etcd_#"]),
             peer_urls: one_of(random, &[1, 1, 2, 6]),
             hides_client_port: random.u8(..4) == 0,

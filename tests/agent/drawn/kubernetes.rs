@@ -1,4 +1,5 @@
-//! A Kubernetes API server that stores its objects in the source, and two of its clients with leader election.
+//! A Kubernetes API server that stores its objects in the source, and two of its clients with
+//! leader election.
 
 use std::fs::{self, File};
 use std::process::{Child, Command};
@@ -21,9 +22,13 @@ impl Kubernetes {
     pub fn start(site: &Site, endpoints: &[String]) -> Self {
         let folder = site.shop.directory();
         let config = json!({
-            "clusters": [{"name": "c", "cluster": {"server": SERVER, "insecure-skip-tls-verify": true}}],
+            "clusters": [{
+                "name": "c",
+                "cluster": {"server": SERVER, "insecure-skip-tls-verify": true}
+            }],
             "users": [{"name": "u", "user": {"token": "secret"}}],
-            "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}], "current-context": "x",
+            "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}],
+            "current-context": "x",
         });
         fs::write(folder.join("admin"), config.to_string()).unwrap();
         fs::write(folder.join("tokens"), "secret,admin,1,system:masters").unwrap();
@@ -34,13 +39,16 @@ impl Kubernetes {
         };
 
         let flags = format!(
-            "--etcd-servers={} --tls-cert-file=tls.crt --tls-private-key-file=tls.key --token-auth-file=tokens --advertise-address=10.9.0.1 \
-             --service-account-issuer=test --service-account-key-file=tls.crt --service-account-signing-key-file=tls.key",
+            "--etcd-servers={} --tls-cert-file=tls.crt --tls-private-key-file=tls.key \
+             --token-auth-file=tokens --advertise-address=10.9.0.1 --service-account-issuer=test \
+             --service-account-key-file=tls.crt --service-account-signing-key-file=tls.key",
             endpoints.join(",")
         );
         let mut processes = vec![run("kube-apiserver", &flags)];
         processes.extend(CLIENTS.map(|client| run(client, "--kubeconfig=admin --secure-port=0")));
-        until("elected leaders", || CLIENTS.iter().all(|client| lease(client)["holderIdentity"].is_string()));
+        until("elected leaders", || {
+            CLIENTS.iter().all(|client| lease(client)["holderIdentity"].is_string())
+        });
         Self { processes, leases: CLIENTS.map(lease) }
     }
 
@@ -48,7 +56,9 @@ impl Kubernetes {
     pub fn assert_leases_kept(&mut self) {
         for (client, first) in CLIENTS.iter().zip(&self.leases) {
             let last = lease(client);
-            until("renewed a lease", || lease(client)["renewTime"].as_str() > last["renewTime"].as_str());
+            until("renewed a lease", || {
+                lease(client)["renewTime"].as_str() > last["renewTime"].as_str()
+            });
             for field in ["holderIdentity", "acquireTime", "leaseTransitions"] {
                 assert_eq!(last[field], first[field], "{client}");
             }
@@ -59,7 +69,8 @@ impl Kubernetes {
 
 fn lease(name: &str) -> Value {
     let url = format!("{SERVER}/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{name}");
-    let output =
-        Command::new("curl").args(["-sk", "--noproxy", "*", "--oauth2-bearer", "secret", &url]).output();
+    let output = Command::new("curl")
+        .args(["-sk", "--noproxy", "*", "--oauth2-bearer", "secret", &url])
+        .output();
     serde_json::from_slice::<Value>(&output.unwrap().stdout).unwrap_or_default()["spec"].clone()
 }

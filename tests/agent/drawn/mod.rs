@@ -1,7 +1,9 @@
-//! Moves random sources: `import`, the join, and then the source's leaving or a cancellation. Either the data is equal at the end,
-//! or a message has named the true cause before a vote was added. Meanwhile, no client loses a lease or an event.
+//! Moves random sources: `import`, the join, and then the source's leaving or a cancellation.
+//! Either the data is equal at the end, or a message has named the true cause before a vote was
+//! added. Meanwhile, no client loses a lease or an event.
 //!
-//! `ETCD_WARDEN_DRAWS=7,12,cold` replays seeds and named sources, and `ETCD_WARDEN_PROGRAM` tests another build.
+//! `ETCD_WARDEN_DRAWS=7,12,cold` replays seeds and named sources, and `ETCD_WARDEN_PROGRAM` tests
+//! another build.
 
 mod client;
 mod draw;
@@ -16,8 +18,8 @@ use std::{env, fs, thread};
 
 use etcd_warden::member::format::encode;
 use etcd_warden::member::{
-    ClusterRecord, EvictionRequest, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role, Scheme, Source,
-    TlsFiles,
+    ClusterRecord, EvictionRequest, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
+    Scheme, Source, TlsFiles,
 };
 use serde_json::{Value, from_value};
 
@@ -52,7 +54,9 @@ async fn any_source_moves_whole_or_its_flaw_is_named() {
     Lasting::build();
     let queue = Mutex::new(seeds.into_iter());
     let work = || {
-        std::iter::from_fn(|| queue.lock().unwrap().next()).filter(|seed| !passes(seed)).collect::<Vec<_>>()
+        std::iter::from_fn(|| queue.lock().unwrap().next())
+            .filter(|seed| !passes(seed))
+            .collect::<Vec<_>>()
     };
     let failed = thread::scope(|threads| {
         [(); AT_ONCE].map(|()| threads.spawn(work)).map(|worker| worker.join().unwrap())
@@ -82,9 +86,11 @@ async fn migrate(draw: Draw) -> String {
     let new: Vec<String> = (0..site.draw.replicas).map(new_url).collect();
     let (stop, writer) = site.client.clone().keep_writing([&old[..], &new[..1]].concat());
     let strain = site.draw.strain;
-    let mut kubernetes = strain.has_kubernetes.then(|| Kubernetes::start(&site, &[&old[..], &new].concat()));
+    let mut kubernetes =
+        strain.has_kubernetes.then(|| Kubernetes::start(&site, &[&old[..], &new].concat()));
     let mut clients = site.connect_clients();
-    let _defragmenter = strain.defragments.then(|| site.client.clone().keep_defragmenting(old.clone()));
+    let _defragmenter =
+        strain.defragments.then(|| site.client.clone().keep_defragmenting(old.clone()));
 
     site.chill();
     let imported = site.import(&old[0]);
@@ -159,16 +165,23 @@ impl Site {
             notes.pause
         );
 
-        assert_eq!(notes.lost, [""; 0], "clients have lost something{summary}: {:?}", notes.failed.last());
+        assert_eq!(
+            notes.lost,
+            [""; 0],
+            "clients have lost something{summary}: {:?}",
+            notes.failed.last()
+        );
         assert_eq!(self.client.run(endpoint, "alarm list"), "", "an alarm is raised{summary}");
         summary
     }
 
-    /// Only a member whose client port is unreachable may stay uncompared, and the message must name it.
+    /// Only a member whose client port is unreachable may stay uncompared, and the message must
+    /// name it.
     async fn compare(&self, dropped: Option<u8>) {
         let result = self.shop.compare(0, "before the source leaves").await;
         let message = result["message"].as_str().unwrap();
-        let unreachable = dropped.or_else(|| self.draw.needs_consent().then_some(self.draw.members));
+        let unreachable =
+            dropped.or_else(|| self.draw.needs_consent().then_some(self.draw.members));
         let is_named = unreachable.is_some_and(|number| message.contains(&self.draw.name(number)));
         assert!(
             result["verdict"] == "equal" || (message.starts_with("not compared") && is_named),
@@ -176,11 +189,15 @@ impl Site {
         );
     }
 
-    /// Checks that a difference behind private client ports keeps the source, and that a hash finds it.
+    /// Checks that a difference behind private client ports keeps the source, and that a hash finds
+    /// it.
     async fn find_difference_with_consent(&self) -> String {
         assert_eq!(self.shop.comparison(0)["verdict"], "noHash");
         assert_eq!(self.shop.compare(0, "before the source leaves").await["verdict"], "noHash");
-        assert_eq!(self.shop.compare_by("hashMembers", 0, "with consent").await["verdict"], "different");
+        assert_eq!(
+            self.shop.compare_by("hashMembers", 0, "with consent").await["verdict"],
+            "different"
+        );
         "not compared, and found different with consent".to_owned()
     }
 
@@ -193,8 +210,9 @@ impl Site {
         let mut command = self.client.command(&self.shop.program);
         command.args(["import", "main", "-n", "shop", "--endpoints", endpoints]);
         let needs_certificate = self.draw.client_tls == Tls::Mutual;
-        let is_needed =
-            |flag: &&String| needs_certificate || !flag.starts_with("--cert") && !flag.starts_with("--key");
+        let is_needed = |flag: &&String| {
+            needs_certificate || !flag.starts_with("--cert") && !flag.starts_with("--key")
+        };
         command
             .arg(format!("--replicas={}", self.draw.replicas))
             .args(self.client.flags.iter().filter(is_needed));
@@ -225,7 +243,8 @@ impl Site {
         let shop = &mut self.shop;
         let text = |field: &str| spec["etcd"][field].as_str().unwrap();
         shop.etcd = etcd(&text("image").split_once(":v").unwrap().1[..3]);
-        shop.config.etcd.quota_bytes = text("quota").trim_end_matches("Gi").parse::<u64>().unwrap() << 30;
+        shop.config.etcd.quota_bytes =
+            text("quota").trim_end_matches("Gi").parse::<u64>().unwrap() << 30;
 
         let endpoints = &mut shop.config.endpoints;
         for (port, scheme, flag) in [
@@ -256,7 +275,8 @@ impl Site {
             self.shop.api.put_password("main-password", "secret");
         }
         for (secret, files) in [("main-peer", TlsFiles::PEER), ("main-server", TlsFiles::CLIENT)] {
-            let Some(note) = notes.lines().find(|note| note.contains(&format!("create the Secret {secret}")))
+            let Some(note) =
+                notes.lines().find(|note| note.contains(&format!("create the Secret {secret}")))
             else {
                 continue;
             };
@@ -275,13 +295,15 @@ impl Site {
         }
     }
 
-    /// Starts the pods, and records the join. Returns the source that the spec had, or the message that names its flaw.
+    /// Starts the pods, and records the join. Returns the source that the spec had, or the message
+    /// that names its flaw.
     async fn join(&mut self) -> Result<Source, String> {
         let ordinals = 0..self.draw.replicas;
         ordinals.clone().for_each(|ordinal| self.shop.start(ordinal));
         let cause = || {
-            let mut messages =
-                ordinals.clone().filter_map(|ordinal| Some(self.shop.report(ordinal)?.waiting?.message));
+            let mut messages = ordinals
+                .clone()
+                .filter_map(|ordinal| Some(self.shop.report(ordinal)?.waiting?.message));
             messages.find(|message| self.draw.is_explained_by(message))
         };
 
@@ -306,10 +328,14 @@ impl Site {
     }
 
     fn assert_stopped(&self, by: &str, message: &str) -> String {
-        assert!(self.draw.is_explained_by(message), "{by} refuses a source that it should move: {message}");
+        assert!(
+            self.draw.is_explained_by(message),
+            "{by} refuses a source that it should move: {message}"
+        );
         self.assert_source_writes();
         let endpoint = self.draw.client_url(1);
-        let voters = self.client.members(&endpoint).into_iter().filter(|member| member["isLearner"] != true);
+        let voters =
+            self.client.members(&endpoint).into_iter().filter(|member| member["isLearner"] != true);
         assert_eq!(voters.count(), usize::from(self.draw.members));
         format!("stopped by {by}: {}", message.lines().last().unwrap())
     }
@@ -318,7 +344,9 @@ impl Site {
         self.shop.config.ending = true;
         self.shop.render();
         for ordinal in 0..self.draw.replicas {
-            let Some(member) = self.shop.report(ordinal).and_then(|report| report.id) else { continue };
+            let Some(member) = self.shop.report(ordinal).and_then(|report| report.id) else {
+                continue;
+            };
             self.shop.api.annotate(
                 &self.shop.config.pod(ordinal),
                 REMOVAL_REQUEST,
@@ -328,7 +356,10 @@ impl Site {
         }
 
         self.assert_source_writes();
-        assert_eq!(self.client.members(&self.draw.client_url(1)).len(), usize::from(self.draw.members));
+        assert_eq!(
+            self.client.members(&self.draw.client_url(1)).len(),
+            usize::from(self.draw.members)
+        );
     }
 
     async fn remove(&self, source: Source) {

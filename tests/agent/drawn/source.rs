@@ -30,12 +30,18 @@ pub struct Site {
 impl Site {
     /// Starts the source with its data. It changes the network, so it needs a namespace of its own.
     pub async fn new(draw: Draw) -> Self {
-        let ip = |words: &str| assert!(Command::new("ip").args(words.split(' ')).status().unwrap().success());
+        let ip = |words: &str| {
+            assert!(Command::new("ip").args(words.split(' ')).status().unwrap().success())
+        };
         ip("link set lo up");
         let mut shop = Shop::open(draw.replicas, &etcd("3.6")).await;
         for number in 1..=draw.members {
             ip(&format!("address add {} dev lo", without_brackets(&draw.address(number))));
-            writeln!(shop.more_hosts, "10.9.0.{number} node{number}.example.org shop_etcd_{number}").unwrap();
+            writeln!(
+                shop.more_hosts,
+                "10.9.0.{number} node{number}.example.org shop_etcd_{number}"
+            )
+            .unwrap();
         }
 
         let client = Client { hosts: shop.hosts_of_source(), flags: Vec::new() };
@@ -69,7 +75,8 @@ impl Site {
         let strain = self.draw.strain;
         let mut command = self.client.command(lasting::PROGRAM);
         command.args(&self.client.flags).arg(format!("--value-bytes={}", strain.value_bytes));
-        command.arg(format!("--rate={}", strain.writes_per_second.div_ceil(self.draw.members.into())));
+        command
+            .arg(format!("--rate={}", strain.writes_per_second.div_ceil(self.draw.members.into())));
 
         if strain.would_fill_quota() {
             command.arg(format!("--overwrite={}", 60 * strain.megabytes));
@@ -118,7 +125,11 @@ impl Site {
     }
 
     fn certificate_flags(&self) -> Vec<String> {
-        vec![self.flag("cacert", "ca.crt"), self.flag("cert", "tls.crt"), self.flag("key", "tls.key")]
+        vec![
+            self.flag("cacert", "ca.crt"),
+            self.flag("cert", "tls.crt"),
+            self.flag("key", "tls.key"),
+        ]
     }
 
     fn peer_urls(&self, host: &str) -> Vec<String> {
@@ -129,8 +140,9 @@ impl Site {
         let draw = &self.draw;
         let mut cluster = Vec::new();
         for other in self.numbers() {
-            cluster
-                .extend(self.peer_urls(&draw.host(other)).iter().map(|url| format!("first-{other}={url}")));
+            cluster.extend(
+                self.peer_urls(&draw.host(other)).iter().map(|url| format!("first-{other}={url}")),
+            );
         }
 
         let advertised_port = if draw.hides_client_port { 2399 } else { 2379 };
@@ -138,18 +150,26 @@ impl Site {
         command.arg("--data-dir").arg(self.shop.data_path(Node::Source(number)));
         command.args(["--name", name, "--initial-cluster", &cluster.join(","), "--bcrypt-cost=4"]);
         command.args(["--listen-peer-urls", &self.peer_urls(&draw.address(number)).join(",")]);
-        command.args(["--initial-advertise-peer-urls", &self.peer_urls(&draw.host(number)).join(",")]);
+        command
+            .args(["--initial-advertise-peer-urls", &self.peer_urls(&draw.host(number)).join(",")]);
         command.args(["--listen-client-urls", &draw.client_tls.url(&draw.address(number), 2379)]);
-        command.args(["--advertise-client-urls", &draw.client_tls.url(&draw.host(number), advertised_port)]);
+        command.args([
+            "--advertise-client-urls",
+            &draw.client_tls.url(&draw.host(number), advertised_port),
+        ]);
         command.arg(format!("--quota-backend-bytes={}", draw.quota));
 
         // This saves CPU time. Only pages that were written back can leave the cache.
         command.args(self.disks.is_empty().then_some("--unsafe-no-fsync"));
         command.args(draw.has_large_requests.then_some("--max-request-bytes=8388608"));
-        command.args(matches!(draw.flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys)).then_some("--enable-v2"));
+        command.args(
+            matches!(draw.flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys)).then_some("--enable-v2"),
+        );
 
         // After a restart, the log begins at the last snapshot.
-        command.args((draw.sends_snapshot && name.starts_with("first")).then_some("--snapshot-count=5"));
+        command.args(
+            (draw.sends_snapshot && name.starts_with("first")).then_some("--snapshot-count=5"),
+        );
         for (tls, port) in [(draw.client_tls, ""), (draw.peer_tls, "peer-")] {
             let file = |flag: &str, file| self.flag(&format!("{port}{flag}-file"), file);
             let pair = [file("cert", "tls.crt"), file("key", "tls.key")];
@@ -182,7 +202,12 @@ impl Site {
             fs::write(self.file("large"), "x".repeat(1_800_000)).unwrap();
             let large = fs::File::open(self.file("large")).unwrap();
             assert!(
-                self.client.etcdctl(&endpoint, "put kept/large").stdin(large).status().unwrap().success()
+                self.client
+                    .etcdctl(&endpoint, "put kept/large")
+                    .stdin(large)
+                    .status()
+                    .unwrap()
+                    .success()
             );
         }
 

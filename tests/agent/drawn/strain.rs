@@ -91,8 +91,10 @@ impl Site {
             let status = self.status(*number);
             status["leader"] != status["header"]["member_id"]
         };
-        let dropped = strain.drops_packets.then(|| self.numbers().skip(1).find(is_follower).unwrap());
-        let source_port = |number, port| SocketAddr::new(self.draw.address(number).parse().unwrap(), port);
+        let dropped =
+            strain.drops_packets.then(|| self.numbers().skip(1).find(is_follower).unwrap());
+        let source_port =
+            |number, port| SocketAddr::new(self.draw.address(number).parse().unwrap(), port);
         if let Some(number) = dropped {
             add_rule("mangle", PODS_GROUP, source_port(number, 2379), "DROP");
         }
@@ -103,11 +105,13 @@ impl Site {
         let mut lines = Vec::new();
         for number in self.numbers() {
             lines.extend(
-                (2379..2380 + self.draw.peer_urls).map(|port| (PODS_GROUP, source_port(number, port))),
+                (2379..2380 + self.draw.peer_urls)
+                    .map(|port| (PODS_GROUP, source_port(number, port))),
             );
         }
         lines.extend(
-            (0..self.draw.replicas).map(|ordinal| (SOURCE_GROUP, (self.shop.address(ordinal), 2380).into())),
+            (0..self.draw.replicas)
+                .map(|ordinal| (SOURCE_GROUP, (self.shop.address(ordinal), 2380).into())),
         );
         for (group, to) in lines {
             let listener = TcpListener::bind((to.ip(), 0)).await.unwrap();

@@ -156,7 +156,8 @@ impl Active {
             Fault::IsolatedLeader => shop.network.cut(node, |_| true, false),
             Fault::StoppedLeader => shop.signal_source(self.source, Signal::CONT),
             Fault::KilledFollower => shop.restart_source(self.source),
-            // An etcd that met the full disk may need a while until it ends. So its pod is replaced in any case.
+            // An etcd that met the full disk may need a while until it ends. So its pod is replaced
+            // in any case.
             Fault::FullSource => {
                 shop.disks[&node].free();
                 shop.stop_source(self.source);

@@ -1,8 +1,9 @@
-//! Hits each step of a join with each fault, on each minor of etcd. No write may be lost, the source must keep its
-//! quorum and its members, and the join must complete once the fault is over.
+//! Hits each step of a join with each fault, on each minor of etcd. No write may be lost, the
+//! source must keep its quorum and its members, and the join must complete once the fault is over.
 //!
-//! `ETCD_WARDEN_LONG=1` tries this whole matrix. The short form tries a ninth of it, chosen by the commit.
-//! `ETCD_WARDEN_FAULTS='3.6 Starts CutLink'` tries the cells that have these words in their name.
+//! `ETCD_WARDEN_LONG=1` tries this whole matrix. The short form tries a ninth of it, chosen by the
+//! commit. `ETCD_WARDEN_FAULTS='3.6 Starts CutLink'` tries the cells that have these words in their
+//! name.
 
 mod fault;
 mod soak;
@@ -68,7 +69,9 @@ fn cells() -> Vec<Cell> {
                 let cell = Cell { minor, step, fault };
                 let is_asked_for = match &wanted {
                     Some(words) => words.split(' ').all(|word| cell.name().contains(word)),
-                    None => is_long() || (step.is_some() && (row + column + slice) % SLICES == number),
+                    None => {
+                        is_long() || (step.is_some() && (row + column + slice) % SLICES == number)
+                    }
                 };
 
                 if is_asked_for && (step.is_some() || fault.is_of_source()) {
@@ -81,16 +84,18 @@ fn cells() -> Vec<Cell> {
     cells
 }
 
-/// Runs `work` in a runtime of its own, which ends together with everything in it. Returns `name` as the error if it
-/// panics.
+/// Runs `work` in a runtime of its own, which ends together with everything in it. Returns `name`
+/// as the error if it panics.
 fn alone<T: Send + 'static>(
     name: String,
     work: impl Future<Output = T> + Send + 'static,
 ) -> Result<T, String> {
     let builder = thread::Builder::new().name(name.clone());
-    let runtime =
-        || tokio::runtime::Builder::new_multi_thread().worker_threads(3).enable_all().build().unwrap();
-    let thread = builder.spawn(move || runtime().block_on(work)).map_err(|error| error.to_string())?;
+    let runtime = || {
+        tokio::runtime::Builder::new_multi_thread().worker_threads(3).enable_all().build().unwrap()
+    };
+    let thread =
+        builder.spawn(move || runtime().block_on(work)).map_err(|error| error.to_string())?;
     thread.join().map_err(|_| name)
 }
 
@@ -116,7 +121,8 @@ fn a_fault_at_any_step_of_a_join_loses_nothing_and_nobody() {
         (cell, alone(cell.name(), async move { cell.run().await }))
     };
     let done = in_lanes(&cells, run);
-    let failed: Vec<&String> = done.iter().filter_map(|(_, result)| result.as_ref().err()).collect();
+    let failed: Vec<&String> =
+        done.iter().filter_map(|(_, result)| result.as_ref().err()).collect();
     print(&done);
 
     assert!(failed.is_empty(), "{} of {} failed: {failed:#?}", failed.len(), cells.len());
@@ -132,8 +138,8 @@ struct Row {
     waits: BTreeSet<String>,
 }
 
-/// Prints the longest time without an acknowledged write, for each fault with and without a join, and what the member
-/// waited for.
+/// Prints the longest time without an acknowledged write, for each fault with and without a join,
+/// and what the member waited for.
 fn print(done: &[(Cell, Result<Outcome, String>)]) {
     let mut rows: BTreeMap<(String, bool), Row> = BTreeMap::new();
     for (cell, outcome) in done {
@@ -145,12 +151,17 @@ fn print(done: &[(Cell, Result<Outcome, String>)]) {
         row.waits.extend(waits.iter().cloned());
     }
 
-    println!("{} of {} passed", done.iter().filter(|(_, outcome)| outcome.is_ok()).count(), done.len());
+    println!(
+        "{} of {} passed",
+        done.iter().filter(|(_, outcome)| outcome.is_ok()).count(),
+        done.len()
+    );
     for ((fault, joins), Row { times, writes, longest_gap, waits }) in rows {
         let what = if joins { "while a member joins" } else { "without a join" };
         let waits = waits.into_iter().collect::<Vec<_>>().join(", ");
         println!(
-            "{fault:<18} {what:<20} {times:>3} times, {writes:>6} writes, longest pause {longest_gap:.1?}; {waits}"
+            "{fault:<18} {what:<20} {times:>3} times, {writes:>6} writes, longest pause \
+             {longest_gap:.1?}; {waits}"
         );
     }
 }

@@ -15,7 +15,8 @@ use crate::seed::seed;
 /// Number of faults for one source cluster.
 const FAULTS: usize = 6;
 
-/// One round: a join that begins with the first fault. Each other fault follows once the member has joined again.
+/// One round: a join that begins with the first fault. Each other fault follows once the member has
+/// joined again.
 #[derive(Clone, Debug)]
 struct Round {
     minor: &'static str,

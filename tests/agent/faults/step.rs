@@ -32,15 +32,24 @@ pub enum Step {
 }
 
 impl Step {
-    pub const ALL: [Self; 7] =
-        [Self::Looks, Self::Asks, Self::Added, Self::Starts, Self::Learns, Self::Promoted, Self::Votes];
+    pub const ALL: [Self; 7] = [
+        Self::Looks,
+        Self::Asks,
+        Self::Added,
+        Self::Starts,
+        Self::Learns,
+        Self::Promoted,
+        Self::Votes,
+    ];
 }
 
 impl Shop {
-    /// Returns the step that the first joining member has reached, or `None` before its agent has sent a request.
+    /// Returns the step that the first joining member has reached, or `None` before its agent has
+    /// sent a request.
     fn step(&self, ordinal: u32) -> Option<Step> {
         let text = fs::read_to_string(self.volume(ordinal).join("etcd-warden.json")).ok();
-        let life = text.and_then(|text| decode::<Record>(&text).ok()).map(|record| record.membership);
+        let life =
+            text.and_then(|text| decode::<Record>(&text).ok()).map(|record| record.membership);
         let report = self.report(ordinal);
         match life {
             None => (self.api.requests() > 0).then_some(Step::Looks),
@@ -48,7 +57,9 @@ impl Shop {
             Some(MembershipState::Prepared { .. }) => Some(Step::Added),
             Some(MembershipState::Running { .. }) => match report {
                 Some(report) if votes(&report) => Some(Step::Votes),
-                _ if !self.volume(ordinal).join("new.etcd/member/wal").exists() => Some(Step::Starts),
+                _ if !self.volume(ordinal).join("new.etcd/member/wal").exists() => {
+                    Some(Step::Starts)
+                }
                 _ if self.is_voter(ordinal) => Some(Step::Promoted),
                 _ => Some(Step::Learns),
             },
@@ -62,15 +73,18 @@ impl Shop {
 
     /// Whether the source lists a member as a voter.
     fn is_voter(&self, ordinal: u32) -> bool {
-        let lists = |number| post(self.source_gateway(number), "/v3/cluster/member/list", &json!({}));
+        let lists =
+            |number| post(self.source_gateway(number), "/v3/cluster/member/list", &json!({}));
         let url = &self.config.peer_urls(ordinal)[0];
         let Some(list) = (1..=3).find_map(lists) else { return false };
         let members = list["members"].as_array().into_iter().flatten();
-        members.filter(|member| member["peerURLs"][0] == **url).any(|member| member["isLearner"] != true)
+        members
+            .filter(|member| member["peerURLs"][0] == **url)
+            .any(|member| member["isLearner"] != true)
     }
 
-    /// Waits until a member reaches a step, and stops its agent there. Returns `false` if the member has passed the
-    /// step already.
+    /// Waits until a member reaches a step, and stops its agent there. Returns `false` if the
+    /// member has passed the step already.
     pub async fn stop_at(&self, ordinal: u32, step: Step) -> bool {
         let deadline = Instant::now() + SOON;
         loop {

@@ -1,5 +1,5 @@
-//! Joins a member to a source with three members during faults. Clients use the source meanwhile, and their history is
-//! checked.
+//! Joins a member to a source with three members during faults. Clients use the source meanwhile,
+//! and their history is checked.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -13,7 +13,8 @@ use crate::network::Node;
 use crate::shop::{SOON, Shop, etcd};
 use crate::writer::{Summary, Writer};
 
-/// Number of writes that must be acknowledged during a fault. They show that the source has kept its quorum.
+/// Number of writes that must be acknowledged during a fault. They show that the source has kept
+/// its quorum.
 const WRITES: u32 = 50;
 
 /// A source with its clients, and a member that may join it.
@@ -45,7 +46,8 @@ impl Trial {
         }
 
         shop.connect(3).await;
-        let authorities = faults.iter().any(|fault| fault.needs_tls()).then(|| Authorities::mounted(&shop));
+        let authorities =
+            faults.iter().any(|fault| fault.needs_tls()).then(|| Authorities::mounted(&shop));
         for (fault, node) in [(Fault::FullVolume, JOINS), (Fault::FullSource, Node::Source(3))] {
             if faults.contains(&fault) {
                 shop.give_disk(node);
@@ -58,8 +60,8 @@ impl Trial {
         Self { shop, writer, authorities, source, waits: BTreeSet::new() }
     }
 
-    /// Starts the member, and a fault when the member reaches a step. Returns `false` if it has passed that step
-    /// already.
+    /// Starts the member, and a fault when the member reaches a step. Returns `false` if it has
+    /// passed that step already.
     pub async fn join_with(&mut self, step: Step, fault: Fault) -> bool {
         self.shop.start(0);
         let is_hit = self.shop.stop_at(0, step).await;
@@ -69,8 +71,8 @@ impl Trial {
         is_hit
     }
 
-    /// Keeps a fault until the source has shown that it has a quorum, and the member has joined or reported why it
-    /// hasn't.
+    /// Keeps a fault until the source has shown that it has a quorum, and the member has joined or
+    /// reported why it hasn't.
     pub async fn suffer(&mut self, fault: Fault) {
         println!("{fault:?}");
         let (before, known) = (self.writer.acknowledged(), self.shop.api.reports("main-0").len());
@@ -83,14 +85,18 @@ impl Trial {
         }
 
         // A stopped member can't report, and neither can one without an API server.
-        if self.shop.is_started(0) && !matches!(fault, Fault::StoppedMember | Fault::SilentApiServer) {
-            let says_why = |report: &etcd_warden::member::Report| votes(report) || report.waiting.is_some();
+        if self.shop.is_started(0)
+            && !matches!(fault, Fault::StoppedMember | Fault::SilentApiServer)
+        {
+            let says_why =
+                |report: &etcd_warden::member::Report| votes(report) || report.waiting.is_some();
             self.shop.until(0, "said what it waits for", says_why).await;
         }
 
         let reports = self.shop.api.reports("main-0").split_off(known);
-        self.waits
-            .extend(reports.into_iter().filter_map(|report| Some(format!("{:?}", report.waiting?.why))));
+        self.waits.extend(
+            reports.into_iter().filter_map(|report| Some(format!("{:?}", report.waiting?.why))),
+        );
         active.end(&mut self.shop, self.authorities.as_ref());
     }
 
@@ -98,7 +104,11 @@ impl Trial {
     pub async fn until_joined(&self) {
         let (shop, deadline) = (&self.shop, Instant::now() + SOON);
         shop.until(0, "joined", votes).await;
-        while !shop.probe(0, "/readyz").await.is_some_and(|answer| answer.starts_with("HTTP/1.1 200")) {
+        while !shop
+            .probe(0, "/readyz")
+            .await
+            .is_some_and(|answer| answer.starts_with("HTTP/1.1 200"))
+        {
             assert!(Instant::now() < deadline, "main-0 isn't ready: {:?}", shop.report(0));
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -113,7 +123,8 @@ impl Trial {
 
         let ids: Vec<String> = (1..=3).map(|number| shop.source_id(number)).collect();
         assert_eq!(ids, source, "a member of the source was replaced");
-        let endpoints = [shop.client_url(0), shop.source_url(1), shop.source_url(2), shop.source_url(3)];
+        let endpoints =
+            [shop.client_url(0), shop.source_url(1), shop.source_url(2), shop.source_url(3)];
         let clients = writer.lost_nothing(&shop, &shop.client_url(0));
         shop.until_equal(&endpoints).await;
         Outcome { clients, waits }
@@ -131,7 +142,8 @@ impl Shop {
     async fn until_equal(&self, endpoints: &[String]) {
         let deadline = Instant::now() + SOON;
         loop {
-            let output = self.try_etcdctl(&endpoints.join(","), &["endpoint", "hashkv", "--write-out=json"]);
+            let output =
+                self.try_etcdctl(&endpoints.join(","), &["endpoint", "hashkv", "--write-out=json"]);
             let output = String::from_utf8(output.stdout).unwrap();
             let hashes: Vec<serde_json::Value> = serde_json::from_str(&output).unwrap_or_default();
             let hash = |one: &serde_json::Value| one["HashKV"]["hash"].as_u64();

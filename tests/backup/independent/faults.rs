@@ -18,7 +18,8 @@ use crate::program::{Backup, run, until};
 use crate::s3::{Mode, S3, URL};
 
 /// Elections are quick, and passwords cheap.
-const ETCD_FLAGS: [&str; 3] = ["--heartbeat-interval=100", "--election-timeout=700", "--bcrypt-cost=4"];
+const ETCD_FLAGS: [&str; 3] =
+    ["--heartbeat-interval=100", "--election-timeout=700", "--bcrypt-cost=4"];
 
 pub struct World {
     pub dice: Dice,
@@ -28,7 +29,8 @@ pub struct World {
     pub is_damaged: bool,
     /// Whether a backup has uploaded everything at the end.
     pub is_complete: bool,
-    /// Whether etcdutl has given the cluster another id, as it does for other members. That can look like an empty cluster.
+    /// Whether etcdutl has given the cluster another id, as it does for other members. That can
+    /// look like an empty cluster.
     pub is_rewound_as_other: bool,
     /// What has happened when, for a failed test.
     events: Vec<String>,
@@ -68,7 +70,9 @@ impl World {
         world.write(4);
         let backed_up = if world.dice.one_in(2) { world.cluster.count() } else { 1 };
         (0..backed_up).for_each(|member| world.start_backup(member));
-        until("there is a snapshot", || world.backups[0].as_ref().unwrap().log().contains("uploads the log"));
+        until("there is a snapshot", || {
+            world.backups[0].as_ref().unwrap().log().contains("uploads the log")
+        });
         world
     }
 
@@ -110,10 +114,14 @@ impl World {
     }
 
     pub fn describe(&self) -> String {
-        let logs = fs::read_dir(self.cluster.directory()).unwrap().flatten().map(|entry| entry.path());
-        let logs = logs.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("backup-"));
-        let logs = logs.map(|path| format!("{}\n{}", path.display(), fs::read_to_string(&path).unwrap()));
-        let objects = files(&self.s3.directory()).into_iter().map(|path| path.display().to_string());
+        let logs =
+            fs::read_dir(self.cluster.directory()).unwrap().flatten().map(|entry| entry.path());
+        let logs =
+            logs.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("backup-"));
+        let logs =
+            logs.map(|path| format!("{}\n{}", path.display(), fs::read_to_string(&path).unwrap()));
+        let objects =
+            files(&self.s3.directory()).into_iter().map(|path| path.display().to_string());
         self.events.iter().cloned().chain(logs).chain(objects).collect::<Vec<_>>().join("\n")
     }
 
@@ -136,14 +144,17 @@ impl World {
     pub fn run_phase(&mut self) {
         let (has_peers, tenths) = (self.cluster.count() > 1, 15 + self.dice.below(45));
         let (name, fault): (&str, fn(&mut Self, usize)) = match self.dice.below(16) {
-            0 => ("pause", |_, tenths| std::thread::sleep(Duration::from_millis(tenths as u64 * 100))),
+            0 => ("pause", |_, tenths| {
+                std::thread::sleep(Duration::from_millis(tenths as u64 * 100))
+            }),
             1 | 2 => ("burst", |world, _| world.record.burst()),
             3 => ("store down", |world, tenths| world.fail_store(Mode::Down, tenths)),
             4 => ("store slow", |world, tenths| {
                 world.fail_store(Mode::Slow(Duration::from_millis(1500)), tenths);
             }),
             5 => ("store lies", |world, tenths| {
-                let mode = [Mode::Conflicts, Mode::NoConditions, Mode::AppendOnly][world.dice.below(3)];
+                let mode =
+                    [Mode::Conflicts, Mode::NoConditions, Mode::AppendOnly][world.dice.below(3)];
                 world.fail_store(mode, tenths);
             }),
             6 | 7 => ("uploader killed", Self::kill_backup),
@@ -175,7 +186,10 @@ impl World {
     fn save(&mut self) {
         let file = self.path(&format!("saved-{}.db", self.events.len()));
         let save = |flags: &[&str]| {
-            self.cluster.etcdctl(0, &[&["snapshot", "save", &file], flags].concat()).status.success()
+            self.cluster
+                .etcdctl(0, &[&["snapshot", "save", &file], flags].concat())
+                .status
+                .success()
         };
         if save(&[]) || save(&[&format!("--user=root:{PASSWORD}")]) {
             self.saved = Some(file.into());
@@ -207,12 +221,15 @@ impl World {
         self.record.client.status();
     }
 
-    /// Cuts the first member off while the others accept writes. Then it returns, or goes on alone with what it has.
+    /// Cuts the first member off while the others accept writes. Then it returns, or goes on alone
+    /// with what it has.
     fn cut_off(&mut self, tenths: usize, goes_on_alone: bool) {
         let id = number(&self.record.client.status()["header"]["member_id"]);
         self.cluster.cut_off(0, id);
         self.record.client.address = self.cluster.client(1);
-        until("the others have a leader", || number::<u64>(&self.record.client.status()["leader"]) != id);
+        until("the others have a leader", || {
+            number::<u64>(&self.record.client.status()["leader"]) != id
+        });
         self.write_for(tenths);
         self.record.client.address = self.cluster.client(0);
 
@@ -245,8 +262,14 @@ impl World {
         let (data, since) = (self.path("next"), Timestamp::now());
         let (store, peer, keys) = (self.s3.directory(), self.cluster.peer_url(0), self.key_flags());
         let time = self.dice.pick(&self.record.steps).unwrap().acknowledged.to_string();
-        let restore =
-            ["restore", store.to_str().unwrap(), &data, "--name=m0", "--initial-advertise-peer-urls", &peer];
+        let restore = [
+            "restore",
+            store.to_str().unwrap(),
+            &data,
+            "--name=m0",
+            "--initial-advertise-peer-urls",
+            &peer,
+        ];
 
         let restore = [&restore[..], &keys.iter().map(String::as_str).collect::<Vec<_>>()].concat();
         if ![&["--at", &time][..], &[]]
@@ -263,9 +286,9 @@ impl World {
 
         let revision = self.record.last().state.revision;
         if revision <= highest {
-            self.tally
-                .wrong
-                .push(format!("a recovery starts at revision {revision}, and clients have seen {highest}"));
+            self.tally.wrong.push(format!(
+                "a recovery starts at revision {revision}, and clients have seen {highest}"
+            ));
         }
         self.write(12);
     }
@@ -283,7 +306,9 @@ impl World {
     /// Deletes an object, cuts it off, changes a bit, or gives it the content of another one.
     fn damage(&mut self) {
         let all = files(&self.s3.directory());
-        let (Some(path), Some(other)) = (self.dice.pick(&all), self.dice.pick(&all)) else { return };
+        let (Some(path), Some(other)) = (self.dice.pick(&all), self.dice.pick(&all)) else {
+            return;
+        };
 
         // It may have expired just now.
         let mut content = fs::read(path).unwrap_or_default();

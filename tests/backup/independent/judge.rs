@@ -82,7 +82,8 @@ impl World {
 
         run(
             &self.cluster,
-            &[&[name], &store[..], arguments, &keys.iter().map(String::as_str).collect::<Vec<_>>()].concat(),
+            &[&[name], &store[..], arguments, &keys.iter().map(String::as_str).collect::<Vec<_>>()]
+                .concat(),
         )
     }
 
@@ -92,9 +93,11 @@ impl World {
         periods.map(|(from, until)| (parse_time(from), parse_time(until))).collect()
     }
 
-    /// Returns the flags of the former and of the newest cluster, if a refusal has a reason to ask which one is meant.
+    /// Returns the flags of the former and of the newest cluster, if a refusal has a reason to ask
+    /// which one is meant.
     fn clusters_to_choose(&self, refusal: &str) -> Option<[Vec<String>; 2]> {
-        let (_, choices) = refusal.split_once("may have begun empty").filter(|_| self.is_rewound_as_other)?;
+        let (_, choices) =
+            refusal.split_once("may have begun empty").filter(|_| self.is_rewound_as_other)?;
         let (former, newest) = choices.split_once(": give ")?.1.split_once(" for those, or ")?;
         let choices = [former, newest.split_once(" for the newest")?.0];
         Some(choices.map(words))
@@ -104,7 +107,8 @@ impl World {
     fn verify(&mut self) -> bool {
         let scratch = self.cluster.directory().to_str().unwrap().to_owned();
         let verify = |world: &mut Self, choice: &[String]| {
-            let flags = ["--scratch-dir", &scratch].into_iter().chain(choice.iter().map(String::as_str));
+            let flags =
+                ["--scratch-dir", &scratch].into_iter().chain(choice.iter().map(String::as_str));
             let output = world.command("verify", &flags.collect::<Vec<_>>());
             if output.status.success() {
                 Ok(())
@@ -115,7 +119,9 @@ impl World {
 
         let mut result = verify(self, &[]);
         let is_whole = result.is_ok();
-        if let Some(choices) = result.as_ref().err().and_then(|refusal| self.clusters_to_choose(refusal)) {
+        if let Some(choices) =
+            result.as_ref().err().and_then(|refusal| self.clusters_to_choose(refusal))
+        {
             result = choices.iter().try_for_each(|choice| verify(self, choice));
         }
 
@@ -141,11 +147,17 @@ impl World {
                 (0, _) if number == 0 => Wanted::Latest,
                 (0 | 1, Some((from, until))) => {
                     let seconds = usize::try_from(until.as_second() - from.as_second()).unwrap();
-                    Wanted::Time(*from + SECOND * i32::try_from(self.dice.below(seconds + 1)).unwrap())
+                    Wanted::Time(
+                        *from + SECOND * i32::try_from(self.dice.below(seconds + 1)).unwrap(),
+                    )
                 }
                 (3, _) => {
-                    let noted =
-                        self.record.steps.iter().enumerate().filter(|(_, step)| !step.indices.is_empty());
+                    let noted = self
+                        .record
+                        .steps
+                        .iter()
+                        .enumerate()
+                        .filter(|(_, step)| !step.indices.is_empty());
                     let noted: Vec<_> =
                         noted.map(|(place, step)| Wanted::Index(place, step.indices[0])).collect();
                     self.dice.pick(&noted).cloned().unwrap_or(Wanted::Latest)
@@ -153,16 +165,24 @@ impl World {
                 (4, _) => Wanted::Revision(place),
                 _ => Wanted::Time(
                     step.acknowledged
-                        + SignedDuration::from_millis(i64::try_from(self.dice.below(6000)).unwrap()),
+                        + SignedDuration::from_millis(
+                            i64::try_from(self.dice.below(6000)).unwrap(),
+                        ),
                 ),
             };
             self.judge_moment(&wanted, &offered, is_promised);
         }
     }
 
-    fn judge_moment(&mut self, wanted: &Wanted, offered: &[(Timestamp, Timestamp)], is_promised: bool) {
+    fn judge_moment(
+        &mut self,
+        wanted: &Wanted,
+        offered: &[(Timestamp, Timestamp)],
+        is_promised: bool,
+    ) {
         let steps = &self.record.steps;
-        let is_offered = |from, until| offered.iter().any(|period| period.0 <= from && until <= period.1);
+        let is_offered =
+            |from, until| offered.iter().any(|period| period.0 <= from && until <= period.1);
         let (kind, flags, is_offered) = match *wanted {
             Wanted::Latest => ("newest", vec![], !offered.is_empty()),
             Wanted::Time(time) => (
@@ -172,7 +192,11 @@ impl World {
             ),
             Wanted::Index(place, index) => {
                 let Step { sent, acknowledged, .. } = steps[place];
-                ("index", vec![format!("--before={}", index + 1)], is_offered(sent, acknowledged + EXACT))
+                (
+                    "index",
+                    vec![format!("--before={}", index + 1)],
+                    is_offered(sent, acknowledged + EXACT),
+                )
             }
             Wanted::Revision(place) => {
                 let Step { sent, acknowledged, state, .. } = &steps[place];
@@ -203,15 +227,18 @@ impl World {
         {
             // A person takes the choice whose period has the time that they mean.
             let meant = match *wanted {
-                Wanted::Index(place, _) | Wanted::Revision(place) => self.record.steps[place].acknowledged,
+                Wanted::Index(place, _) | Wanted::Revision(place) => {
+                    self.record.steps[place].acknowledged
+                }
                 Wanted::Time(time) => time,
                 Wanted::Latest => Timestamp::MAX,
             };
 
-            let choices = refusal.lines().filter_map(|line| line.split_once('(')).filter(|(_, period)| {
-                let (from, until) = period.trim_end_matches(')').split_once(" to ").unwrap();
-                from.parse::<Timestamp>().unwrap() <= meant && meant <= until.parse().unwrap()
-            });
+            let choices =
+                refusal.lines().filter_map(|line| line.split_once('(')).filter(|(_, period)| {
+                    let (from, until) = period.trim_end_matches(')').split_once(" to ").unwrap();
+                    from.parse::<Timestamp>().unwrap() <= meant && meant <= until.parse().unwrap()
+                });
             let choices: Vec<Vec<String>> = choices.map(|(flags, _)| words(flags)).collect();
             if let Some(choice) = choices.last() {
                 self.tally.count("asked to choose a timeline first");
@@ -220,8 +247,12 @@ impl World {
         }
 
         let verdict = match result {
-            Ok(found) => self.judge_state(wanted, &found, is_offered).map(|how| format!("{how}: by {kind}")),
-            Err(refusal) if is_offered && is_promised => Err(format!("list offers it, but: {refusal}")),
+            Ok(found) => {
+                self.judge_state(wanted, &found, is_offered).map(|how| format!("{how}: by {kind}"))
+            }
+            Err(refusal) if is_offered && is_promised => {
+                Err(format!("list offers it, but: {refusal}"))
+            }
             Err(refusal) => match CAUSES.iter().find(|(text, _)| refusal.contains(text)) {
                 Some((_, cause)) if self.is_damaged || !cause.starts_with("an object") => {
                     Ok(format!("refused: {cause}"))
@@ -236,20 +267,29 @@ impl World {
         }
     }
 
-    fn judge_state(&self, wanted: &Wanted, found: &Found, is_offered: bool) -> Result<&'static str, String> {
+    fn judge_state(
+        &self,
+        wanted: &Wanted,
+        found: &Found,
+        is_offered: bool,
+    ) -> Result<&'static str, String> {
         let (steps, state, (from, until)) = (&self.record.steps, &found.state, found.printed);
         // A printed time has whole seconds.
         let until = until + SECOND;
         let is_of_printed_time = had(steps, state, (from - EXACT, until));
-        let is_unknown =
-            |step: &Step| step.follows_unknown && step.sent <= until && from - EXACT <= step.acknowledged;
+        let is_unknown = |step: &Step| {
+            step.follows_unknown && step.sent <= until && from - EXACT <= step.acknowledged
+        };
         let is_wanted = match *wanted {
-            Wanted::Latest => !self.is_complete || self.is_damaged || self.record.last().state == *state,
+            Wanted::Latest => {
+                !self.is_complete || self.is_damaged || self.record.last().state == *state
+            }
             Wanted::Time(time) => had(steps, state, (time - EXACT, time)),
             Wanted::Index(place, _) => steps[place].state == *state,
             Wanted::Revision(place) => {
                 let is_same = |step: &&Step| {
-                    step.branch == steps[place].branch && step.state.revision == steps[place].state.revision
+                    step.branch == steps[place].branch
+                        && step.state.revision == steps[place].state.revision
                 };
                 steps.iter().filter(is_same).any(|step| step.state == *state)
             }
@@ -273,10 +313,12 @@ impl World {
             }
             _ => {
                 let same = steps.iter().filter(|step| step.state == *state);
-                let times: Vec<String> =
-                    same.map(|step| format!("{} in branch {}", step.acknowledged, step.branch)).collect();
+                let times: Vec<String> = same
+                    .map(|step| format!("{} in branch {}", step.acknowledged, step.branch))
+                    .collect();
                 Err(format!(
-                    "WRONG DATA with status 0 (wanted: {is_wanted}, of the printed time {:?}: {is_of_printed_time}): revision {}, which the cluster had at {times:?}",
+                    "WRONG DATA with status 0 (wanted: {is_wanted}, of the printed time {:?}: \
+                     {is_of_printed_time}): revision {}, which the cluster had at {times:?}",
                     found.printed, state.revision
                 ))
             }
@@ -286,10 +328,17 @@ impl World {
     /// Recovers a moment, starts etcd with it, and reads it. The error is the command's message.
     fn recover_moment(&mut self, flags: &[String]) -> Result<Found, String> {
         let (data, peer) = (self.cluster.directory().join("recovered"), self.cluster.peer_url(0));
-        let own =
-            [data.to_str().unwrap(), "--keep-revisions", "--name=m0", "--initial-advertise-peer-urls", &peer];
-        let output = self
-            .command("restore", &[&own[..], &flags.iter().map(String::as_str).collect::<Vec<_>>()].concat());
+        let own = [
+            data.to_str().unwrap(),
+            "--keep-revisions",
+            "--name=m0",
+            "--initial-advertise-peer-urls",
+            &peer,
+        ];
+        let output = self.command(
+            "restore",
+            &[&own[..], &flags.iter().map(String::as_str).collect::<Vec<_>>()].concat(),
+        );
         if !output.status.success() {
             assert!(!data.exists(), "a failed recovery leaves its target");
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());

@@ -1,11 +1,13 @@
-//! A recovery has what the clients were told, or it fails and says why, whatever has gone wrong before.
+//! A recovery has what the clients were told, or it fails and says why, whatever has gone wrong
+//! before.
 //!
-//! Nothing here reads the backup's own marks or formats. Clients write to real etcd, and record each answer with their
-//! clock (`record`). Meanwhile stores, backups and members fail (`faults`). Then random moments are recovered, started,
-//! read, and compared with the record (`judge`).
+//! Nothing here reads the backup's own marks or formats. Clients write to real etcd, and record
+//! each answer with their clock (`record`). Meanwhile stores, backups and members fail (`faults`).
+//! Then random moments are recovered, started, read, and compared with the record (`judge`).
 //!
-//! `ETCD_WARDEN_HISTORIES` is the number of histories, and `ETCD_WARDEN_SEED` the seed of the first. A failure names the
-//! seed of its history. A seed fixes the requests and the faults, not their timing.
+//! `ETCD_WARDEN_HISTORIES` is the number of histories, and `ETCD_WARDEN_SEED` the seed of the
+//! first. A failure names the seed of its history. A seed fixes the requests and the faults, not
+//! their timing.
 
 mod faults;
 mod judge;

@@ -48,7 +48,14 @@ impl Record {
     fn read(&mut self, sent: Timestamp, branch: usize, follows_unknown: bool) {
         let state = self.client.read();
         let acknowledged = Timestamp::now();
-        self.steps.push(Step { sent, acknowledged, state, indices: Vec::new(), branch, follows_unknown });
+        self.steps.push(Step {
+            sent,
+            acknowledged,
+            state,
+            indices: Vec::new(),
+            branch,
+            follows_unknown,
+        });
     }
 
     /// Reads the cluster after it was rewound or recovered, which began at `since`.
@@ -60,7 +67,8 @@ impl Record {
     /// Notes the index of the present state.
     pub fn note_index(&mut self) {
         let index = number(&self.client.status()["raftAppliedIndex"]);
-        // A status can miss the entry that was just acknowledged. After a linearizable read, it doesn't.
+        // A status can miss the entry that was just acknowledged. After a linearizable read, it
+        // doesn't.
         self.steps.last_mut().unwrap().indices.push(index);
     }
 
@@ -87,14 +95,17 @@ impl Record {
 
     /// Finds out what a request without an answer has done. It can't take effect after a later one.
     fn resolve(&mut self, sent: Timestamp) {
-        self.client.insist("/v3/kv/put", &json!({"key": STANDARD.encode("barrier"), "value": "eA=="}));
+        self.client
+            .insist("/v3/kv/put", &json!({"key": STANDARD.encode("barrier"), "value": "eA=="}));
         self.read(sent, self.last().branch, true);
     }
 
     fn write(&mut self, path: &str, body: &Value, change: impl FnOnce(&mut State, &Value)) {
         let sent = Timestamp::now();
         match self.client.ask(path, body) {
-            Ok(answer) => self.push((sent, Timestamp::now()), &answer, |state| change(state, &answer)),
+            Ok(answer) => {
+                self.push((sent, Timestamp::now()), &answer, |state| change(state, &answer))
+            }
             Err(_) => self.resolve(sent),
         }
     }
@@ -106,10 +117,12 @@ impl Record {
 
     /// Sends one random request.
     pub fn request(&mut self, dice: &mut Dice) {
-        let (key, id) = (STANDARD.encode(format!("/{}/{}", dice.below(3), dice.below(6))), self.new_id());
+        let (key, id) =
+            (STANDARD.encode(format!("/{}/{}", dice.below(3), dice.below(6))), self.new_id());
         let value = STANDARD.encode(format!("{id}{}", "x".repeat(dice.below(300))));
         let leases: Vec<i64> = self.last().state.leases.iter().copied().collect();
-        let (lease, is_leased, is_stale) = (dice.pick(&leases).copied(), dice.one_in(3), dice.one_in(3));
+        let (lease, is_leased, is_stale) =
+            (dice.pick(&leases).copied(), dice.one_in(3), dice.one_in(3));
         match (dice.below(20), lease) {
             (0..8, _) => {
                 let lease = lease.filter(|_| is_leased).unwrap_or(0);
@@ -122,11 +135,19 @@ impl Record {
                 );
             }
             (8..12, _) => {
-                let expected =
-                    self.last().state.keys.get(&key).map_or(0, |found| found.2) + i64::from(is_stale);
+                let expected = self.last().state.keys.get(&key).map_or(0, |found| found.2)
+                    + i64::from(is_stale);
                 let txn = json!({
-                    "compare": [{"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": expected}],
-                    "success": [{"request_put": {"key": key, "value": value}}, {"request_delete_range": {"key": "Lw=="}}],
+                    "compare": [{
+                        "key": key,
+                        "target": "MOD",
+                        "result": "EQUAL",
+                        "mod_revision": expected
+                    }],
+                    "success": [
+                        {"request_put": {"key": key, "value": value}},
+                        {"request_delete_range": {"key": "Lw=="}}
+                    ],
                 });
 
                 self.write("/v3/kv/txn", &txn, |state, answer| {
@@ -135,21 +156,27 @@ impl Record {
                     }
                 });
             }
-            (12..14, _) => self
-                .write("/v3/kv/deleterange", &json!({"key": key}), |state, _| drop(state.keys.remove(&key))),
+            (12..14, _) => self.write("/v3/kv/deleterange", &json!({"key": key}), |state, _| {
+                drop(state.keys.remove(&key))
+            }),
             (14, _) => {
-                let range = json!({"key": STANDARD.encode("/1/"), "range_end": STANDARD.encode("/10")});
+                let range =
+                    json!({"key": STANDARD.encode("/1/"), "range_end": STANDARD.encode("/10")});
                 self.write("/v3/kv/deleterange", &range, |state, _| {
                     state.keys.retain(|key, _| !STANDARD.decode(key).unwrap().starts_with(b"/1/"));
                 });
             }
-            (15, Some(lease)) => self.write("/v3/lease/revoke", &json!({"ID": lease}), |state, _| {
-                state.leases.remove(&lease);
-                state.keys.retain(|_, found| found.1 != lease);
-            }),
-            (15..18, _) => self.write("/v3/lease/grant", &json!({"ID": id, "TTL": 3600}), |state, _| {
-                state.leases.insert(id);
-            }),
+            (15, Some(lease)) => {
+                self.write("/v3/lease/revoke", &json!({"ID": lease}), |state, _| {
+                    state.leases.remove(&lease);
+                    state.keys.retain(|_, found| found.1 != lease);
+                })
+            }
+            (15..18, _) => {
+                self.write("/v3/lease/grant", &json!({"ID": id, "TTL": 3600}), |state, _| {
+                    state.leases.insert(id);
+                })
+            }
             (18, _) => self.add_user(&format!("user-{id}")),
             _ => {
                 // It changes nothing that a client reads, and fails if an earlier one went as far.
@@ -165,9 +192,13 @@ impl Record {
     }
 
     fn add_user(&mut self, name: &str) {
-        self.write("/v3/auth/user/add", &json!({"name": name, "password": PASSWORD}), |state, _| {
-            state.users.insert(name.to_owned());
-        });
+        self.write(
+            "/v3/auth/user/add",
+            &json!({"name": name, "password": PASSWORD}),
+            |state, _| {
+                state.users.insert(name.to_owned());
+            },
+        );
     }
 
     pub fn enable_authentication(&mut self) {
@@ -184,8 +215,10 @@ impl Record {
         let (began, id) = (Timestamp::now(), self.new_id());
         let write = |writer: usize, mut client: Client| {
             let put = |number: usize| {
-                let (key, value) =
-                    (STANDARD.encode(format!("/burst/{writer}")), STANDARD.encode(format!("{id}-{number}")));
+                let (key, value) = (
+                    STANDARD.encode(format!("/burst/{writer}")),
+                    STANDARD.encode(format!("{id}-{number}")),
+                );
                 let sent = Timestamp::now();
                 let answer = client.ask("/v3/kv/put", &json!({"key": key, "value": value})).ok()?;
                 Some(((sent, Timestamp::now()), answer, key, value))
@@ -200,10 +233,14 @@ impl Record {
             writers.into_iter().map(|writer| writer.join().unwrap()).collect()
         });
 
-        let Some(mut written) = written.map(|written| written.concat()) else { return self.resolve(began) };
+        let Some(mut written) = written.map(|written| written.concat()) else {
+            return self.resolve(began);
+        };
         written.sort_by_key(|(_, answer, ..)| revision(answer));
         for (times, answer, key, value) in written {
-            self.push(times, &answer, |state| drop(state.keys.insert(key, (value, 0, revision(&answer)))));
+            self.push(times, &answer, |state| {
+                drop(state.keys.insert(key, (value, 0, revision(&answer))))
+            });
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Sends requests to the API server without kubectl in between: hundreds of them, exactly as written.
+//! Sends requests to the API server without kubectl in between: hundreds of them, exactly as
+//! written.
 
 use std::path::Path;
 
@@ -62,16 +63,22 @@ impl Content {
 
 impl Api {
     pub fn new(kubeconfig: &Path) -> Self {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .unwrap();
         let client = runtime.block_on(client(kubeconfig, true));
         Self { runtime, client }
     }
 
     /// Connects with a bearer token instead of the administrator's certificate.
     pub fn with_token(kubeconfig: &Path, token: &str) -> Self {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .unwrap();
         let client = runtime.block_on(async {
             let mut config = config(kubeconfig).await;
             config.auth_info.token = Some(token.to_owned().into());
@@ -80,9 +87,15 @@ impl Api {
         Self { runtime, client }
     }
 
-    /// Sends one request. `user` is the `userInfo` of an admission review to impersonate, or null for the
-    /// administrator.
-    pub fn request(&self, method: &str, path: &str, body: Option<(&Value, Content)>, user: &Value) -> Answer {
+    /// Sends one request. `user` is the `userInfo` of an admission review to impersonate, or null
+    /// for the administrator.
+    pub fn request(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<(&Value, Content)>,
+        user: &Value,
+    ) -> Answer {
         self.try_request(method, path, body, user).unwrap()
     }
 
@@ -98,8 +111,10 @@ impl Api {
             Some((body, content)) => (body.to_string(), content),
             None => (String::new(), Content::Object),
         };
-        let mut request =
-            http::Request::builder().method(method).uri(path).header("Content-Type", content.media_type());
+        let mut request = http::Request::builder()
+            .method(method)
+            .uri(path)
+            .header("Content-Type", content.media_type());
         if let Some(name) = user["username"].as_str() {
             request = request.header("Impersonate-User", name);
             for group in user["groups"].as_array().into_iter().flatten().filter_map(Value::as_str) {
@@ -107,7 +122,8 @@ impl Api {
             }
         }
 
-        let request = request.body(Body::from(body.into_bytes())).map_err(kube::Error::HttpError)?;
+        let request =
+            request.body(Body::from(body.into_bytes())).map_err(kube::Error::HttpError)?;
         self.runtime.block_on(async {
             let response = self.client.send(request).await?;
             let code = response.status().as_u16();

@@ -1,5 +1,5 @@
-//! Counts writes by the API server's audit log. The API server writes an entry before it sends its response, so no
-//! write is missing once kubectl has returned.
+//! Counts writes by the API server's audit log. The API server writes an entry before it sends its
+//! response, so no write is missing once kubectl has returned.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! One bed. `tests/cluster/bed` starts it. It ends when it is dropped, and the kernel ends it if this process is
-//! killed.
+//! One bed. `tests/cluster/bed` starts it. It ends when it is dropped, and the kernel ends it if
+//! this process is killed.
 
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, Stdio};
@@ -16,7 +16,8 @@ pub const FOLDER: &str = "/run/etcd-warden-bed";
 /// Options of a bed.
 #[derive(Default)]
 pub struct Options<'a> {
-    /// The Kubernetes minor version, 1.36 by default. With minors other than this and 1.30, only the API server and etcd run.
+    /// The Kubernetes minor version, 1.36 by default. With minors other than this and 1.30, only
+    /// the API server and etcd run.
     pub kubernetes: Option<&'a str>,
     /// Whether to start two nodes instead of one.
     pub two_nodes: bool,
@@ -40,8 +41,8 @@ pub struct Bed {
 }
 
 impl Bed {
-    /// Returns the bed that the scenarios of this process share, each in a namespace of its own: a bed takes 8 s and
-    /// 800 MB, a namespace nothing. The bed ends with the process.
+    /// Returns the bed that the scenarios of this process share, each in a namespace of its own: a
+    /// bed takes 8 s and 800 MB, a namespace nothing. The bed ends with the process.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Bed> = OnceLock::new();
         SHARED.get_or_init(Self::start)
@@ -54,7 +55,11 @@ impl Bed {
 
     /// Starts only the API server and etcd of a minor version.
     pub fn control_plane(minor: &str) -> Self {
-        Self::with_options(&Options { kubernetes: Some(minor), control_plane: true, ..Options::default() })
+        Self::with_options(&Options {
+            kubernetes: Some(minor),
+            control_plane: true,
+            ..Options::default()
+        })
     }
 
     /// Starts a bed. Panics, with what is missing, if this machine can't run one.
@@ -75,8 +80,12 @@ impl Bed {
             command.args(["--apiserver-flag", flag]);
         }
 
-        let mut child =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
 
         // `wait_with_output` would close it.
         let lifeline = child.stdin.take();
@@ -126,14 +135,18 @@ impl Bed {
         &self.kubeconfig
     }
 
-    /// Returns a kubectl command that hasn't run yet, so that the caller can set more than its arguments.
+    /// Returns a kubectl command that hasn't run yet, so that the caller can set more than its
+    /// arguments.
     pub fn kubectl_command(&self, arguments: &[&str]) -> Command {
         self.kubectl.command(arguments)
     }
 
     /// Creates a new namespace.
     pub fn namespace(&self) -> Namespace<'_> {
-        Namespace::new(self, format!("scenario-{}", self.namespaces.fetch_add(1, Ordering::Relaxed)))
+        Namespace::new(
+            self,
+            format!("scenario-{}", self.namespaces.fetch_add(1, Ordering::Relaxed)),
+        )
     }
 
     /// Runs a command inside the bed's Linux namespaces.
@@ -190,7 +203,8 @@ impl Bed {
         self.apply(include_str!("../manifests/etcd-crd.yaml"));
         self.apply(include_str!("../../../manifests/crd/etcdopstasks.yaml"));
         eventually(Duration::from_secs(20), "the API server serves Etcds", || {
-            self.kubectl(&["get", "etcds.druid.gardener.cloud,etcdopstasks.druid.gardener.cloud"]).attempt()
+            self.kubectl(&["get", "etcds.druid.gardener.cloud,etcdopstasks.druid.gardener.cloud"])
+                .attempt()
         });
     }
 }

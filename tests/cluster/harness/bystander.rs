@@ -37,7 +37,11 @@ impl Bystander {
         std::thread::spawn(move || {
             for round in 0..u32::MAX {
                 let Some(tally) = shared.upgrade() else { return };
-                send(&api, namespaces.iter().flat_map(|namespace| list_requests(namespace, round)), &tally);
+                send(
+                    &api,
+                    namespaces.iter().flat_map(|namespace| list_requests(namespace, round)),
+                    &tally,
+                );
                 std::thread::sleep(Duration::from_secs(1));
             }
         });
@@ -65,14 +69,21 @@ impl Bystander {
 
 /// No scheduler takes these pods, so they cost the node nothing. They break the level `restricted`.
 fn pod_spec() -> Value {
-    json!({"serviceAccountName": NAME, "schedulerName": "none", "containers": [{"name": NAME, "image": IMAGE_3_6}]})
+    json!({
+        "serviceAccountName": NAME,
+        "schedulerName": "none",
+        "containers": [{"name": NAME, "image": IMAGE_3_6}]
+    })
 }
 
 fn create_workload(api: &Api, namespace: &str) {
     let metadata = json!({"name": NAME});
     eventually(Duration::from_secs(30), "the namespace exists", || {
-        api.post(&format!("/api/v1/namespaces/{namespace}/serviceaccounts"), &json!({"metadata": metadata}))
-            .is_ok()
+        api.post(
+            &format!("/api/v1/namespaces/{namespace}/serviceaccounts"),
+            &json!({"metadata": metadata}),
+        )
+        .is_ok()
     });
 
     let template = json!({"metadata": {"labels": {"app": NAME}}, "spec": pod_spec()});
@@ -86,7 +97,11 @@ type Request = (&'static str, String, Value);
 
 fn list_requests(namespace: &str, round: u32) -> Vec<Request> {
     let name = format!("{NAME}-round-{round}");
-    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}, "volumeName": name});
+    let claim = json!({
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": "1Mi"}},
+        "volumeName": name
+    });
     let mut requests = Vec::new();
     for (resource, mut object) in [
         ("secrets", json!({})),
@@ -108,18 +123,25 @@ fn list_requests(namespace: &str, round: u32) -> Vec<Request> {
 
     let set = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{NAME}");
     for (subresource, replicas) in [("/scale", 3), ("/scale", 2), ("", 1)] {
-        requests.push(("PATCH", format!("{set}{subresource}"), json!({"spec": {"replicas": replicas}})));
+        requests.push((
+            "PATCH",
+            format!("{set}{subresource}"),
+            json!({"spec": {"replicas": replicas}}),
+        ));
     }
     requests
 }
 
-/// A restarting API server fails requests by itself. Only an answer that names a policy, a webhook or
-/// a quota of ours counts as a rejection, or one of Pod Security, which our Namespace enforces.
+/// A restarting API server fails requests by itself. Only an answer that names a policy, a webhook
+/// or a quota of ours counts as a rejection, or one of Pod Security, which our Namespace enforces.
 fn send(api: &Api, requests: impl Iterator<Item = Request>, tally: &Mutex<Tally>) {
     let mut is_complete = true;
     for (method, path, body) in requests {
         let content = if method == "PATCH" { Content::MergePatch } else { Content::Object };
-        let Ok(answer) = api.try_request(method, &path, Some((&body, content)), &Value::Null) else { return };
+        let Ok(answer) = api.try_request(method, &path, Some((&body, content)), &Value::Null)
+        else {
+            return;
+        };
         let mut tally = tally.lock().unwrap();
         tally.answered += 1;
 

@@ -27,7 +27,8 @@ pub struct Case {
 }
 
 /// Folders of reviews that no API server sends.
-const UNSENT: [&str; 5] = ["malformed", "review-incomplete", "review-typo", "short", "wrong-registration"];
+const UNSENT: [&str; 5] =
+    ["malformed", "review-incomplete", "review-typo", "short", "wrong-registration"];
 
 impl Case {
     /// Returns all fixtures for `/validate` that contain the objects which their operation needs.
@@ -36,21 +37,29 @@ impl Case {
         let sent = |path: &PathBuf| !UNSENT.iter().any(|folder| path.ends_with(folder));
 
         // `STORED.json` has other Etcds that would have to be there.
-        let is_alone = |path: &PathBuf| !path.join("HOOK").exists() && !path.join("STORED.json").exists();
+        let is_alone =
+            |path: &PathBuf| !path.join("HOOK").exists() && !path.join("STORED.json").exists();
         let validated = |path: &PathBuf| path.is_dir() && is_alone(path) && sent(path);
         let folders = listed(&fixtures).into_iter().filter(validated);
         folders.flat_map(|folder| listed(&folder)).filter_map(|file| Self::read(&file)).collect()
     }
 
     fn read(file: &Path) -> Option<Self> {
-        let name =
-            file.file_name()?.to_str()?.strip_suffix(".json").filter(|name| !name.ends_with(".answer"))?;
+        let name = file
+            .file_name()?
+            .to_str()?
+            .strip_suffix(".json")
+            .filter(|name| !name.ends_with(".answer"))?;
         let folder = file.parent()?;
         let review: Value = serde_json::from_str(&fs::read_to_string(file).ok()?).ok()?;
         let request = &review["request"];
 
-        let (resource, version) = (&request["resource"]["resource"], &request["resource"]["version"]);
-        if resource != "etcds" || version != "v1alpha1" || review["apiVersion"] != "admission.k8s.io/v1" {
+        let (resource, version) =
+            (&request["resource"]["resource"], &request["resource"]["version"]);
+        if resource != "etcds"
+            || version != "v1alpha1"
+            || review["apiVersion"] != "admission.k8s.io/v1"
+        {
             return None;
         }
 
@@ -64,7 +73,8 @@ impl Case {
         };
 
         let subresource = request["subResource"].as_str().unwrap_or_default();
-        let subresource = if subresource.is_empty() { String::new() } else { format!("/{subresource}") };
+        let subresource =
+            if subresource.is_empty() { String::new() } else { format!("/{subresource}") };
         has_objects.then(|| Self {
             folder: folder.file_name().unwrap().to_str().unwrap().to_owned(),
             name: name.to_owned(),
@@ -100,7 +110,12 @@ impl Case {
             stored = json!({
                 "kind": "Etcd",
                 "metadata": stored["metadata"],
-                "spec": {"labels": {}, "etcd": {}, "backup": {}, "replicas": self.old["spec"]["replicas"]},
+                "spec": {
+                    "labels": {},
+                    "etcd": {},
+                    "backup": {},
+                    "replicas": self.old["spec"]["replicas"]
+                },
             });
         }
 
@@ -140,7 +155,8 @@ pub fn with_blocks(object: &Value) -> Value {
 }
 
 fn listed(folder: &Path) -> Vec<PathBuf> {
-    let mut paths: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut paths: Vec<PathBuf> =
+        fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     paths
 }

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::{Namespace, eventually};
 use crate::support::pem::{Authority, Pair};
 
-/// Creates the Secrets of an Etcd with up to five members, for peers and clients alike. The Secret `client` contains
-/// everything that a client needs.
+/// Creates the Secrets of an Etcd with up to five members, for peers and clients alike. The Secret
+/// `client` contains everything that a client needs.
 pub fn secrets(shop: &Namespace<'_>, etcd: &str, authority: &Authority) {
     let (server, client) = (authority.sign_hosts(&hosts(shop, etcd)), authority.sign("client"));
     let items = [
@@ -21,7 +21,8 @@ pub fn secrets(shop: &Namespace<'_>, etcd: &str, authority: &Authority) {
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
 }
 
-/// Makes members and their clients trust these authorities. Their own certificates stay the same. Returns the bundle.
+/// Makes members and their clients trust these authorities. Their own certificates stay the same.
+/// Returns the bundle.
 #[track_caller]
 pub fn trust(shop: &Namespace<'_>, authorities: &[&Authority]) -> String {
     let bundle: String = authorities.iter().map(|authority| authority.pem.as_str()).collect();
@@ -31,8 +32,8 @@ pub fn trust(shop: &Namespace<'_>, authorities: &[&Authority]) -> String {
     bundle
 }
 
-/// Gives members and their clients new certificates of this authority, whether or not they trust it. Returns the
-/// members' certificate and the clients'.
+/// Gives members and their clients new certificates of this authority, whether or not they trust
+/// it. Returns the members' certificate and the clients'.
 #[track_caller]
 pub fn sign(shop: &Namespace<'_>, etcd: &str, authority: &Authority) -> [String; 2] {
     let (server, client) = (authority.sign_hosts(&hosts(shop, etcd)), authority.sign("client"));
@@ -41,8 +42,8 @@ pub fn sign(shop: &Namespace<'_>, etcd: &str, authority: &Authority) -> [String;
     [server.chain, client.chain]
 }
 
-/// Waits until a file of a Secret in a pod has this content. The kubelet updates it at once if the pod changes,
-/// otherwise within minutes.
+/// Waits until a file of a Secret in a pod has this content. The kubelet updates it at once if the
+/// pod changes, otherwise within minutes.
 #[track_caller]
 pub fn until_mounted(shop: &Namespace<'_>, pod: &str, path: &str, content: &str) {
     let mut attempts = 0;
@@ -80,7 +81,8 @@ fn secret(name: &str, files: &[(&str, &str)]) -> Value {
 }
 
 fn data(files: &[(&str, &str)]) -> Value {
-    let encoded = files.iter().map(|(file, text)| ((*file).to_owned(), BASE64_STANDARD.encode(text).into()));
+    let encoded =
+        files.iter().map(|(file, text)| ((*file).to_owned(), BASE64_STANDARD.encode(text).into()));
     Value::Object(encoded.collect())
 }
 
@@ -93,7 +95,8 @@ fn change(shop: &Namespace<'_>, name: &str, files: &[(&str, &str)]) {
 /// Returns `spec` with TLS between peers and for clients.
 pub fn with_tls(mut spec: Value) -> Value {
     let reference = |name: &str| json!({"name": name});
-    let peer = json!({"tlsCASecretRef": reference("ca"), "serverTLSSecretRef": reference("server")});
+    let peer =
+        json!({"tlsCASecretRef": reference("ca"), "serverTLSSecretRef": reference("server")});
     let mut client = peer.clone();
     client["clientTLSSecretRef"] = reference("client");
     spec["etcd"]["peerUrlTls"] = peer;

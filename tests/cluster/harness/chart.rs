@@ -49,7 +49,9 @@ impl Chart {
     fn unpack(archive: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut shell = Command::new("bash");
-        shell.args(["-o", "pipefail", "-c", &format!(r#"{archive} | tar -x -C "$0""#)]).arg(folder.path());
+        shell
+            .args(["-o", "pipefail", "-c", &format!(r#"{archive} | tar -x -C "$0""#)])
+            .arg(folder.path());
         Output::run(shell.current_dir(env!("CARGO_MANIFEST_DIR")), "").ok();
 
         let [helm, kubectl] = ["helm", "kubectl"].map(|tool| {
@@ -76,7 +78,10 @@ impl Chart {
     fn helm(&self, verb: &str, bed: Option<&Bed>, arguments: &[&str], input: &str) -> Output {
         let chart = concat!("target/etcd-warden-", env!("CARGO_PKG_VERSION"), ".tgz");
         let mut helm = self.command("helm", bed);
-        Output::run(helm.args([verb, "etcd-warden", chart, "--namespace", HOME]).args(arguments), input)
+        Output::run(
+            helm.args([verb, "etcd-warden", chart, "--namespace", HOME]).args(arguments),
+            input,
+        )
     }
 
     /// Returns the version in the name of the packaged chart.
@@ -107,8 +112,8 @@ impl Chart {
     }
 }
 
-/// Returns what `kubectl kustomize` makes of one of the folders below `manifests`, with components. Uses the oldest
-/// supported kubectl; the chart is packaged with a current one.
+/// Returns what `kubectl kustomize` makes of one of the folders below `manifests`, with components.
+/// Uses the oldest supported kubectl; the chart is packaged with a current one.
 #[track_caller]
 pub fn kustomized(folder: &str, components: &[&str]) -> String {
     let root = tempfile::tempdir().unwrap();
@@ -120,10 +125,16 @@ pub fn kustomized(folder: &str, components: &[&str]) -> String {
     fs::create_dir(&own).unwrap();
     let components: Vec<String> =
         components.iter().map(|name| format!("../manifests/components/{name}")).collect();
-    let file = serde_json::json!({"resources": [format!("../manifests/{folder}")], "components": components});
+    let file = serde_json::json!({
+        "resources": [format!("../manifests/{folder}")],
+        "components": components
+    });
     fs::write(own.join("kustomization.yaml"), file.to_string()).unwrap();
-    Output::run(Command::new(super::part("kubernetes-1.30").join("kubectl")).arg("kustomize").arg(own), "")
-        .ok()
+    Output::run(
+        Command::new(super::part("kubernetes-1.30").join("kubectl")).arg("kustomize").arg(own),
+        "",
+    )
+    .ok()
 }
 
 /// Returns the objects in a YAML text by kind and name.
@@ -133,7 +144,16 @@ pub fn objects(text: &str) -> BTreeMap<String, Value> {
     let name = |object: &Value| {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let metadata = &object["metadata"];
-        format!("{}/{}/{}", text(&object["kind"]), text(&metadata["namespace"]), text(&metadata["name"]))
+        format!(
+            "{}/{}/{}",
+            text(&object["kind"]),
+            text(&metadata["namespace"]),
+            text(&metadata["name"])
+        )
     };
-    documents.into_iter().filter(|object| !object.is_null()).map(|object| (name(&object), object)).collect()
+    documents
+        .into_iter()
+        .filter(|object| !object.is_null())
+        .map(|object| (name(&object), object))
+        .collect()
 }

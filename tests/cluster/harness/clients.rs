@@ -1,4 +1,5 @@
-//! Two long-lived clients with etcd's Go library, and the planned changes that they are not to notice.
+//! Two long-lived clients with etcd's Go library, and the planned changes that they are not to
+//! notice.
 
 use std::process::Command;
 use std::time::Duration;
@@ -43,22 +44,36 @@ impl Clients {
         let names: Vec<String> =
             (0..members).map(|ordinal| url(format!("{etcd}-{ordinal}.{etcd}-peer"))).collect();
         let container = json!({
-            "name": "clients", "image": IMAGE, "args": [url(format!("{etcd}-client")), names.join(",")],
+            "name": "clients",
+            "image": IMAGE,
+            "args": [url(format!("{etcd}-client")), names.join(",")],
             "env": [{"name": "GRPC_GO_LOG_SEVERITY_LEVEL", "value": "warning"}],
-            "resources": {"requests": {"cpu": "100m"}}, "volumeMounts": [{"name": "binding", "mountPath": "/etcd"}],
+            "resources": {"requests": {"cpu": "100m"}},
+            "volumeMounts": [{"name": "binding", "mountPath": "/etcd"}],
         });
 
-        let volume =
-            json!({"name": "binding", "secret": {"secretName": format!("{etcd}-binding"), "optional": true}});
-        let spec = json!({"restartPolicy": "Never", "containers": [container], "volumes": [volume]});
+        let volume = json!({
+            "name": "binding",
+            "secret": {"secretName": format!("{etcd}-binding"), "optional": true}
+        });
+        let spec =
+            json!({"restartPolicy": "Never", "containers": [container], "volumes": [volume]});
         shop.apply(
-            &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "clients"}, "spec": spec})
-                .to_string(),
+            &json!({
+                "apiVersion": "v1",
+                "kind": "Pod",
+                "metadata": {"name": "clients"},
+                "spec": spec
+            })
+            .to_string(),
         );
         shop.ready("pod/clients");
 
-        let clients =
-            Self { address: shop.kubectl(&["get", "pod/clients", "--output=jsonpath={.status.podIP}"]).ok() };
+        let clients = Self {
+            address: shop
+                .kubectl(&["get", "pod/clients", "--output=jsonpath={.status.podIP}"])
+                .ok(),
+        };
         clients.until_served();
         clients
     }
@@ -66,7 +81,15 @@ impl Clients {
     fn get(&self, path: &str) -> Output {
         let url = format!("http://{}:8080/{path}", self.address);
         Output::run(
-            Command::new("curl").args(["-sS", "--fail", "--max-time", "900", "--noproxy", "*", &url]),
+            Command::new("curl").args([
+                "-sS",
+                "--fail",
+                "--max-time",
+                "900",
+                "--noproxy",
+                "*",
+                &url,
+            ]),
             "",
         )
     }
@@ -106,7 +129,10 @@ impl Clients {
 pub fn roomy(mut spec: Value) -> Value {
     json_patch::merge(
         &mut spec,
-        &json!({"storageCapacity": "16Gi", "etcd": {"quota": "4Gi", "resources": {"requests": {"cpu": "100m"}}}}),
+        &json!({
+            "storageCapacity": "16Gi",
+            "etcd": {"quota": "4Gi", "resources": {"requests": {"cpu": "100m"}}}
+        }),
     );
     spec
 }
@@ -114,7 +140,8 @@ pub fn roomy(mut spec: Value) -> Value {
 /// Waits until the spec is carried out, and evictions are allowed again.
 pub fn until_at_rest(etcd: &Etcd<'_>) {
     let api = etcd.shop.bed.api();
-    let budget = format!("/apis/policy/v1/namespaces/{}/poddisruptionbudgets/{}", etcd.shop.name, etcd.name);
+    let budget =
+        format!("/apis/policy/v1/namespaces/{}/poddisruptionbudgets/{}", etcd.shop.name, etcd.name);
     eventually(IN_THE_END, "the cluster is at rest", || {
         std::thread::sleep(Duration::from_secs(1));
         let object = etcd.object();
@@ -137,7 +164,8 @@ fn drain(etcd: &Etcd<'_>) {
     for ordinal in 0..3 {
         let (pod, uid) = (etcd.pod_name(ordinal), etcd.pod_uid(ordinal));
         let path = format!("/api/v1/namespaces/{}/pods/{pod}/eviction", etcd.shop.name);
-        let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
+        let eviction =
+            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
         eventually(IN_THE_END, "the eviction is admitted", || api.post(&path, &eviction).is_ok());
         eventually(IN_THE_END, "the pod is gone", || etcd.pod_uid(ordinal) != uid);
     }

@@ -12,11 +12,13 @@ pub struct Container<'a> {
 impl<'a> Container<'a> {
     #[track_caller]
     pub fn for_pod(shop: &Namespace<'a>, pod: &str) -> Self {
-        let read =
-            |path: &str| shop.kubectl(&["get", "pod", pod, &format!("--output=jsonpath={{{path}}}")]).ok();
+        let read = |path: &str| {
+            shop.kubectl(&["get", "pod", pod, &format!("--output=jsonpath={{{path}}}")]).ok()
+        };
         let id = read(".status.containerStatuses[0].containerID").replace("containerd://", "");
         let tasks = shop.bed.containerd(&["task", "ls"]).ok();
-        let process = tasks.lines().find_map(|line| line.strip_prefix(&id)?.split_whitespace().next());
+        let process =
+            tasks.lines().find_map(|line| line.strip_prefix(&id)?.split_whitespace().next());
         Self { bed: shop.bed, process: process.unwrap().to_owned(), address: read(".status.podIP") }
     }
 

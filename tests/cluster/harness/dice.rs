@@ -1,6 +1,7 @@
 //! Random numbers that can be repeated.
 
-/// A splitmix64 generator. The same seed yields the same numbers, so that a failure can be reproduced.
+/// A splitmix64 generator. The same seed yields the same numbers, so that a failure can be
+/// reproduced.
 pub struct Dice(pub u64);
 
 impl Dice {

@@ -18,12 +18,14 @@ pub const IMAGE_3_6: &str = "docker.io/local/etcd:3.6";
 pub const IMAGE_3_7: &str = "docker.io/local/etcd:3.7";
 
 /// An image that is in every node and has no etcd.
-pub const IMAGE_WITHOUT: &str = concat!("docker.io/library/etcd-warden:", env!("CARGO_PKG_VERSION"));
+pub const IMAGE_WITHOUT: &str =
+    concat!("docker.io/library/etcd-warden:", env!("CARGO_PKG_VERSION"));
 
 /// The condition that shows the progress of a join.
 const BOOTSTRAPPED: &str = "BootstrappedWithExistingCluster";
 
-/// Longer than any successful operation takes on a busy machine: a join waits for nothing longer than its own steps.
+/// Longer than any successful operation takes on a busy machine: a join waits for nothing longer
+/// than its own steps.
 const SOON: Duration = Duration::from_mins(2);
 
 /// One Etcd.
@@ -86,7 +88,8 @@ impl<'a> Etcd<'a> {
         etcd.api.post(&etcd.path("etcds", ""), &object).ok();
 
         if spec["etcd"]["clientUrlTls"].is_object() || spec["security"]["tls"].is_object() {
-            let flags = [("cacert", "ca/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
+            let flags =
+                [("cacert", "ca/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
             let flags = flags.map(|(flag, file)| format!("--{flag}=/var/etcd/ssl/{file}"));
             return Self { flags: flags.into(), ..etcd };
         }
@@ -107,14 +110,20 @@ impl<'a> Etcd<'a> {
     pub fn as_source(&self) -> Value {
         let Self { name, shop, .. } = self;
         json!({
-            "members": [{"name": self.pod_name(0), "peerUrls": [format!("http://{name}-0.{name}-peer.{}.svc:2380", shop.name)]}],
+            "members": [{
+                "name": self.pod_name(0),
+                "peerUrls": [format!("http://{name}-0.{name}-peer.{}.svc:2380", shop.name)]
+            }],
             "clientEndpoints": [format!("http://{name}-client.{}.svc:2379", shop.name)],
         })
     }
 
     fn path(&self, resource: &str, name: &str) -> String {
-        let group =
-            if resource.starts_with("etcds") { format!("{ETCDS}/v1alpha1") } else { "/api/v1".to_owned() };
+        let group = if resource.starts_with("etcds") {
+            format!("{ETCDS}/v1alpha1")
+        } else {
+            "/api/v1".to_owned()
+        };
         format!("{group}/namespaces/{}/{resource}/{name}", self.shop.name)
     }
 
@@ -139,7 +148,8 @@ impl<'a> Etcd<'a> {
     /// Requests its deletion with a propagation policy: `Background`, `Foreground` or `Orphan`.
     #[track_caller]
     pub fn delete_by(&self, policy: &str) {
-        let options = json!({"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": policy});
+        let options =
+            json!({"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": policy});
         self.api.delete_with(&self.path("etcds", &self.name), &options).ok();
     }
 
@@ -159,7 +169,8 @@ impl<'a> Etcd<'a> {
         self.replace_until(ordinals, is_ready);
     }
 
-    /// Does the same, but only waits until the replacements run: something that they need for readiness is missing.
+    /// Does the same, but only waits until the replacements run: something that they need for
+    /// readiness is missing.
     #[track_caller]
     pub fn restart_pods(&self, ordinals: &[u32]) {
         self.replace_until(ordinals, |pod| {
@@ -204,7 +215,8 @@ impl<'a> Etcd<'a> {
     /// Asks whether a pod could be evicted now.
     pub fn may_evict(&self, ordinal: u32) -> Result<String, String> {
         let pod = self.pod_name(ordinal);
-        let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
+        let eviction =
+            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
         let path = self.path("pods", &format!("{pod}/eviction?dryRun=All"));
         self.shop
             .kubectl_with(&["create", "--raw", &path, "--filename", "-"], &eviction.to_string())
@@ -214,7 +226,8 @@ impl<'a> Etcd<'a> {
     /// Returns what `etcd-warden status` prints about it.
     #[track_caller]
     pub fn shown(&self) -> String {
-        Output::run(&mut self.program(&["status", &self.name, "--namespace", &self.shop.name]), "").ok()
+        Output::run(&mut self.program(&["status", &self.name, "--namespace", &self.shop.name]), "")
+            .ok()
     }
 
     /// Returns the program as a person runs it.
@@ -229,7 +242,8 @@ impl<'a> Etcd<'a> {
         condition(&self.object(), kind)
     }
 
-    /// Waits until a condition has this status, and a message that contains `text`. Returns the message.
+    /// Waits until a condition has this status, and a message that contains `text`. Returns the
+    /// message.
     #[track_caller]
     pub fn until(&self, kind: &str, status: &str, text: &str) -> String {
         self.until_within(SOON, kind, status, text)
@@ -240,7 +254,11 @@ impl<'a> Etcd<'a> {
     pub fn until_within(&self, time: Duration, kind: &str, status: &str, text: &str) -> String {
         eventually(time, &format!("{kind} of {} is {status}: {text}", self.name), || {
             let (is, message) = self.condition(kind);
-            if is == status && message.contains(text) { Ok(message) } else { Err(format!("{is}: {message}")) }
+            if is == status && message.contains(text) {
+                Ok(message)
+            } else {
+                Err(format!("{is}: {message}"))
+            }
         })
     }
 
@@ -269,14 +287,17 @@ impl<'a> Etcd<'a> {
         self.until_ready();
     }
 
-    /// Waits until its join is blocked with a message that contains these words, while the condition's reason is still
-    /// that the join is in progress.
+    /// Waits until its join is blocked with a message that contains these words, while the
+    /// condition's reason is still that the join is in progress.
     #[track_caller]
     pub fn until_held_up(&self, words: &[&str]) -> String {
         eventually(SOON, &format!("the join of {} is held up: {words:?}", self.name), || {
             let conditions = self.object()["status"]["conditions"].clone();
-            let found =
-                conditions.as_array().into_iter().flatten().find(|found| found["type"] == BOOTSTRAPPED);
+            let found = conditions
+                .as_array()
+                .into_iter()
+                .flatten()
+                .find(|found| found["type"] == BOOTSTRAPPED);
             let found = found.filter(|found| found["reason"] == "BootstrapInProgress");
             let message = found.and_then(|found| found["message"].as_str()).unwrap_or_default();
             let is_held_up = found.is_some() && words.iter().all(|word| message.contains(word));
@@ -292,8 +313,7 @@ impl<'a> Etcd<'a> {
             if object.is_null() { Ok(()) } else { Err(object["status"]["conditions"].to_string()) }
         });
 
-        let kinds =
-            "statefulsets,pods,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets";
+        let kinds = "statefulsets,pods,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets";
         let label = format!("--selector=app.kubernetes.io/part-of={}", self.name);
         eventually(SOON, "nothing of it is left", || {
             let left = self.shop.kubectl(&["get", kinds, &label, "--output=name"]).ok();
@@ -315,12 +335,21 @@ impl<'a> Etcd<'a> {
     pub fn script(&self, ordinal: u32, script: &str) -> Output {
         let flags = format!("--endpoints={} {}", self.client_url(ordinal), self.flags.join(" "));
         let script = format!("etcdctl() {{ /usr/local/bin/etcdctl {flags} \"$@\"; }}\n{script}");
-        self.shop.kubectl(&["exec", &self.pod_name(ordinal), "--container=etcd", "--", "sh", "-c", &script])
+        self.shop.kubectl(&[
+            "exec",
+            &self.pod_name(ordinal),
+            "--container=etcd",
+            "--",
+            "sh",
+            "-c",
+            &script,
+        ])
     }
 
     /// Returns the client URL of a member.
     pub fn client_url(&self, ordinal: u32) -> String {
-        let scheme = if self.flags.iter().all(|flag| flag.starts_with("--user")) { "http" } else { "https" };
+        let scheme =
+            if self.flags.iter().all(|flag| flag.starts_with("--user")) { "http" } else { "https" };
         format!("{scheme}://{0}-{ordinal}.{0}-peer.{1}.svc:2379", self.name, self.shop.name)
     }
 
@@ -334,7 +363,8 @@ impl<'a> Etcd<'a> {
         answer[0]["Status"].clone()
     }
 
-    /// Makes one of its members the leader. `others` are the client URLs of all members that may lead now.
+    /// Makes one of its members the leader. `others` are the client URLs of all members that may
+    /// lead now.
     #[track_caller]
     pub fn lead(&self, ordinal: u32, others: &[String]) {
         let own = self.endpoint_status(ordinal)["header"]["member_id"].as_u64().unwrap();
@@ -348,7 +378,8 @@ impl<'a> Etcd<'a> {
         });
     }
 
-    /// Returns the cluster's id and its members by name. One of our members answers, with a linearizable read.
+    /// Returns the cluster's id and its members by name. One of our members answers, with a
+    /// linearizable read.
     #[track_caller]
     pub fn members(&self, ordinal: u32) -> (u64, Vec<Listed>) {
         let answer = eventually(SOON, "a member answers", || {
@@ -382,7 +413,8 @@ fn is_ready(pod: &Value) -> bool {
 /// Returns status and message of a condition.
 fn condition(object: &Value, kind: &str) -> (String, String) {
     let conditions = object["status"]["conditions"].as_array().cloned().unwrap_or_default();
-    let found = conditions.into_iter().find(|condition| condition["type"] == kind).unwrap_or_default();
+    let found =
+        conditions.into_iter().find(|condition| condition["type"] == kind).unwrap_or_default();
     let text = |field: &str| found[field].as_str().unwrap_or_default().to_owned();
     (text("status"), text("message"))
 }

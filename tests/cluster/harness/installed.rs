@@ -1,6 +1,6 @@
-//! Installs the product on a bed of its own, as administrators do: the image, the resource definition and the
-//! manifests. Scenarios about admission run without the controller, which would start members for every Etcd that they
-//! create.
+//! Installs the product on a bed of its own, as administrators do: the image, the resource
+//! definition and the manifests. Scenarios about admission run without the controller, which would
+//! start members for every Etcd that they create.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -18,11 +18,13 @@ pub const HOME: &str = "etcd-warden";
 /// The longest time that a rollout takes: two pods, each of which drains for ten seconds.
 const ROLLOUT: Duration = Duration::from_mins(2);
 
-/// With `ETCD_WARDEN_LIMITED`, the controller manages the namespaces of so many scenarios, which is enough for the tier smoke.
+/// With `ETCD_WARDEN_LIMITED`, the controller manages the namespaces of so many scenarios, which is
+/// enough for the tier smoke.
 const LIMITED_TO: u32 = 20;
 
 /// The manifests, without the controller.
-const VALIDATING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manifests/admission-only");
+const VALIDATING: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manifests/admission-only");
 
 /// Selects the pods of the admission servers in their namespace.
 const SERVERS: &str = "--selector=app.kubernetes.io/component=server";
@@ -36,8 +38,8 @@ pub struct Installed {
 }
 
 impl Installed {
-    /// Returns the installation that this process shares, on two nodes. For scenarios that change nothing on it which
-    /// would disturb others.
+    /// Returns the installation that this process shares, on two nodes. For scenarios that change
+    /// nothing on it which would disturb others.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Installed> = OnceLock::new();
         SHARED.get_or_init(|| {
@@ -45,8 +47,8 @@ impl Installed {
         })
     }
 
-    /// Returns the shared installation with a running controller. For scenarios that leave its servers alone, each with
-    /// Etcds of its own.
+    /// Returns the shared installation with a running controller. For scenarios that leave its
+    /// servers alone, each with Etcds of its own.
     pub fn with_controller() -> &'static Self {
         static SHARED: OnceLock<Installed> = OnceLock::new();
         SHARED.get_or_init(Self::start_with_controller)
@@ -56,7 +58,8 @@ impl Installed {
     pub fn start_with_controller() -> Self {
         let installed = Self::with_options(&Options::default(), &manifests("standalone"));
         if std::env::var_os("ETCD_WARDEN_LIMITED").is_some() {
-            let names: Vec<String> = (0..LIMITED_TO).map(|number| format!("scenario-{number}")).collect();
+            let names: Vec<String> =
+                (0..LIMITED_TO).map(|number| format!("scenario-{number}")).collect();
             installed.limit_to(&names.iter().map(String::as_str).collect::<Vec<_>>());
         }
         installed
@@ -65,8 +68,9 @@ impl Installed {
     /// Applies the kustomize example with these namespaces, and creates those that are missing.
     #[track_caller]
     pub fn limit_to(&self, namespaces: &[&str]) {
-        let mut example =
-            objects(&kustomized("examples/namespaces", &[]).replace("billing,shop", &namespaces.join(",")));
+        let mut example = objects(
+            &kustomized("examples/namespaces", &[]).replace("billing,shop", &namespaces.join(",")),
+        );
         example.remove("RoleBinding/billing/etcd-warden-controller");
         let mut binding = example.remove("RoleBinding/shop/etcd-warden-controller").unwrap();
 
@@ -81,7 +85,8 @@ impl Installed {
 
         items.extend(example.into_values());
         self.bed.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
-        self.kubectl(&["rollout", "status", "deployment/etcd-warden-controller", "--timeout=2m"]).ok();
+        self.kubectl(&["rollout", "status", "deployment/etcd-warden-controller", "--timeout=2m"])
+            .ok();
         self.validates();
         assert!(!self.controller_may("get secrets", "default"));
     }
@@ -109,13 +114,18 @@ impl Installed {
     }
 
     /// Starts an installation with a controller, by `helm install` with more arguments, such as
-    /// `["--set", "ruleLevels=shop/ports=warn"]`. Returns when the server reports the rule `labels`, so don't turn that off.
+    /// `["--set", "ruleLevels=shop/ports=warn"]`. Returns when the server reports the rule
+    /// `labels`, so don't turn that off.
     #[track_caller]
     pub fn start_with_helm(chart: &Chart, arguments: &[&str]) -> Self {
         let installed = Self::on(with_image(&Options::default()), &manifests("standalone"));
         let etcd = format!("--set=etcdImage={IMAGE_3_6}");
         chart
-            .apply(&installed.bed, "install", &[&["--create-namespace", "--wait", &etcd], arguments].concat())
+            .apply(
+                &installed.bed,
+                "install",
+                &[&["--create-namespace", "--wait", &etcd], arguments].concat(),
+            )
             .ok();
         installed.rejects();
         installed
@@ -123,7 +133,8 @@ impl Installed {
 
     /// Starts an installation whose DNS and waits between members take as long as in production.
     pub fn start_unhurried(server: &str) -> Self {
-        let installed = Self::with_options(&Options { slow_dns: true, ..Options::default() }, server);
+        let installed =
+            Self::with_options(&Options { slow_dns: true, ..Options::default() }, server);
         let (controller, waits) = (
             "deployment/etcd-warden-controller",
             ["ETCD_WARDEN_MEMBER_DRAIN_TIME=5s", "ETCD_WARDEN_CLIENT_RECONNECT_TIME=30s"],
@@ -168,7 +179,9 @@ impl Installed {
     #[track_caller]
     pub fn apply_definition(&self) {
         self.apply("crd");
-        eventually(ROLLOUT, "the API server serves Etcds", || self.bed.kubectl(&["get", "etcds"]).attempt());
+        eventually(ROLLOUT, "the API server serves Etcds", || {
+            self.bed.kubectl(&["get", "etcds"]).attempt()
+        });
     }
 
     /// Waits until both servers are ready and validate Etcds.
@@ -208,7 +221,8 @@ impl Installed {
     #[track_caller]
     pub fn rolled_out(&self) {
         eventually(ROLLOUT, "the servers are rolled out", || {
-            self.kubectl(&["rollout", "status", "deployment/etcd-warden", "--timeout=1s"]).attempt()?;
+            self.kubectl(&["rollout", "status", "deployment/etcd-warden", "--timeout=1s"])
+                .attempt()?;
             let pods = self.pods();
             if pods.len() == 2 { Ok(()) } else { Err(format!("{pods:?}")) }
         });
@@ -245,7 +259,8 @@ impl Installed {
         self.kubectl(&["logs", SERVERS, "--tail=-1", "--prefix"]).stdout
     }
 
-    /// Creates a new namespace. If its scenario fails, the contents of the server's namespace are printed, too.
+    /// Creates a new namespace. If its scenario fails, the contents of the server's namespace are
+    /// printed, too.
     pub fn namespace(&self) -> Namespace<'_> {
         let mut namespace = self.bed.namespace();
         namespace.and_of = Some(HOME);
@@ -284,7 +299,8 @@ pub fn manifests(folder: &str) -> String {
     format!("{}/manifests/{folder}", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Returns the image that `manifests/image/build` has built, or the one that `ETCD_WARDEN_IMAGE` names.
+/// Returns the image that `manifests/image/build` has built, or the one that `ETCD_WARDEN_IMAGE`
+/// names.
 pub fn image() -> PathBuf {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/image/etcd-warden.tar");
     let path = std::env::var_os("ETCD_WARDEN_IMAGE").map_or(path, PathBuf::from);

@@ -70,8 +70,11 @@ impl Kubectl {
     /// Returns a kubectl command that ignores the caller's own configuration.
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
-        command.env_remove("KUBECONFIG").env("KUBECACHEDIR", self.kubeconfig.with_extension("cache"));
-        // Scenarios start thousands of these, and most exit before they would need to collect garbage.
+        command
+            .env_remove("KUBECONFIG")
+            .env("KUBECACHEDIR", self.kubeconfig.with_extension("cache"));
+        // Scenarios start thousands of these, and most exit before they would need to collect
+        // garbage.
         command.env("GOGC", "800");
         command.arg("--kubeconfig").arg(&self.kubeconfig).args(arguments);
         command

@@ -17,7 +17,8 @@ use super::{Namespace, fixture, mislabelled};
 /// Time between two creations: 50 a second.
 const PACE: Duration = Duration::from_millis(20);
 
-/// One Etcd in so many breaks a rule, and must be rejected for it: a server that accepts everything must not pass.
+/// One Etcd in so many breaks a rule, and must be rejected for it: a server that accepts everything
+/// must not pass.
 const BROKEN: usize = 10;
 
 /// Most Etcds to create: a scenario that doesn't end must not fill a bed.
@@ -38,7 +39,8 @@ pub struct Report {
     pub created: usize,
     /// Etcds that broke a rule and were rejected for it.
     pub rejected: usize,
-    /// Creations that neither succeeded nor were rejected for the broken rule: when they began, and the error message.
+    /// Creations that neither succeeded nor were rejected for the broken rule: when they began, and
+    /// the error message.
     pub failed: Vec<(Duration, String)>,
     pub slowest: Duration,
     pub took: Duration,
@@ -65,11 +67,13 @@ impl Load {
 
     /// Does the same with another time between two creations.
     pub fn paced(namespace: &Namespace<'_>, pace: Duration) -> Self {
-        let (kubeconfig, namespace) = (namespace.bed.kubeconfig().to_owned(), namespace.name.clone());
+        let (kubeconfig, namespace) =
+            (namespace.bed.kubeconfig().to_owned(), namespace.name.clone());
         let end = CancellationToken::new();
         let stop = end.clone();
         let work = std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+            let runtime =
+                tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
             runtime.block_on(async {
                 // No retries: a user would see each failure.
                 let client = super::api::client(&kubeconfig, false).await;
@@ -98,8 +102,8 @@ impl Report {
         self
     }
 
-    /// Checks that no creation has failed, and that at least half of the planned ones were made: a busy machine makes
-    /// fewer.
+    /// Checks that no creation has failed, and that at least half of the planned ones were made: a
+    /// busy machine makes fewer.
     #[track_caller]
     pub fn nothing_failed(&self) {
         assert!(self.failed.is_empty(), "{self}");
@@ -115,7 +119,8 @@ impl fmt::Display for Report {
         let pace = self.made() * 1000 / took.as_millis().max(1);
         write!(
             formatter,
-            "{created} created and {rejected} rejected as they should be, in {took:.1?} ({pace}/s, slowest {slowest:.2?}); {} failed",
+            "{created} created and {rejected} rejected as they should be, in {took:.1?} ({pace}/s, \
+             slowest {slowest:.2?}); {} failed",
             failed.len()
         )?;
 
@@ -181,7 +186,8 @@ async fn creation(client: Client, path: String, number: usize, start: Instant) -
 
 async fn create(client: Client, path: &str, object: &Value) -> Result<(u16, String), kube::Error> {
     let request = http::Request::post(path).header("Content-Type", "application/json");
-    let response = client.send(request.body(Body::from(object.to_string().into_bytes())).unwrap()).await?;
+    let response =
+        client.send(request.body(Body::from(object.to_string().into_bytes())).unwrap()).await?;
     let code = response.status().as_u16();
     let body = response.into_body().collect().await?.to_bytes();
     let status: Value = serde_json::from_slice(&body).unwrap_or_default();
@@ -189,8 +195,11 @@ async fn create(client: Client, path: &str, object: &Value) -> Result<(u16, Stri
 }
 
 fn etcd(number: usize, is_broken: bool) -> Value {
-    let mut etcd =
-        if is_broken { mislabelled() } else { fixture("bootstrap-members/accepted-one-member.json") };
+    let mut etcd = if is_broken {
+        mislabelled()
+    } else {
+        fixture("bootstrap-members/accepted-one-member.json")
+    };
     etcd["metadata"]["name"] = json!(format!("load-{number}"));
     etcd
 }

@@ -1,4 +1,5 @@
-//! Runs the commands of the pages on installation, migration, recovery and troubleshooting, on a machine that resolves the names in a bed.
+//! Runs the commands of the pages on installation, migration, recovery and troubleshooting, on a
+//! machine that resolves the names in a bed.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -63,7 +64,8 @@ impl<'a> Shell<'a> {
     /// Returns a command that runs a script in this directory.
     pub fn command(&self, folder: &tempfile::TempDir, commands: &str) -> Command {
         let bed = self.shop.bed;
-        let resolver = format!("nameserver 10.200.{}.1\nsearch cluster.local\noptions ndots:5\n", bed.number);
+        let resolver =
+            format!("nameserver 10.200.{}.1\nsearch cluster.local\noptions ndots:5\n", bed.number);
         fs::write(folder.path().join("resolv.conf"), resolver).unwrap();
         let mut script = String::from(
             r#"mount --bind resolv.conf /etc/resolv.conf
@@ -78,7 +80,8 @@ impl<'a> Shell<'a> {
             "#,
         );
 
-        write!(script, "{}", commands.replace("shop", &self.shop.name).replace("=15m", "=5m")).unwrap();
+        write!(script, "{}", commands.replace("shop", &self.shop.name).replace("=15m", "=5m"))
+            .unwrap();
         let mut command = Command::new("unshare");
         command
             .args(["--mount", "bash", "-euo", "pipefail", "-c", &script])

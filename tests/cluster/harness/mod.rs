@@ -1,4 +1,5 @@
-//! Real clusters for tests: beds, namespaces on them, the program as their webhook, and a way to wait.
+//! Real clusters for tests: beds, namespaces on them, the program as their webhook, and a way to
+//! wait.
 
 pub mod api;
 mod audit;
@@ -35,7 +36,9 @@ pub use bed::{Bed, FOLDER, Options, part};
 pub use bystander::Bystander;
 pub use container::Container;
 pub use dice::Dice;
-pub use etcd::{Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure, spec};
+pub use etcd::{
+    Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure, spec,
+};
 pub use follow::Follow;
 pub use installed::Installed;
 pub use kubectl::Output;

@@ -20,7 +20,10 @@ pub struct Namespace<'a> {
 impl<'a> Namespace<'a> {
     pub fn new(bed: &'a Bed, name: String) -> Self {
         // That of a limited controller exists already.
-        bed.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}).to_string());
+        bed.apply(
+            &json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+                .to_string(),
+        );
         Self { bed, name, and_of: None, strict: None }
     }
 
@@ -92,12 +95,16 @@ impl<'a> Namespace<'a> {
 }
 
 impl Namespace<'_> {
-    /// Deletes the remaining Etcds without waiting for their members to leave. Their source, for example, may be gone.
+    /// Deletes the remaining Etcds without waiting for their members to leave. Their source, for
+    /// example, may be gone.
     fn give_up_etcds(&self) {
         let held = r#"--output=jsonpath={range .items[?(@.metadata.finalizers)]}{.metadata.name}{"\n"}{end}"#;
         let etcds = self.kubectl(&["get", "etcds.druid.gardener.cloud", held]).stdout;
         for etcd in etcds.lines() {
-            let allowed = json!({"etcd-warden.dev/allow-quorum-loss": "true", "etcd-warden.dev/deletion-protection": "false"});
+            let allowed = json!({
+                "etcd-warden.dev/allow-quorum-loss": "true",
+                "etcd-warden.dev/deletion-protection": "false"
+            });
             let patch = |metadata: Value| {
                 let patch = json!({"metadata": metadata}).to_string();
                 self.kubectl(&["patch", "etcd", etcd, "--type=merge", "--patch", &patch]);
@@ -123,11 +130,11 @@ impl Drop for Namespace<'_> {
 /// Prints events, pod logs and objects of a namespace.
 pub(super) fn print(bed: &Bed, name: &str) {
     let kubectl = |arguments: &[&str]| bed.kubectl(&[&["--namespace", name], arguments].concat());
-    let objects = "all,endpointslices,configmaps,persistentvolumeclaims,serviceaccounts,roles,rolebindings,\
-                   poddisruptionbudgets,leases";
+    let objects = "all,endpointslices,configmaps,persistentvolumeclaims,serviceaccounts,roles,rolebindings,poddisruptionbudgets,leases";
     let etcds = kubectl(&["get", "etcds.druid.gardener.cloud", "--output", "yaml"]);
     let pods = kubectl(&["get", "pods", "--output", "name"]).stdout;
-    let section = |title: &str, text: &str| eprintln!("== {title} of {}\n{}", name, text.trim_end());
+    let section =
+        |title: &str, text: &str| eprintln!("== {title} of {}\n{}", name, text.trim_end());
     section("objects", &kubectl(&["get", objects, "--output", "yaml"]).stdout);
 
     // There may be thousands of Etcds; the first lines are enough.
@@ -136,7 +143,10 @@ pub(super) fn print(bed: &Bed, name: &str) {
     for pod in pods.lines() {
         let logs = ["logs", pod, "--all-containers", "--prefix", "--tail=100"];
         section(&format!("logs of {pod}"), &kubectl(&logs).stdout);
-        section(&format!("earlier logs of {pod}"), &kubectl(&[&logs[..], &["--previous"]].concat()).stdout);
+        section(
+            &format!("earlier logs of {pod}"),
+            &kubectl(&[&logs[..], &["--previous"]].concat()).stdout,
+        );
     }
 
     section("events", &kubectl(&["get", "events", "--sort-by=.lastTimestamp"]).stdout);

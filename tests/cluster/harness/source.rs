@@ -24,7 +24,8 @@ pub struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Starts the cluster. Its pods find each other at once; clients find it only after [`Self::publish`].
+    /// Starts the cluster. Its pods find each other at once; clients find it only after
+    /// [`Self::publish`].
     pub fn start(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
         Self {
             shop,
@@ -62,11 +63,19 @@ impl<'a> Source<'a> {
         image: &str,
         discovery: Vec<String>,
     ) -> Self {
-        Self { shop, name: name.to_owned(), size, is_on_machines: false, has_auto_tls: false, discovery }
-            .create(image)
+        Self {
+            shop,
+            name: name.to_owned(),
+            size,
+            is_on_machines: false,
+            has_auto_tls: false,
+            discovery,
+        }
+        .create(image)
     }
 
-    /// Starts a cluster whose pods stand for machines: members have their host names, and can be stopped for a repair.
+    /// Starts a cluster whose pods stand for machines: members have their host names, and can be
+    /// stopped for a repair.
     pub fn on_machines(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
         let source = Self {
             shop,
@@ -120,7 +129,11 @@ impl<'a> Source<'a> {
     fn service(&self, name: &str) {
         let service = json!({
             "apiVersion": "v1", "kind": "Service", "metadata": {"name": name},
-            "spec": {"clusterIP": "None", "publishNotReadyAddresses": true, "selector": {"source": self.name}},
+            "spec": {
+                "clusterIP": "None",
+                "publishNotReadyAddresses": true,
+                "selector": {"source": self.name}
+            },
         });
         self.shop.apply(&service.to_string());
     }
@@ -138,7 +151,13 @@ impl<'a> Source<'a> {
     }
 
     fn peer_url(&self, ordinal: u32) -> String {
-        format!("{}://{}.{}.{}.svc:2380", self.peer_scheme(), self.member(ordinal), self.name, self.shop.name)
+        format!(
+            "{}://{}.{}.{}.svc:2380",
+            self.peer_scheme(),
+            self.member(ordinal),
+            self.name,
+            self.shop.name
+        )
     }
 
     /// Returns its client endpoint.
@@ -148,20 +167,24 @@ impl<'a> Source<'a> {
 
     /// Returns the `bootstrapWithExistingCluster` of an Etcd that joins it.
     pub fn bootstrap(&self) -> Value {
-        let members = (0..self.size)
-            .map(|ordinal| json!({"name": self.member(ordinal), "peerUrls": [self.peer_url(ordinal)]}));
+        let members = (0..self.size).map(
+            |ordinal| json!({"name": self.member(ordinal), "peerUrls": [self.peer_url(ordinal)]}),
+        );
         json!({"members": members.collect::<Vec<_>>(), "clientEndpoints": [self.endpoint()]})
     }
 
     fn pod(&self, ordinal: u32, image: &str) -> Value {
         let (name, url) = (self.member(ordinal), self.peer_url(ordinal));
-        let all =
-            (0..self.size).map(|other| format!("{}={}", self.name_in_etcd(other), self.peer_url(other)));
+        let all = (0..self.size)
+            .map(|other| format!("{}={}", self.name_in_etcd(other), self.peer_url(other)));
         let mut arguments = vec![
             format!("--name={}", self.name_in_etcd(ordinal)),
             "--data-dir=/data".to_owned(),
             "--listen-client-urls=http://0.0.0.0:2379".to_owned(),
-            format!("--advertise-client-urls=http://{name}.{}.{}.svc:2379", self.name, self.shop.name),
+            format!(
+                "--advertise-client-urls=http://{name}.{}.{}.svc:2379",
+                self.name, self.shop.name
+            ),
             format!("--listen-peer-urls={}://0.0.0.0:2380", self.peer_scheme()),
             format!("--peer-auto-tls={}", self.has_auto_tls),
             format!("--initial-advertise-peer-urls={url}"),
@@ -175,7 +198,8 @@ impl<'a> Source<'a> {
         );
 
         let service = r#"while sleep 1; do [ -e /tmp/stop ] || { etcd "$@" & echo $! >/tmp/pid; wait; rm /tmp/pid; }; done"#;
-        let command = if self.is_on_machines { vec!["sh", "-c", service, "sh"] } else { vec!["etcd"] };
+        let command =
+            if self.is_on_machines { vec!["sh", "-c", service, "sh"] } else { vec!["etcd"] };
         json!({
             "apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": name, "labels": {"source": self.name}},
@@ -186,7 +210,10 @@ impl<'a> Source<'a> {
                     "name": "etcd", "image": image, "imagePullPolicy": "Never",
                     "command": command, "args": arguments,
                     "resources": {"requests": {"cpu": "1m", "memory": "16Mi"}},
-                    "readinessProbe": {"httpGet": {"path": "/health", "port": 2379}, "periodSeconds": 1},
+                    "readinessProbe": {
+                        "httpGet": {"path": "/health", "port": 2379},
+                        "periodSeconds": 1
+                    },
                     "volumeMounts": [{"name": "data", "mountPath": "/data"}],
                 }],
                 "volumes": [{"name": "data", "emptyDir": {}}],
@@ -244,11 +271,13 @@ impl<'a> Source<'a> {
         members.into_iter().filter(|member| !member.is_learner).map(|member| member.name).collect()
     }
 
-    /// Returns all its objects with the record of who wrote which fields when, and the command lines of its members. They only
-    /// stay the same if no client writes to the objects, apart from the kubelet, which reports the result of its probes.
+    /// Returns all its objects with the record of who wrote which fields when, and the command
+    /// lines of its members. They only stay the same if no client writes to the objects, apart from
+    /// the kubelet, which reports the result of its probes.
     #[track_caller]
     pub fn objects(&self) -> Vec<Value> {
-        let get = ["get", "pods,services", "--selector=source", "--output=json", "--show-managed-fields"];
+        let get =
+            ["get", "pods,services", "--selector=source", "--output=json", "--show-managed-fields"];
         let list: Value = serde_json::from_str(&self.shop.kubectl(&get).ok()).unwrap();
         let arguments = (0..self.size).map(|ordinal| {
             Value::from(self.shop.exec(&self.member(ordinal), &["cat", "/proc/1/cmdline"]).ok())
@@ -260,7 +289,8 @@ impl<'a> Source<'a> {
             let metadata = &mut object["metadata"];
             metadata["resourceVersion"] = Value::Null;
             let written = metadata["managedFields"].as_array_mut().expect("who wrote it");
-            written.retain(|write| write["manager"] != "kubelet" || write["subresource"] != "status");
+            written
+                .retain(|write| write["manager"] != "kubelet" || write["subresource"] != "status");
             assert!(!written.is_empty());
         }
 
@@ -269,8 +299,9 @@ impl<'a> Source<'a> {
 
     /// Returns the client URL of each member.
     pub fn client_urls(&self) -> Vec<String> {
-        let url =
-            |ordinal| format!("http://{}.{}.{}.svc:2379", self.member(ordinal), self.name, self.shop.name);
+        let url = |ordinal| {
+            format!("http://{}.{}.{}.svc:2379", self.member(ordinal), self.name, self.shop.name)
+        };
         (0..self.size).map(url).collect()
     }
 
@@ -286,7 +317,8 @@ impl<'a> Source<'a> {
         self.signal(ordinal, "SIGCONT");
     }
 
-    /// Sends a signal from outside the container: a process inside can't stop the container's first process.
+    /// Sends a signal from outside the container: a process inside can't stop the container's first
+    /// process.
     #[track_caller]
     fn signal(&self, ordinal: u32, signal: &str) {
         let path = "--output=jsonpath={.status.containerStatuses[0].containerID}";

@@ -1,5 +1,5 @@
-//! A strict namespace: a `LimitRange`, a `ResourceQuota` without room for one more member's pod, and a mutating webhook.
-//! With `ETCD_WARDEN_STRICT=1`, each scenario on an installation has one.
+//! A strict namespace: a `LimitRange`, a `ResourceQuota` without room for one more member's pod,
+//! and a mutating webhook. With `ETCD_WARDEN_STRICT=1`, each scenario on an installation has one.
 
 use std::net::TcpListener;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -27,18 +27,36 @@ impl Strict {
     pub fn on(shop: &Namespace<'_>) -> Self {
         let api = shop.bed.api();
         for node in api.get("/api/v1/nodes").ok()["items"].as_array().unwrap() {
-            let path = format!("/api/v1/nodes/{}/status", node["metadata"]["name"].as_str().unwrap());
-            api.merge(&path, &json!({"status": {"capacity": {SLOT: "99"}, "allocatable": {SLOT: "99"}}}))
-                .ok();
+            let path =
+                format!("/api/v1/nodes/{}/status", node["metadata"]["name"].as_str().unwrap());
+            api.merge(
+                &path,
+                &json!({"status": {"capacity": {SLOT: "99"}, "allocatable": {SLOT: "99"}}}),
+            )
+            .ok();
         }
 
-        let defaults = json!({"type": "Container", "default": {"cpu": "2", "memory": "900Mi"}, "defaultRequest": {"cpu": "1m", "memory": "1Mi"}});
-        let quota =
-            |members: u64| json!({"hard": {format!("requests.{SLOT}"): members, "limits.memory": "64Gi"}});
-        for (kind, spec) in [("LimitRange", json!({"limits": [defaults]})), ("ResourceQuota", quota(0))] {
+        let defaults = json!({
+            "type": "Container",
+            "default": {"cpu": "2", "memory": "900Mi"},
+            "defaultRequest": {"cpu": "1m", "memory": "1Mi"}
+        });
+        let quota = |members: u64| {
+            json!({
+                "hard": {format!("requests.{SLOT}"): members, "limits.memory": "64Gi"}
+            })
+        };
+        for (kind, spec) in
+            [("LimitRange", json!({"limits": [defaults]})), ("ResourceQuota", quota(0))]
+        {
             shop.apply(
-                &json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "strict"}, "spec": spec})
-                    .to_string(),
+                &json!({
+                    "apiVersion": "v1",
+                    "kind": kind,
+                    "metadata": {"name": "strict"},
+                    "spec": spec
+                })
+                .to_string(),
             );
         }
 
@@ -55,8 +73,8 @@ impl Strict {
                         .sum::<u64>()
                 };
 
-                let members =
-                    sum("apps/v1", "statefulsets").max(sum("druid.gardener.cloud/v1alpha1", "etcds"));
+                let members = sum("apps/v1", "statefulsets")
+                    .max(sum("druid.gardener.cloud/v1alpha1", "etcds"));
                 api.merge(
                     &format!("/api/v1/namespaces/{name}/resourcequotas/strict"),
                     &json!({"spec": quota(members)}),
@@ -86,12 +104,25 @@ fn serve(shop: &Namespace<'_>) -> Runtime {
 
     let webhook = json!({
         "name": "strict.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
-        "clientConfig": {"url": format!("https://{}/", listener.local_addr().unwrap()), "caBundle": BASE64_STANDARD.encode(&authority.pem)},
+        "clientConfig": {
+            "url": format!("https://{}/", listener.local_addr().unwrap()),
+            "caBundle": BASE64_STANDARD.encode(&authority.pem)
+        },
         "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": shop.name}},
         "objectSelector": {"matchLabels": {"app.kubernetes.io/component": "etcd-statefulset"}},
         "rules": [
-            {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]},
-            {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE", "UPDATE"], "resources": ["statefulsets"]},
+            {
+                "apiGroups": [""],
+                "apiVersions": ["v1"],
+                "operations": ["CREATE"],
+                "resources": ["pods"]
+            },
+            {
+                "apiGroups": ["apps"],
+                "apiVersions": ["v1"],
+                "operations": ["CREATE", "UPDATE"],
+                "resources": ["statefulsets"]
+            },
         ],
     });
 
@@ -101,11 +132,24 @@ fn serve(shop: &Namespace<'_>) -> Runtime {
             "/",
             post(async |review: String| ([("content-type", "application/json")], answer(&review))),
         );
-        axum_server::from_tcp_rustls(listener, tls).unwrap().serve(routes.into_make_service()).await.unwrap();
+        axum_server::from_tcp_rustls(listener, tls)
+            .unwrap()
+            .serve(routes.into_make_service())
+            .await
+            .unwrap();
     });
 
-    let (kind, metadata) = ("MutatingWebhookConfiguration", json!({"name": format!("strict-{}", shop.name)}));
-    shop.bed.apply(&json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": metadata, "webhooks": [webhook]}).to_string());
+    let (kind, metadata) =
+        ("MutatingWebhookConfiguration", json!({"name": format!("strict-{}", shop.name)}));
+    shop.bed.apply(
+        &json!({
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": kind,
+            "metadata": metadata,
+            "webhooks": [webhook]
+        })
+        .to_string(),
+    );
     runtime
 }
 
@@ -115,11 +159,19 @@ fn answer(review: &str) -> String {
     let mut spec = request["object"]["spec"].clone();
     if request["kind"]["kind"] == "Pod" {
         let sidecar = json!({
-            "name": "sidecar", "image": IMAGE_3_6, "restartPolicy": "Always", "resources": {"limits": {SLOT: "1"}},
+            "name": "sidecar",
+            "image": IMAGE_3_6,
+            "restartPolicy": "Always",
+            "resources": {"limits": {SLOT: "1"}},
             "command": ["sh", "-c", "trap exit TERM; sleep 86400 & wait"],
         });
-        spec["initContainers"] =
-            spec["initContainers"].as_array().into_iter().flatten().cloned().chain([sidecar]).collect();
+        spec["initContainers"] = spec["initContainers"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .cloned()
+            .chain([sidecar])
+            .collect();
     } else {
         let text = spec
             .to_string()
@@ -128,8 +180,10 @@ fn answer(review: &str) -> String {
         spec = serde_json::from_str(&text).unwrap();
     }
 
-    let patch =
-        BASE64_STANDARD.encode(json!([{"op": "replace", "path": "/spec", "value": spec}]).to_string());
-    let response = json!({"uid": request["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch});
-    json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response}).to_string()
+    let patch = BASE64_STANDARD
+        .encode(json!([{"op": "replace", "path": "/spec", "value": spec}]).to_string());
+    let response =
+        json!({"uid": request["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch});
+    json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response})
+        .to_string()
 }

@@ -24,7 +24,9 @@ impl Traces {
             processes: processes(bed, &control_groups),
             mounts: mounts(bed),
             links: lines(&["-brief", "link"], |line| line.starts_with(&format!("bed{bed}@"))),
-            routes: lines(&["route"], |line| networks(bed).iter().any(|network| line.contains(network))),
+            routes: lines(&["route"], |line| {
+                networks(bed).iter().any(|network| line.contains(network))
+            }),
             control_groups: control_groups.iter().map(|path| path.display().to_string()).collect(),
             files: fs::read_dir(folder(bed))
                 .into_iter()
@@ -57,8 +59,11 @@ fn control_groups(bed: u32) -> Vec<PathBuf> {
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap();
     let is_hierarchy = |fields: &[&str]| fields[2] == "cgroup" || fields[2] == "cgroup2";
     let fields = mounts.lines().map(|line| line.split(' ').collect::<Vec<_>>());
-    let hierarchies = fields.filter(|fields| is_hierarchy(fields)).map(|fields| PathBuf::from(fields[1]));
-    hierarchies.flat_map(|path| groups_below(&path.join(format!("etcd-warden-bed-{bed}")))).collect()
+    let hierarchies =
+        fields.filter(|fields| is_hierarchy(fields)).map(|fields| PathBuf::from(fields[1]));
+    hierarchies
+        .flat_map(|path| groups_below(&path.join(format!("etcd-warden-bed-{bed}"))))
+        .collect()
 }
 
 fn groups_below(group: &Path) -> Vec<PathBuf> {
@@ -67,14 +72,17 @@ fn groups_below(group: &Path) -> Vec<PathBuf> {
     std::iter::once(group.to_owned()).chain(folders.flat_map(|path| groups_below(&path))).collect()
 }
 
-/// Returns the processes in the bed's control groups, including those of pods, and those outside that work on its
-/// directory.
+/// Returns the processes in the bed's control groups, including those of pods, and those outside
+/// that work on its directory.
 fn processes(bed: u32, control_groups: &[PathBuf]) -> Vec<String> {
     let inside = control_groups.iter().flat_map(|group| {
         let ids = fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
         ids.lines().map(str::to_owned).collect::<Vec<_>>()
     });
-    let all = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.file_name().into_string().unwrap());
+    let all = fs::read_dir("/proc")
+        .unwrap()
+        .flatten()
+        .map(|entry| entry.file_name().into_string().unwrap());
     let outside = all.filter(|id| {
         let arguments = fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
         let arguments = String::from_utf8_lossy(&arguments).replace('\0', " ");
@@ -89,8 +97,8 @@ fn processes(bed: u32, control_groups: &[PathBuf]) -> Vec<String> {
     found
 }
 
-/// Returns the bed's mounts in the machine's own mount namespace. All others are in the bed's mount namespace, which
-/// ends with its processes.
+/// Returns the bed's mounts in the machine's own mount namespace. All others are in the bed's mount
+/// namespace, which ends with its processes.
 fn mounts(bed: u32) -> Vec<String> {
     let own = fs::read_to_string("/proc/self/mounts").unwrap();
     own.lines().filter(|line| line.contains(&folder(bed))).map(str::to_owned).collect()

@@ -1,5 +1,5 @@
-//! A member's volume, as a directory on its node, for tests that restore or damage it. A running pod keeps the
-//! directory with which it was started, even if that is moved.
+//! A member's volume, as a directory on its node, for tests that restore or damage it. A running
+//! pod keeps the directory with which it was started, even if that is moved.
 
 use serde_json::json;
 
@@ -16,9 +16,11 @@ impl<'a> Volume<'a> {
     #[track_caller]
     pub fn for_member(etcd: &Etcd<'a>, ordinal: u32) -> Self {
         let claim = etcd.claim(ordinal);
-        let name = etcd.shop.kubectl(&["get", "pvc", &claim, "--output=jsonpath={.spec.volumeName}"]).ok();
+        let name =
+            etcd.shop.kubectl(&["get", "pvc", &claim, "--output=jsonpath={.spec.volumeName}"]).ok();
         let bed = etcd.shop.bed;
-        let path = bed.kubectl(&["get", "pv", &name, "--output=jsonpath={.spec.hostPath.path}"]).ok();
+        let path =
+            bed.kubectl(&["get", "pv", &name, "--output=jsonpath={.spec.hostPath.path}"]).ok();
         assert!(path.starts_with("/tmp/hostpath_pv/"), "{claim} is at {path:?}");
         Self { bed, path }
     }
@@ -31,7 +33,8 @@ impl<'a> Volume<'a> {
     /// Creates a PVC on a file system of its own, with so many mebibytes.
     #[track_caller]
     pub fn with_size(shop: &Namespace<'a>, claim: &str, size: u32) -> Self {
-        let volume = Self { bed: shop.bed, path: format!("/tmp/hostpath_pv/{}-{claim}", shop.name) };
+        let volume =
+            Self { bed: shop.bed, path: format!("/tmp/hostpath_pv/{}-{claim}", shop.name) };
         volume.run(r#"mkdir "$1" && mount -t tmpfs -o "size=$2m" volume "$1""#, &size.to_string());
         volume.bind(shop, claim);
         volume
@@ -45,7 +48,15 @@ impl<'a> Volume<'a> {
             "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}},
             "volumeName": format!("{}-{claim}", shop.name),
         });
-        shop.apply(&json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": claim}, "spec": spec}).to_string());
+        shop.apply(
+            &json!({
+                "apiVersion": "v1",
+                "kind": "PersistentVolumeClaim",
+                "metadata": {"name": claim},
+                "spec": spec
+            })
+            .to_string(),
+        );
     }
 
     /// Changes the options of its own file system. A process that is exiting may still hold a file.
@@ -75,8 +86,8 @@ impl<'a> Volume<'a> {
         self.run(r#"mv "$1" "$1.aside" && mkdir -m 0750 "$1""#, "");
     }
 
-    /// Copies the current content, for [`Self::put_back`]. etcd's log is mostly zeros, which take no memory in a sparse
-    /// copy.
+    /// Copies the current content, for [`Self::put_back`]. etcd's log is mostly zeros, which take
+    /// no memory in a sparse copy.
     #[track_caller]
     pub fn copy(&self) {
         self.run(r#"cp -a --sparse=always "$1" "$1.aside""#, "");
@@ -107,23 +118,36 @@ impl<'a> Volume<'a> {
         snapshot
     }
 
-    /// Makes a snapshot's database list a member as a learner, as it does for the few seconds before the promotion.
+    /// Makes a snapshot's database list a member as a learner, as it does for the few seconds
+    /// before the promotion.
     #[track_caller]
     pub fn list_as_learner(&self, member: &str) {
         // Both texts have the same length.
-        let edit = format!(r#"s|"{member}","clientURLs":\["http://|"{member}","isLearner":true,"":["|g"#);
+        let edit =
+            format!(r#"s|"{member}","clientURLs":\["http://|"{member}","isLearner":true,"":["|g"#);
         self.run(r#"LC_ALL=C sed -i "$2" "$1/new.etcd/member/snap/db""#, &edit);
     }
 
-    /// Offers it as a `PersistentVolume` to a PVC that may not exist yet. Its name is `NAMESPACE-CLAIM`.
+    /// Offers it as a `PersistentVolume` to a PVC that may not exist yet. Its name is
+    /// `NAMESPACE-CLAIM`.
     #[track_caller]
     pub fn provide(&self, namespace: &str, claim: &str) {
         let name = format!("{namespace}-{claim}");
         let spec = json!({
-            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "storageClassName": "standard",
+            "accessModes": ["ReadWriteOnce"],
+            "capacity": {"storage": "1Gi"},
+            "storageClassName": "standard",
             "hostPath": {"path": self.path}, "claimRef": {"namespace": namespace, "name": claim},
         });
-        self.bed.apply(&json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": spec}).to_string());
+        self.bed.apply(
+            &json!({
+                "apiVersion": "v1",
+                "kind": "PersistentVolume",
+                "metadata": {"name": name},
+                "spec": spec
+            })
+            .to_string(),
+        );
     }
 
     /// Changes owner and group of all files in the volume.

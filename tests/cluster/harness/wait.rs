@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 /// The shortest pause between two checks.
 const STEP: Duration = Duration::from_millis(100);
 
-/// A pause lasts so many times as long as the check before it: many tests wait at the same time, and a check with
-/// kubectl needs the processor.
+/// A pause lasts so many times as long as the check before it: many tests wait at the same time,
+/// and a check with kubectl needs the processor.
 const PAUSE_FACTOR: u32 = 2;
 
 /// The result of a check: success, or what the check has observed instead.
@@ -38,16 +38,22 @@ impl<T> Look for Result<T, String> {
     }
 }
 
-/// Repeats a check until it succeeds. Panics after the deadline, with the last observation. A namespace that is dropped
-/// by this panic prints its contents.
+/// Repeats a check until it succeeds. Panics after the deadline, with the last observation. A
+/// namespace that is dropped by this panic prints its contents.
 #[track_caller]
-pub fn eventually<L: Look>(deadline: Duration, what: &str, mut check: impl FnMut() -> L) -> L::Found {
+pub fn eventually<L: Look>(
+    deadline: Duration,
+    what: &str,
+    mut check: impl FnMut() -> L,
+) -> L::Found {
     let end = Instant::now() + deadline;
     loop {
         let began = Instant::now();
         match check().found() {
             Ok(found) => return found,
-            Err(seen) => assert!(Instant::now() < end, "not within {deadline:?}: {what}; seen last: {seen}"),
+            Err(seen) => {
+                assert!(Instant::now() < end, "not within {deadline:?}: {what}; seen last: {seen}")
+            }
         }
         std::thread::sleep(STEP.max(began.elapsed() * PAUSE_FACTOR));
     }

@@ -17,8 +17,8 @@ use crate::support::process::{self, Process};
 /// How long the API server may take to notice a webhook.
 const SOON: Duration = Duration::from_secs(20);
 
-/// A server of the program that validates the Etcds of one namespace. Its webhook configurations are deleted before the
-/// server ends. Otherwise no client could delete the remaining Etcds.
+/// A server of the program that validates the Etcds of one namespace. Its webhook configurations
+/// are deleted before the server ends. Otherwise no client could delete the remaining Etcds.
 pub struct Warden<'a> {
     pub process: Process,
     /// The directory with its certificate.
@@ -30,7 +30,8 @@ pub struct Warden<'a> {
 }
 
 impl<'a> Warden<'a> {
-    /// Starts the program with further arguments, registers both webhooks, and waits until the API server calls them.
+    /// Starts the program with further arguments, registers both webhooks, and waits until the API
+    /// server calls them.
     #[track_caller]
     pub fn with_both_webhooks(namespace: &'a Namespace<'a>, arguments: &[&str]) -> Self {
         let warden = Self::start(namespace, arguments);
@@ -47,7 +48,9 @@ impl<'a> Warden<'a> {
     pub fn validating(namespace: &'a Namespace<'a>, arguments: &[&str]) -> Self {
         let warden = Self::start(namespace, arguments);
         warden.register(&[warden.validation()]);
-        eventually(SOON, "the API server calls the webhook", || warden.probe().contains("[labels]"));
+        eventually(SOON, "the API server calls the webhook", || {
+            warden.probe().contains("[labels]")
+        });
         warden
     }
 
@@ -57,7 +60,9 @@ impl<'a> Warden<'a> {
         let mut warden = Self::start(namespace, arguments);
         warden.selector = json!({});
         warden.register(&[warden.validation()]);
-        eventually(SOON, "the API server calls the webhook", || warden.probe().contains("[labels]"));
+        eventually(SOON, "the API server calls the webhook", || {
+            warden.probe().contains("[labels]")
+        });
         warden
     }
 
@@ -68,7 +73,8 @@ impl<'a> Warden<'a> {
         warden
     }
 
-    /// Creates an object as a dry run until the API server calls the webhook. Returns the error message.
+    /// Creates an object as a dry run until the API server calls the webhook. Returns the error
+    /// message.
     #[track_caller]
     pub fn create_until_called(&self, object: &Value) -> String {
         eventually(SOON, "the API server calls the webhook", || {
@@ -82,7 +88,8 @@ impl<'a> Warden<'a> {
         let host = namespace.bed.host();
         let authority = Authority::new("test CA");
         let (certificate, key) = authority.sign_host(&host).write(directory.path(), "server");
-        let certificate = ["--tls-cert", certificate.to_str().unwrap(), "--tls-key", key.to_str().unwrap()];
+        let certificate =
+            ["--tls-cert", certificate.to_str().unwrap(), "--tls-key", key.to_str().unwrap()];
         let arguments = [&certificate, arguments].concat();
         let process = process::spawn_on(&host, directory.path(), &arguments);
         let selector = json!({"matchLabels": {"kubernetes.io/metadata.name": namespace.name}});
@@ -118,7 +125,10 @@ impl<'a> Warden<'a> {
             "metadata": {"name": self.namespace.name},
             "webhooks": [{
                 "name": format!("{hook}.etcd-warden.dev"),
-                "clientConfig": {"url": format!("https://{}/{hook}", self.process.https), "caBundle": self.ca},
+                "clientConfig": {
+                    "url": format!("https://{}/{hook}", self.process.https),
+                    "caBundle": self.ca
+                },
                 "rules": rules,
                 "namespaceSelector": self.selector,
                 // A scenario may use another version to bypass the rules.
@@ -131,8 +141,8 @@ impl<'a> Warden<'a> {
         })
     }
 
-    /// Creates an Etcd as a dry run and returns the messages. Both webhooks respond to it: mutation normalizes its URL,
-    /// and validation rejects a label that no schema rejects.
+    /// Creates an Etcd as a dry run and returns the messages. Both webhooks respond to it: mutation
+    /// normalizes its URL, and validation rejects a label that no schema rejects.
     fn probe(&self) -> String {
         let mut probe = mislabelled();
         probe["spec"]["etcd"]["bootstrapWithExistingCluster"]["clientEndpoints"] =
@@ -170,7 +180,8 @@ pub fn mislabelled() -> Value {
     etcd
 }
 
-/// Returns the object of a fixture as a user would have written it, without what the API server fills in.
+/// Returns the object of a fixture as a user would have written it, without what the API server
+/// fills in.
 pub fn fixture(name: &str) -> Value {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures").join(name);
     let review: Value = serde_json::from_str(&fs::read_to_string(path).unwrap()).unwrap();

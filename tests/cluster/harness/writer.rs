@@ -10,8 +10,9 @@ use super::{Etcd, Namespace, eventually};
 
 const SOON: Duration = Duration::from_mins(1);
 
-/// Each client writes `written/1`, `written/2`, …, each once, together with one of three registers that are written again and
-/// again, and reads that register. Doesn't repeat what isn't acknowledged. Records when each operation began and ended.
+/// Each client writes `written/1`, `written/2`, …, each once, together with one of three registers
+/// that are written again and again, and reads that register. Doesn't repeat what isn't
+/// acknowledged. Records when each operation began and ended.
 const SCRIPT: &str = r"
 client() {
   n=$(($1 - CLIENTS))
@@ -38,7 +39,8 @@ touch /tmp/ended
 exec sleep 100000
 ";
 
-/// An etcdctl that reads the Secret for applications for each request, and uses `ENDPOINTS` while there is none.
+/// An etcdctl that reads the Secret for applications for each request, and uses `ENDPOINTS` while
+/// there is none.
 const BOUND: &str = r#"#!/bin/sh
 # The kubelet deletes the former files, and etcdctl would wait for them for ever.
 if cd -P /binding/..data 2>/dev/null; then
@@ -64,7 +66,8 @@ pub struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    /// Starts one client of `endpoints`. `secret` contains a client certificate, for endpoints that require one.
+    /// Starts one client of `endpoints`. `secret` contains a client certificate, for endpoints that
+    /// require one.
     #[track_caller]
     pub fn start(shop: &'a Namespace<'a>, endpoints: &str, secret: Option<&str>) -> Self {
         Self::start_clients(shop, endpoints, secret, 1)
@@ -80,9 +83,9 @@ impl<'a> Writer<'a> {
     ) -> Self {
         let mut env = vec![json!({"name": "ETCDCTL_ENDPOINTS", "value": endpoints})];
         for (name, file) in [("CACERT", "ca.crt"), ("CERT", "tls.crt"), ("KEY", "tls.key")] {
-            env.extend(
-                secret.map(|_| json!({"name": format!("ETCDCTL_{name}"), "value": format!("/tls/{file}")})),
-            );
+            env.extend(secret.map(
+                |_| json!({"name": format!("ETCDCTL_{name}"), "value": format!("/tls/{file}")}),
+            ));
         }
         Self::run(shop, env, secret.map(|secret| ("tls", secret)), clients, SCRIPT)
     }
@@ -100,7 +103,8 @@ impl<'a> Writer<'a> {
         )
     }
 
-    /// Starts clients of an Etcd that have nothing but its Secret for applications, and follow its changes.
+    /// Starts clients of an Etcd that have nothing but its Secret for applications, and follow its
+    /// changes.
     #[track_caller]
     pub fn for_etcd(etcd: &Etcd<'a>, clients: u32) -> Self {
         let env = [
@@ -110,8 +114,9 @@ impl<'a> Writer<'a> {
         ]
         .map(|(name, value)| json!({"name": name, "value": value}));
 
-        let script =
-            format!("mkdir /tmp/bin; echo \"$BOUND\" >/tmp/bin/etcdctl; chmod +x /tmp/bin/etcdctl{SCRIPT}");
+        let script = format!(
+            "mkdir /tmp/bin; echo \"$BOUND\" >/tmp/bin/etcdctl; chmod +x /tmp/bin/etcdctl{SCRIPT}"
+        );
         Self::run(
             etcd.shop,
             env.into(),
@@ -134,11 +139,18 @@ impl<'a> Writer<'a> {
         env.extend(tuning.map(|(name, value)| json!({"name": name, "value": value})));
         let volumes: Vec<Value> = secret
             .iter()
-            .map(|(name, secret)| json!({"name": name, "secret": {"secretName": secret, "optional": true}}))
+            .map(|(name, secret)| {
+                json!({
+                    "name": name,
+                    "secret": {"secretName": secret, "optional": true}
+                })
+            })
             .collect();
 
-        let mounts: Vec<Value> =
-            secret.iter().map(|(name, _)| json!({"name": name, "mountPath": format!("/{name}")})).collect();
+        let mounts: Vec<Value> = secret
+            .iter()
+            .map(|(name, _)| json!({"name": name, "mountPath": format!("/{name}")}))
+            .collect();
         let pod = json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "writer"},
             "spec": {
@@ -169,14 +181,18 @@ impl<'a> Writer<'a> {
         let seen = self.shop.exec("writer", &["sh", "-c", "cat /tmp/seen-*"]).stdout;
         let time = |text: &str| Duration::from_secs_f64(text.parse().unwrap());
         let read = |line: &str| {
-            let [kind, register, value, begin, end] = line.split(' ').collect::<Vec<_>>()[..] else {
+            let [kind, register, value, begin, end] = line.split(' ').collect::<Vec<_>>()[..]
+            else {
                 panic!("{line:?} is no operation")
             };
 
             let value = value.parse().unwrap();
             let end = (end != "-").then(|| time(end) + TICK);
             let value = (value > 0).then_some(value);
-            (register.to_owned(), Operation { value, is_write: kind == "write", begin: time(begin), end })
+            (
+                register.to_owned(),
+                Operation { value, is_write: kind == "write", begin: time(begin), end },
+            )
         };
 
         // The last line may still be written.
@@ -195,8 +211,9 @@ impl<'a> Writer<'a> {
     /// Returns the longest time between two acknowledged writes.
     pub fn longest_pause(&self) -> Duration {
         let acknowledged = self.acknowledged();
-        let pauses =
-            acknowledged.array_windows().map(|[(before, _), (next, _)]| next.saturating_sub(*before));
+        let pauses = acknowledged
+            .array_windows()
+            .map(|[(before, _), (next, _)]| next.saturating_sub(*before));
         pauses.max().unwrap_or_default()
     }
 
@@ -208,23 +225,29 @@ impl<'a> Writer<'a> {
     /// Waits until more than `count` writes have been acknowledged since the start.
     #[track_caller]
     pub fn until_more_than(&self, count: usize) {
-        eventually(3 * SOON, &format!("more than {count} writes are acknowledged"), || match self.count() {
+        eventually(3 * SOON, &format!("more than {count} writes are acknowledged"), || match self
+            .count()
+        {
             written if written > count => Ok(()),
             written => Err(format!("{written} writes; rejected: {}", self.file("rejected"))),
         });
     }
 
-    /// Deletes the clients, which may not get any more answers. Returns the acknowledged writes, with their times.
+    /// Deletes the clients, which may not get any more answers. Returns the acknowledged writes,
+    /// with their times.
     pub fn abandon(self) -> Vec<(Duration, u32)> {
         let acknowledged = self.acknowledged();
         self.shop.kubectl(&["delete", "pod", "writer", "--now"]).ok();
         acknowledged
     }
 
-    /// Stops the clients. Checks that `read` finds every acknowledged write, and that what they saw is linearizable. Returns the
-    /// number of acknowledged writes, and the errors of the others.
+    /// Stops the clients. Checks that `read` finds every acknowledged write, and that what they saw
+    /// is linearizable. Returns the number of acknowledged writes, and the errors of the others.
     #[track_caller]
-    pub fn nothing_is_lost(&self, read: impl Fn(&[&str]) -> Result<String, String>) -> (usize, String) {
+    pub fn nothing_is_lost(
+        &self,
+        read: impl Fn(&[&str]) -> Result<String, String>,
+    ) -> (usize, String) {
         self.shop.exec("writer", &["touch", "/tmp/end"]).ok();
         eventually(SOON, "the writer has ended", || {
             self.shop.exec("writer", &["cat", "/tmp/ended"]).attempt()
@@ -243,7 +266,8 @@ impl<'a> Writer<'a> {
             );
         }
 
-        let acknowledged: BTreeSet<u32> = self.acknowledged().into_iter().map(|(_, value)| value).collect();
+        let acknowledged: BTreeSet<u32> =
+            self.acknowledged().into_iter().map(|(_, value)| value).collect();
         let there = eventually(SOON, "what was written is read", || {
             read(&["get", "written/", "--prefix", "--keys-only"])
         });

@@ -29,7 +29,8 @@ fn keeps_broken_etcds_out(bed: &Bed) {
     let _warden = Warden::with_both_webhooks(&shop, &[]);
     let mark = bed.mark();
 
-    let create = |object: &Value| shop.kubectl_with(&["create", "--filename", "-"], &object.to_string());
+    let create =
+        |object: &Value| shop.kubectl_with(&["create", "--filename", "-"], &object.to_string());
     let stderr = create(&fixture(&format!("{BROKEN}.json"))).rejected();
     let violations = causes(BROKEN);
     assert_eq!(violations.len(), 2);
@@ -49,8 +50,8 @@ fn keeps_broken_etcds_out(bed: &Bed) {
     deletion_meets_its_rules(&shop);
 }
 
-/// Checks every way to write an Etcd. `shrinking` is the rule that rejects a smaller number of replicas: it depends on
-/// whether the server can read the Etcd of a Scale.
+/// Checks every way to write an Etcd. `shrinking` is the rule that rejects a smaller number of
+/// replicas: it depends on whether the server can read the Etcd of a Scale.
 pub(super) fn every_way_to_write_meets_the_rules(shop: &Namespace<'_>, shrinking: &str) {
     let mut relabelled = sound();
     relabelled["spec"]["labels"]["tier"] = json!("storage");
@@ -84,7 +85,15 @@ pub(super) fn every_way_to_write_meets_the_rules(shop: &Namespace<'_>, shrinking
 fn the_status_subresource_meets_its_rules(shop: &Namespace<'_>) {
     let patch = |status: &Value| {
         let patch = json!({"status": status}).to_string();
-        shop.kubectl(&["patch", "etcd", "sound", "--subresource=status", "--type=merge", "--patch", &patch])
+        shop.kubectl(&[
+            "patch",
+            "etcd",
+            "sound",
+            "--subresource=status",
+            "--type=merge",
+            "--patch",
+            &patch,
+        ])
     };
     let snapshot = sound()["spec"]["etcd"]["bootstrapWithExistingCluster"].clone();
     patch(&json!({"bootstrapWithExistingCluster": snapshot})).ok();

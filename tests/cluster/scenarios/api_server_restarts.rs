@@ -1,4 +1,5 @@
-//! An API server with many CRDs starts before it can resolve the parameters of policies. Protected data must outlast that.
+//! An API server with many CRDs starts before it can resolve the parameters of policies. Protected
+//! data must outlast that.
 
 use std::time::Duration;
 
@@ -21,7 +22,9 @@ pub(super) fn install_other_crds(bed: &Bed) {
             "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
             "metadata": {"name": format!("things.{group}")},
             "spec": {
-                "group": group, "scope": "Namespaced", "names": {"kind": "Thing", "plural": "things"},
+                "group": group,
+                "scope": "Namespaced",
+                "names": {"kind": "Thing", "plural": "things"},
                 "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
             },
         })
@@ -31,14 +34,16 @@ pub(super) fn install_other_crds(bed: &Bed) {
 }
 
 fn list_objects(shop: &Namespace<'_>) -> String {
-    let columns = "--output=custom-columns=:.metadata.name,:.metadata.uid,:.metadata.deletionTimestamp";
+    let columns =
+        "--output=custom-columns=:.metadata.name,:.metadata.uid,:.metadata.deletionTimestamp";
     let kinds = "pods,pvc,secrets,statefulsets,rolebindings";
     eventually(SOON, "the API server answers", || shop.kubectl(&["get", kinds, columns]).attempt())
 }
 
 /// Creates a protected Etcd. The PVC of its first member and its root Secret have no labels.
 fn create_protected<'a>(shop: &'a Namespace<'a>, replicas: u32) -> Etcd<'a> {
-    shop.kubectl(&["create", "secret", "generic", "own-root", "--from-literal=password=secret"]).ok();
+    shop.kubectl(&["create", "secret", "generic", "own-root", "--from-literal=password=secret"])
+        .ok();
     let claim = json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "main-main-0"},
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}},
@@ -53,7 +58,8 @@ fn create_protected<'a>(shop: &'a Namespace<'a>, replicas: u32) -> Etcd<'a> {
     main
 }
 
-/// Restarts the control plane. Deletes as the namespace controller does, and scales down, until the policies have read the Etcd.
+/// Restarts the control plane. Deletes as the namespace controller does, and scales down, until the
+/// policies have read the Etcd.
 fn restart_and_insist_on_deleting(shop: &Namespace<'_>, further: &[&str]) {
     for program in CONTROL_PLANE {
         shop.bed.stop(program);
@@ -63,8 +69,12 @@ fn restart_and_insist_on_deleting(shop: &Namespace<'_>, further: &[&str]) {
     }
 
     let objects = [&["pvc/main-main-0", "secret/own-root", "secret/main-ca"], further].concat();
-    let delete =
-        ["delete", "--wait=false", "--as=system:kube-controller-manager", "--as-group=system:masters"];
+    let delete = [
+        "delete",
+        "--wait=false",
+        "--as=system:kube-controller-manager",
+        "--as-group=system:masters",
+    ];
     let mut had_gap = false;
     eventually(SOON, "the policies have read the Etcd", || {
         shop.kubectl(&["scale", "statefulset/main", "--replicas=0"]).rejected();
@@ -104,7 +114,10 @@ fn restarts_of_the_api_server_delete_no_protected_data() {
     installed.limit_to(&[&shop.name]);
     create_protected(&shop, 3);
 
-    restarts_delete_nothing(&shop, &["pvc/main-main-1", "pod/main-0", "rolebinding/etcd-warden-controller"]);
+    restarts_delete_nothing(
+        &shop,
+        &["pvc/main-main-1", "pod/main-0", "rolebinding/etcd-warden-controller"],
+    );
 }
 
 fn restarts_delete_nothing_after(installed: &Installed, upgrade: impl FnOnce()) {
@@ -138,6 +151,8 @@ fn restarts_delete_nothing_after_an_upgrade_with_helm() {
     Chart::sources_of("580a9374").run(&install, Some(&installed.bed)).ok();
     installed.rejects();
     restarts_delete_nothing_after(&installed, || {
-        Chart::package().apply(&installed.bed, "upgrade", &["--reset-then-reuse-values", "--wait"]).ok();
+        Chart::package()
+            .apply(&installed.bed, "upgrade", &["--reset-then-reuse-values", "--wait"])
+            .ok();
     });
 }

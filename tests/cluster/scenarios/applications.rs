@@ -1,4 +1,5 @@
-//! Real applications keep their state in a secure Etcd, configured by the manual's recipes, while it is maintained and moved.
+//! Real applications keep their state in a secure Etcd, configured by the manual's recipes, while
+//! it is maintained and moved.
 
 use std::process::Command;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use super::users::{Application, block};
 use crate::harness::clients::{Clients, maintain, roomy, until_at_rest};
 use crate::harness::installed::manifests;
 use crate::harness::{
-    Etcd, Follow, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Output, eventually, joining, part, secure,
+    Etcd, Follow, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Output, eventually, joining, part,
+    secure,
 };
 
 const SOON: Duration = Duration::from_mins(3);
@@ -42,11 +44,19 @@ impl<'a> Patroni<'a> {
         let files = Application::with(shop, secret);
         let [address, database] = [(); 2].map(|()| format!("127.0.0.1:{}", free_port()));
         let config = json!({
-            "scope": "database", "name": "primary", "restapi": {"listen": address, "connect_address": address},
+            "scope": "database",
+            "name": "primary",
+            "restapi": {"listen": address, "connect_address": address},
             "bootstrap": {"dcs": {"ttl": 30}}, "watchdog": {"mode": "off"},
             "postgresql": {
-                "listen": database, "connect_address": database, "data_dir": "data", "parameters": {"unix_socket_directories": "."},
-                "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator"}},
+                "listen": database,
+                "connect_address": database,
+                "data_dir": "data",
+                "parameters": {"unix_socket_directories": "."},
+                "authentication": {
+                    "superuser": {"username": "postgres"},
+                    "replication": {"username": "replicator"}
+                },
             },
         });
 
@@ -111,7 +121,8 @@ impl<'a> ApiServer<'a> {
     fn start(shop: &'a Namespace<'a>, secret: &str) -> Self {
         let (files, port) = (Application::with(shop, secret), free_port());
         let request = format!(
-            "curl -sSk --max-time 15 -H 'Authorization: Bearer secret' https://127.0.0.1:{port}/api/v1/namespaces/default/configmaps"
+            "curl -sSk --max-time 15 -H 'Authorization: Bearer secret' \
+             https://127.0.0.1:{port}/api/v1/namespaces/default/configmaps"
         );
         let script = format!(
             r#"PATH=$PATH:{}; echo secret,admin,1,system:masters >tokens; openssl genrsa -out accounts.key
@@ -130,9 +141,11 @@ impl<'a> ApiServer<'a> {
         server
     }
 
-    /// Waits for one more success. Returns how many requests have succeeded, and how many have failed.
+    /// Waits for one more success. Returns how many requests have succeeded, and how many have
+    /// failed.
     fn count(&self) -> (usize, usize) {
-        let codes = || std::fs::read_to_string(self.files.1.path().join("codes")).unwrap_or_default();
+        let codes =
+            || std::fs::read_to_string(self.files.1.path().join("codes")).unwrap_or_default();
         let before = codes().matches("201").count();
         eventually(SOON, "kube-apiserver writes", || {
             let codes = codes();
@@ -147,10 +160,16 @@ impl<'a> ApiServer<'a> {
 }
 
 fn for_applications(mut spec: Value) -> Value {
-    let users = json!([{"name": "patroni", "readWrite": ["/service/"]}, {"name": "kubernetes", "readWrite": ["/registry/"]}]);
+    let users = json!([
+        {"name": "patroni", "readWrite": ["/service/"]},
+        {"name": "kubernetes", "readWrite": ["/registry/"]}
+    ]);
     json_patch::merge(
         &mut spec,
-        &json!({"etcd": {"enableGRPCGateway": true}, "security": {"tls": {}, "authentication": {"users": users}}}),
+        &json!({
+            "etcd": {"enableGRPCGateway": true},
+            "security": {"tls": {}, "authentication": {"users": users}}
+        }),
     );
     roomy(spec)
 }
@@ -164,8 +183,10 @@ fn patroni_and_kube_apiserver_outlive_maintenance_and_a_move() {
     let shop = installed.namespace();
     let old = Etcd::create(&shop, "old", &for_applications(secure(3, IMAGE_3_5)));
     until_at_rest(&old);
-    let (patroni, first) =
-        (Patroni::start(&shop, "old-binding-patroni"), ApiServer::start(&shop, "old-binding-kubernetes"));
+    let (patroni, first) = (
+        Patroni::start(&shop, "old-binding-patroni"),
+        ApiServer::start(&shop, "old-binding-kubernetes"),
+    );
     let (clients, since) = (Clients::start(&shop, "old", "https", 3), patroni.primary_since());
     assert!(since.is_string());
     for change in ["restart", "upgrade", "defragment"] {
@@ -185,8 +206,14 @@ fn patroni_and_kube_apiserver_outlive_maintenance_and_a_move() {
     }
     shop.kubectl(&["delete", "pod/clients"]).ok();
 
-    let members = [0, 1, 2].map(|ordinal| json!({"name": old.pod_name(ordinal), "peerUrls": [old.client_url(ordinal).replace(":2379", ":2380")]}));
-    let source = json!({"members": members, "clientEndpoints": [value(&shop, "old-binding", "uri")]});
+    let members = [0, 1, 2].map(|ordinal| {
+        json!({
+            "name": old.pod_name(ordinal),
+            "peerUrls": [old.client_url(ordinal).replace(":2379", ":2380")]
+        })
+    });
+    let source =
+        json!({"members": members, "clientEndpoints": [value(&shop, "old-binding", "uri")]});
     let mut wanted = for_applications(joining(3, IMAGE_3_6, &source));
     wanted["security"]["tls"] = json!({"caSecretName": "old-ca"});
     wanted["etcd"]["authSecretRef"] = json!({"name": "old-root"});

@@ -1,4 +1,5 @@
-//! Replaces the authority that signs the certificates of members and clients, while a client writes.
+//! Replaces the authority that signs the certificates of members and clients, while a client
+//! writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +15,8 @@ const PODS: [&str; 3] = ["main-0", "main-1", "main-2"];
 /// Paths of the CA bundles in a member's pod: for peers, and for clients.
 const TRUSTED: [&str; 2] = ["/var/etcd/ssl/peer/ca/ca.crt", "/var/etcd/ssl/ca/ca.crt"];
 
-/// Follows the documented order: both authorities are trusted, then the new one signs, then it alone is trusted.
+/// Follows the documented order: both authorities are trusted, then the new one signs, then it
+/// alone is trusted.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_changed_authority_restarts_members_one_by_one_the_leader_last_and_loses_no_write() {
@@ -41,7 +43,8 @@ fn a_changed_authority_restarts_members_one_by_one_the_leader_last_and_loses_no_
 
     let outdated = old.sign("client");
     eventually(SOON, "what the old authority has signed is rejected for that", || {
-        // etcd often closes the connection before the client has read the reason, and each attempt lasts until its timeout.
+        // etcd often closes the connection before the client has read the reason, and each attempt
+        // lasts until its timeout.
         let error = get_as(&shop, &outdated, "500ms").expect_err("it is let in");
         if error.contains("tls: unknown certificate authority") { Ok(()) } else { Err(error) }
     });
@@ -50,7 +53,8 @@ fn a_changed_authority_restarts_members_one_by_one_the_leader_last_and_loses_no_
     writer.nothing_is_lost_by(&main, 1);
 }
 
-/// Waits until a bundle is mounted in all pods. The last pod, which leads, gets it before the other members.
+/// Waits until a bundle is mounted in all pods. The last pod, which leads, gets it before the other
+/// members.
 fn mounted(shop: &Namespace<'_>, bundle: &str) {
     until_mounted(shop, "writer", "/tls/ca.crt", bundle);
     for pod in PODS.into_iter().rev() {
@@ -60,7 +64,8 @@ fn mounted(shop: &Namespace<'_>, bundle: &str) {
     }
 }
 
-/// Makes the last member the leader, does something that restarts all members, and checks the order of the restarts.
+/// Makes the last member the leader, does something that restarts all members, and checks the order
+/// of the restarts.
 fn restarts(main: &Etcd<'_>, cause: impl FnOnce()) {
     let all: Vec<String> = (0..3).map(|ordinal| main.client_url(ordinal)).collect();
     main.lead(2, &all);
@@ -69,8 +74,8 @@ fn restarts(main: &Etcd<'_>, cause: impl FnOnce()) {
     let watch = Follow::start(main.shop, &["get", "pods", "--watch", label, READINESS]);
     eventually(SOON, "pods are watched", || watch.said().contains("main-2@"));
 
-    let logs =
-        PODS.map(|pod| (pod, Follow::start(main.shop, &["logs", "--follow", pod, "--container=etcd"])));
+    let logs = PODS
+        .map(|pod| (pod, Follow::start(main.shop, &["logs", "--follow", pod, "--container=etcd"])));
     let before: Vec<Value> = (0..3).map(|ordinal| main.pod_uid(ordinal)).collect();
     cause();
     eventually(SOON, "each pod is another one", || {
@@ -90,7 +95,8 @@ fn restarts(main: &Etcd<'_>, cause: impl FnOnce()) {
     let leading = |(_, log): &&(&str, Follow)| log.said().contains("handed leadership over");
     let handed_over: Vec<&str> = logs.iter().filter(leading).map(|(pod, _)| *pod).collect();
 
-    // On a busy machine, the members may meanwhile have elected a leader that had restarted already.
+    // On a busy machine, the members may meanwhile have elected a leader that had restarted
+    // already.
     let elections = raft_term(main) - term;
     let is_last = handed_over == order[2..] || (handed_over.is_empty() && elections > 1);
     assert!(is_last, "{handed_over:?} of {order:?} handed over, {elections} elections");
@@ -103,13 +109,16 @@ fn raft_term(main: &Etcd<'_>) -> u64 {
 /// Prints each pod whenever it changes: name, UID, deletion timestamp, and whether it is ready.
 const READINESS: &str = r#"--output=jsonpath={.metadata.name}{"@"}{.metadata.uid}{"@"}{.metadata.deletionTimestamp}{"@"}{.status.conditions[?(@.type=="Ready")].status}{"\n"}"#;
 
-/// Checks that no two pods are away at the same time. Returns the order in which they were replaced.
+/// Checks that no two pods are away at the same time. Returns the order in which they were
+/// replaced.
 fn one_at_a_time(watch: &str) -> Vec<String> {
     let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
     let mut away: BTreeMap<&str, bool> = BTreeMap::new();
     let mut order = Vec::new();
     for line in watch.lines() {
-        let [pod, uid, deleted, ready] = line.split('@').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let [pod, uid, deleted, ready] = line.split('@').collect::<Vec<_>>()[..] else {
+            panic!("{line}")
+        };
         if seen.insert(pod, uid).is_some_and(|before| before != uid) {
             order.push(pod.to_owned());
         }
@@ -122,8 +131,10 @@ fn one_at_a_time(watch: &str) -> Vec<String> {
 
 /// Reads a value with another certificate than the writer's own.
 fn get_as(shop: &Namespace<'_>, pair: &Pair, timeout: &str) -> Result<String, String> {
-    // Passed as arguments: kubectl loses standard input if the command starts before it is attached.
+    // Passed as arguments: kubectl loses standard input if the command starts before it is
+    // attached.
     let get = "printf %s \"$1\" >/tmp/other.crt && printf %s \"$2\" >/tmp/other.key && \
-               ETCDCTL_CERT=/tmp/other.crt ETCDCTL_KEY=/tmp/other.key etcdctl --command-timeout=$3 get written/1";
+               ETCDCTL_CERT=/tmp/other.crt ETCDCTL_KEY=/tmp/other.key etcdctl --command-timeout=$3 \
+               get written/1";
     shop.exec("writer", &["sh", "-c", get, "sh", &pair.chain, &pair.key, timeout]).attempt()
 }

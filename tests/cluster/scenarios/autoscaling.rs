@@ -24,10 +24,12 @@ fn ten_times_the_first_quota_is_written_without_a_rejection() {
         json!({"storage": {"maxQuota": "64Mi"}, "compute": {"maxAllowed": {"memory": "1Gi"}}});
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
-    let (spec, pods) = (main.object()["spec"].take(), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
+    let (spec, pods) =
+        (main.object()["spec"].take(), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
     eventually(SOON, "the members have more memory", || {
         (0..3).all(|ordinal| {
-            main.pod(ordinal)["status"]["containerStatuses"][0]["resources"]["requests"]["memory"] != "16Mi"
+            main.pod(ordinal)["status"]["containerStatuses"][0]["resources"]["requests"]["memory"]
+                != "16Mi"
         })
     });
     assert_eq!([0, 1, 2].map(|ordinal| main.pod_uid(ordinal)), pods, "none has restarted");
@@ -40,8 +42,10 @@ fn ten_times_the_first_quota_is_written_without_a_rejection() {
             continue;
         }
 
-        let put = shop
-            .exec("writer", &["sh", "-c", &format!("head -c 65536 /dev/zero | etcdctl put fill/{written}")]);
+        let put = shop.exec(
+            "writer",
+            &["sh", "-c", &format!("head -c 65536 /dev/zero | etcdctl put fill/{written}")],
+        );
         assert!(
             !put.stderr.contains("space exceeded"),
             "after {written} values: {}",
@@ -61,7 +65,8 @@ fn ten_times_the_first_quota_is_written_without_a_rejection() {
         writer.longest_pause(),
         main.object()["status"]["autoscaling"]
     );
-    let controllers = installed.kubectl(&["get", "pods", "--output=jsonpath={.items[*].metadata.name}"]).ok();
+    let controllers =
+        installed.kubectl(&["get", "pods", "--output=jsonpath={.items[*].metadata.name}"]).ok();
     eventually(SOON, "the metric of the alert counts it", || {
         controllers
             .split(' ')

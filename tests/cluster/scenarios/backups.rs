@@ -1,4 +1,5 @@
-//! Backups to a real object store, and a cluster that is recovered as `docs/back-up.md` and `docs/restore-new.md` say.
+//! Backups to a real object store, and a cluster that is recovered as `docs/back-up.md` and
+//! `docs/restore-new.md` say.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
@@ -13,21 +14,28 @@ const SOON: Duration = Duration::from_mins(2);
 
 /// Starts an object store with a bucket. Returns its URL, which the host reaches as well.
 pub(super) fn store(shop: &Namespace<'_>) -> String {
-    let command = "mkdir -p /data/backups && exec /versitygw --region eu-central-1 --port :7070 posix /data";
+    let command =
+        "mkdir -p /data/backups && exec /versitygw --region eu-central-1 --port :7070 posix /data";
     let labels = json!({"app": "s3"});
-    shop.apply(&json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "s3", "labels": labels},
-        "spec": {
-            "terminationGracePeriodSeconds": 0,
-            "containers": [{
-                "name": "s3", "image": "docker.io/local/s3:1", "imagePullPolicy": "Never",
-                "command": ["/bin/sh", "-c", command],
-                "env": [{"name": "ROOT_ACCESS_KEY", "value": "me"}, {"name": "ROOT_SECRET_KEY", "value": "hidden-key"}],
-                "volumeMounts": [{"name": "data", "mountPath": "/data"}],
-            }],
-            "volumes": [{"name": "data", "emptyDir": {}}],
-        },
-    }).to_string());
+    shop.apply(
+        &json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "s3", "labels": labels},
+            "spec": {
+                "terminationGracePeriodSeconds": 0,
+                "containers": [{
+                    "name": "s3", "image": "docker.io/local/s3:1", "imagePullPolicy": "Never",
+                    "command": ["/bin/sh", "-c", command],
+                    "env": [
+                        {"name": "ROOT_ACCESS_KEY", "value": "me"},
+                        {"name": "ROOT_SECRET_KEY", "value": "hidden-key"}
+                    ],
+                    "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+                }],
+                "volumes": [{"name": "data", "emptyDir": {}}],
+            },
+        })
+        .to_string(),
+    );
     shop.apply(
         &json!({
             "apiVersion": "v1", "kind": "Service", "metadata": {"name": "s3"},
@@ -36,14 +44,17 @@ pub(super) fn store(shop: &Namespace<'_>) -> String {
         .to_string(),
     );
     shop.ready("pod/s3");
-    let address = shop.kubectl(&["get", "service", "s3", "--output=jsonpath={.spec.clusterIP}"]).ok();
+    let address =
+        shop.kubectl(&["get", "service", "s3", "--output=jsonpath={.spec.clusterIP}"]).ok();
     format!("http://{address}:7070")
 }
 
 /// Returns the manifests of the documentation, adapted to the test's namespace, images and storage.
 fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
-    let page =
-        concat!(include_str!("../../../docs/back-up.md"), include_str!("../../../docs/restore-new.md"));
+    let page = concat!(
+        include_str!("../../../docs/back-up.md"),
+        include_str!("../../../docs/restore-new.md")
+    );
     let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     let changes = [
         ("namespace: shop", format!("namespace: {}", shop.name)),
@@ -68,7 +79,10 @@ pub(super) fn backed_up(shop: &Namespace<'_>) -> Value {
     shop.apply(secret);
     let mut wanted = secure(3, IMAGE_3_6);
     let store = json!({
-        "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
+        "provider": "aws",
+        "container": "backups",
+        "prefix": "shop/main",
+        "secretRef": {"name": "backups"},
     });
     wanted["backup"] = json!({"store": store, "deltaSnapshotPeriod": "5s"});
     wanted
@@ -85,9 +99,14 @@ pub(super) fn without_proxy(mut command: Command) -> Command {
 /// Creates the task of the documentation, and others that begin while it is carried out.
 fn snapshots_are_taken_on_request(shop: &Namespace<'_>, main: &Etcd<'_>, task: &str) {
     shop.apply(task);
-    let changes = task.replace("main-snapshot", "main-changes").replace("type: full", "type: delta");
+    let changes =
+        task.replace("main-snapshot", "main-changes").replace("type: full", "type: delta");
     shop.apply(&format!("{changes}  ttlSecondsAfterFinished: 1\n"));
-    shop.apply(&task.replace("main-snapshot", "other-snapshot").replace("etcdName: main", "etcdName: other"));
+    shop.apply(
+        &task
+            .replace("main-snapshot", "other-snapshot")
+            .replace("etcdName: main", "etcdName: other"),
+    );
 
     let state = |name: &str| {
         let columns = "--output=jsonpath={.status.state}: {.status.lastOperation.description}";
@@ -124,13 +143,18 @@ fn snapshots_are_taken_on_request(shop: &Namespace<'_>, main: &Etcd<'_>, task: &
 fn snapshot_is_taken_before_the_members_hibernate(shop: &Namespace<'_>, main: &Etcd<'_>) {
     main.change(&json!({"replicas": 0}));
     eventually(SOON, "no member runs", || {
-        let pods = shop.kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main"]).attempt()?;
+        let pods = shop
+            .kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main"])
+            .attempt()?;
         if pods.is_empty() { Ok(()) } else { Err(pods) }
     });
 
     let tasks = shop.kubectl(&["get", "etcdopstasks", "--no-headers"]).ok();
     let before = tasks.lines().find(|line| line.starts_with("main-before-hibernation-"));
-    assert!(before.is_some_and(|line| line.contains("Succeeded") && line.contains("v2/Full-")), "{tasks}");
+    assert!(
+        before.is_some_and(|line| line.contains("Succeeded") && line.contains("v2/Full-")),
+        "{tasks}"
+    );
 
     main.change(&json!({"replicas": 3}));
     main.until_ready();
@@ -152,7 +176,10 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     shop.apply(&secret);
     let backup = json!({
         "store": {
-            "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
+            "provider": "aws",
+            "container": "backups",
+            "prefix": "shop/main",
+            "secretRef": {"name": "backups"},
         },
         "deltaSnapshotPeriod": "5s",
         "resources": {"requests": {"cpu": "1m", "memory": "16Mi"}},
@@ -190,7 +217,8 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     main.until_gone();
     shop.kubectl(&["delete", "pvc", "--selector=app.kubernetes.io/part-of=main"]).ok();
     let as_json = ["create", "--dry-run=client", "--output=json", "--filename=-"];
-    let mut manifest: Value = serde_json::from_str(&shop.kubectl_with(&as_json, &recovered).ok()).unwrap();
+    let mut manifest: Value =
+        serde_json::from_str(&shop.kubectl_with(&as_json, &recovered).ok()).unwrap();
     assert_eq!(manifest["spec"]["backup"]["store"], wanted["backup"]["store"]);
     wanted["replicas"] = manifest["spec"]["replicas"].clone();
     manifest["spec"] = wanted;
@@ -208,12 +236,23 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     main.etcdctl(0, &["put", "color", "red"]).ok();
     main.etcdctl(0, &["del", "", "--prefix"]).ok();
     let (cluster, index) = eventually(SOON, "the log shows the request", || {
-        let log = ["backup", "log", "main", "--namespace", &shop.name, "--around", "1m", "--within", "5m"];
+        let log = [
+            "backup",
+            "log",
+            "main",
+            "--namespace",
+            &shop.name,
+            "--around",
+            "1m",
+            "--within",
+            "5m",
+        ];
         let log = Output::run(&mut without_proxy(main.program(&log)), "").attempt()?;
         let request = log.lines().find(|line| line.contains("delete"));
 
         // The former cluster's backups have that index, too. The newest cluster comes last.
-        let cluster = log.lines().rev().find_map(|line| line.strip_prefix("Cluster ")?.split(',').next());
+        let cluster =
+            log.lines().rev().find_map(|line| line.strip_prefix("Cluster ")?.split(',').next());
         let index = request.and_then(|line| line.split(' ').next());
         cluster.map(str::to_owned).zip(index.map(str::to_owned)).ok_or(log)
     });
@@ -240,13 +279,14 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
 fn restore_under_gitops(main: &Etcd<'_>, manifest: &Value, moment: &[&str]) {
     let lasting = || {
         let columns = "--output=jsonpath={.items[*].metadata.uid} {.items[*].spec.clusterIP}";
-        let objects = main.shop.kubectl(&["get", "etcds,services,serviceaccounts,pvc", columns]).ok();
+        let objects =
+            main.shop.kubectl(&["get", "etcds,services,serviceaccounts,pvc", columns]).ok();
         (objects, main.object()["metadata"]["generation"].clone())
     };
     let before = lasting();
-    let mut command = without_proxy(
-        main.program(&[&["restore", "main", "--yes", "--namespace", &main.shop.name], moment].concat()),
-    );
+    let mut command = without_proxy(main.program(
+        &[&["restore", "main", "--yes", "--namespace", &main.shop.name], moment].concat(),
+    ));
     let mut command = command.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(command.stdout.take().unwrap()).lines().map(Result::unwrap);
     assert!(lines.any(|line| line.contains("goes back to the moment before request")));
@@ -257,7 +297,8 @@ fn restore_under_gitops(main: &Etcd<'_>, manifest: &Value, moment: &[&str]) {
     let deadline = Instant::now() + 2 * SOON;
     let operation = loop {
         main.shop.apply(&manifest.to_string());
-        let operations = main.object()["status"]["operations"].as_array().cloned().unwrap_or_default();
+        let operations =
+            main.object()["status"]["operations"].as_array().cloned().unwrap_or_default();
         match operations.into_iter().find(|operation| operation["type"] == "restore") {
             Some(operation) if !operation["endedAt"].is_null() => break operation,
             other => assert!(Instant::now() < deadline, "{other:?}"),
@@ -268,7 +309,10 @@ fn restore_under_gitops(main: &Etcd<'_>, manifest: &Value, moment: &[&str]) {
     assert_eq!(operation["state"], "Succeeded", "{operation}");
     assert_eq!(lasting(), before);
     let mounts = main.pod(1)["spec"]["containers"][0]["volumeMounts"].to_string();
-    assert!(!mounts.contains("credentials"), "etcd's container keeps its access to the store: {mounts}");
+    assert!(
+        !mounts.contains("credentials"),
+        "etcd's container keeps its access to the store: {mounts}"
+    );
 }
 
 #[test]
@@ -332,9 +376,13 @@ fn typo_in_the_secret_fails_the_backup_and_no_connection() {
     shop.apply(secret);
     let mut wanted = secure(3, IMAGE_3_6);
     let store = json!({
-        "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
+        "provider": "aws",
+        "container": "backups",
+        "prefix": "shop/main",
+        "secretRef": {"name": "backups"},
     });
-    let resources = json!({"requests": {"cpu": "1m", "memory": "16Mi"}, "limits": {"memory": "128Mi"}});
+    let resources =
+        json!({"requests": {"cpu": "1m", "memory": "16Mi"}, "limits": {"memory": "128Mi"}});
     wanted["backup"] = json!({"store": store, "resources": resources});
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
@@ -342,28 +390,41 @@ fn typo_in_the_secret_fails_the_backup_and_no_connection() {
 
     let apply = |secret: &str, mark: &str| {
         shop.apply(secret);
-        // A kubelet updates a mounted Secret within a minute or two, and at once if its pod changes.
-        shop.kubectl(&["annotate", "pods", "--selector=app.kubernetes.io/part-of=main", "--overwrite", mark])
-            .ok();
+        // A kubelet updates a mounted Secret within a minute or two, and at once if its pod
+        // changes.
+        shop.kubectl(&[
+            "annotate",
+            "pods",
+            "--selector=app.kubernetes.io/part-of=main",
+            "--overwrite",
+            mark,
+        ])
+        .ok();
     };
     apply(&secret.replace("endpoint: http://", "endpoint: "), "secret=wrong");
     let (began, mut connections, mut failed) = (Instant::now(), 0, None);
     let message = "--output=jsonpath={.status.conditions[?(@.type==\"BackupReady\")].message}";
-    let put =
-        format!("command etcdctl --endpoints=https://main-client:2379 {} put a b", main.flags.join(" "));
+    let put = format!(
+        "command etcdctl --endpoints=https://main-client:2379 {} put a b",
+        main.flags.join(" ")
+    );
     while connections < 40 || failed.is_none() {
-        let has_failed = shop.kubectl(&["get", "etcd", "main", message]).ok().contains("endpoint is invalid");
+        let has_failed =
+            shop.kubectl(&["get", "etcd", "main", message]).ok().contains("endpoint is invalid");
         failed = failed.or_else(|| has_failed.then(|| began.elapsed()));
         assert!(failed.is_some() || began.elapsed() < SOON, "BackupReady is still True");
         main.script(0, &put).ok();
         connections += 1;
         std::thread::sleep(Duration::from_secs(1));
     }
-    println!("BackupReady was False after {failed:.0?}; all {connections} new connections succeeded");
+    println!(
+        "BackupReady was False after {failed:.0?}; all {connections} new connections succeeded"
+    );
     main.until("BackupReady", "False", "endpoint is invalid");
     main.until("AllMembersReady", "True", "");
     let restarts = "--output=jsonpath={.items[*].status.containerStatuses[*].restartCount}";
-    let restarts = shop.kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main", restarts]).ok();
+    let restarts =
+        shop.kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main", restarts]).ok();
     assert_eq!(restarts, ["0"; 6].join(" "));
     apply(secret, "secret=right");
     main.until("BackupReady", "True", "every second from ");
@@ -379,7 +440,8 @@ fn a_scheduled_verification_shows_a_damaged_backup() {
 
     let main = Etcd::create(&shop, "main", &wanted);
     main.until("BackupReady", "True", "every second from ");
-    let damage = "for file in /data/backups/shop/main/v2/Full-*; do printf damaged | dd of=$file bs=1 seek=99 conv=notrunc; done";
+    let damage = "for file in /data/backups/shop/main/v2/Full-*; do printf damaged | dd of=$file \
+                  bs=1 seek=99 conv=notrunc; done";
     shop.exec("s3", &["sh", "-c", damage]).ok();
     main.change(&json!({"backup": {"verificationSchedule": "* * * * *"}}));
 
@@ -387,7 +449,14 @@ fn a_scheduled_verification_shows_a_damaged_backup() {
     let message = eventually(2 * SOON, "a run has failed", || {
         // An idle Etcd is reconciled only every ten minutes.
         looks += 1;
-        shop.kubectl(&["annotate", "etcd", "main", "--overwrite", &format!("looks={}", looks / 10)]).ok();
+        shop.kubectl(&[
+            "annotate",
+            "etcd",
+            "main",
+            "--overwrite",
+            &format!("looks={}", looks / 10),
+        ])
+        .ok();
         let (status, message) = main.condition("BackupVerified");
         (status == "False").then_some(message)
     });

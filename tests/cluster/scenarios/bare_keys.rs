@@ -5,7 +5,13 @@ use serde_json::{Value, json};
 use crate::harness::{Bed, Etcd, Installed, Warden};
 
 fn manifest(spec: &Value) -> String {
-    json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "main"}, "spec": spec}).to_string()
+    json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "Etcd",
+        "metadata": {"name": "main"},
+        "spec": spec
+    })
+    .to_string()
 }
 
 #[test]
@@ -16,13 +22,21 @@ fn a_bare_key_and_a_wrong_type_get_their_fix_from_kubectl() {
     let shop = installed.bed.namespace();
     let _warden = Warden::with_both_webhooks(&shop, &["--controller-user", "controller"]);
     for (spec, fix) in [
-        (json!({"replicas": 3, "security": {"tls": {}, "authentication": null}}), "write authentication: {}"),
+        (
+            json!({"replicas": 3, "security": {"tls": {}, "authentication": null}}),
+            "write authentication: {}",
+        ),
         (json!({"replicas": 3, "security": null}), "write tls: {}"),
-        (json!({"replicas": 3, "etcd": {"resources": {"requests": {"cpu": 0.5}}}}), "write \"500m\""),
+        (
+            json!({"replicas": 3, "etcd": {"resources": {"requests": {"cpu": 0.5}}}}),
+            "write \"500m\"",
+        ),
     ] {
         for verb in [&["create"][..], &["apply"], &["apply", "--server-side"]] {
-            let output =
-                shop.kubectl_with(&[verb, &["--dry-run=server", "--filename=-"]].concat(), &manifest(&spec));
+            let output = shop.kubectl_with(
+                &[verb, &["--dry-run=server", "--filename=-"]].concat(),
+                &manifest(&spec),
+            );
             assert!(output.stderr.contains(fix), "{verb:?} {spec}: {output:?}");
         }
     }

@@ -30,7 +30,10 @@ fn two_beds_side_by_side_and_nothing_left_of_the_one_that_ends() {
     let other = ends.namespace();
     other.apply(include_str!("../manifests/web.yaml"));
     other.ready("pod/web");
-    assert!(ends.exec(&["cat", "/proc/1/cmdline"]).ok().contains("lib/inside"), "processes of its own");
+    assert!(
+        ends.exec(&["cat", "/proc/1/cmdline"]).ok().contains("lib/inside"),
+        "processes of its own"
+    );
     let number = ends.number;
     assert_up(&Traces::for_bed(number));
 
@@ -40,8 +43,13 @@ fn two_beds_side_by_side_and_nothing_left_of_the_one_that_ends() {
     assert_up(&Traces::for_bed(stays.number));
     assert_eq!(shop.kubectl(&["logs", "web"]).ok(), "serving\n");
     assert_eq!(
-        shop.kubectl(&["get", "pod", "web", "--output=jsonpath={.status.containerStatuses[0].restartCount}"])
-            .ok(),
+        shop.kubectl(&[
+            "get",
+            "pod",
+            "web",
+            "--output=jsonpath={.status.containerStatuses[0].restartCount}"
+        ])
+        .ok(),
         "0"
     );
 }
@@ -90,7 +98,12 @@ fn a_killed_test_leaves_nothing() {
     }
 
     let mut test = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "scenarios::beds::a_killed_test_leaves_nothing", "--ignored", "--nocapture"])
+        .args([
+            "--exact",
+            "scenarios::beds::a_killed_test_leaves_nothing",
+            "--ignored",
+            "--nocapture",
+        ])
         .env(VICTIM, "1")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -98,13 +111,18 @@ fn a_killed_test_leaves_nothing() {
         .unwrap();
 
     let output = BufReader::new(test.stdout.take().unwrap()).lines().map_while(Result::ok);
-    let number = output.into_iter().find_map(|line| line.strip_prefix("holding bed ")?.parse().ok()).unwrap();
+    let number = output
+        .into_iter()
+        .find_map(|line| line.strip_prefix("holding bed ")?.parse().ok())
+        .unwrap();
     assert_up(&Traces::for_bed(number));
 
     // SIGKILL: nothing in the process can clean up.
     test.kill().unwrap();
     test.wait().unwrap();
-    eventually(GONE, "nothing is left of the bed of a killed test", || Traces::for_bed(number).are_gone());
+    eventually(GONE, "nothing is left of the bed of a killed test", || {
+        Traces::for_bed(number).are_gone()
+    });
 }
 
 fn hold_a_bed_until_killed() {

@@ -1,5 +1,5 @@
-//! Runs next to etcd-druid, with its resource definition, its examples and the writes of its controller. Of
-//! etcd-warden, only the admission server runs.
+//! Runs next to etcd-druid, with its resource definition, its examples and the writes of its
+//! controller. Of etcd-warden, only the admission server runs.
 
 use std::fs;
 
@@ -32,7 +32,8 @@ fn etcd_druid_s_examples_are_accepted_and_its_controller_is_let_write() {
     let applied = shop.kubectl(&["apply", "--filename", &file("examples")]).ok();
     let examples = fs::read_dir(druid.join("examples")).unwrap().count();
     assert_eq!(applied.lines().count(), examples, "{applied}");
-    let stored: Value = serde_json::from_str(&shop.kubectl(&["get", "etcds", "--output=json"]).ok()).unwrap();
+    let stored: Value =
+        serde_json::from_str(&shop.kubectl(&["get", "etcds", "--output=json"]).ok()).unwrap();
     let api = bed.api();
     for etcd in stored["items"].as_array().unwrap() {
         let path = format!(
@@ -76,7 +77,8 @@ impl Controller<'_> {
         self.send("PATCH", &suffix, Some((object, Content::Apply)))
     }
 
-    /// Writes its finalizer, its annotations, and the status by merge patch and by apply, again and again.
+    /// Writes its finalizer, its annotations, and the status by merge patch and by apply, again and
+    /// again.
     fn reconcile(&self) {
         self.patch("", &json!({"metadata": {"finalizers": [FINALIZER]}})).ok();
         for round in 0..ROUNDS {
@@ -86,8 +88,9 @@ impl Controller<'_> {
                 "metadata": {"name": self.path.rsplit('/').next()}, "status": status});
             self.apply("/status", &object).ok();
 
-            let operation =
-                json!({"metadata": {"annotations": {"druid.gardener.cloud/operation": round.to_string()}}});
+            let operation = json!({
+                "metadata": {"annotations": {"druid.gardener.cloud/operation": round.to_string()}}
+            });
             self.patch("", &operation).ok();
         }
 
@@ -109,7 +112,11 @@ fn status(round: usize) -> Value {
             "lastTransitionTime": "2026-01-01T00:00:00Z", "lastUpdateTime": "2026-01-01T00:00:00Z"})
     };
     json!({
-        "observedGeneration": round, "replicas": 3, "currentReplicas": 3, "readyReplicas": 3, "ready": true,
+        "observedGeneration": round,
+        "replicas": 3,
+        "currentReplicas": 3,
+        "readyReplicas": 3,
+        "ready": true,
         "conditions": [condition("Ready"), condition("AllMembersReady"), condition("BackupReady")],
         "members": [{"name": "etcd-0", "id": "1", "role": "Leader", "status": "Ready", "reason": "LeaseSucceeded",
             "lastTransitionTime": "2026-01-01T00:00:00Z"}],

@@ -17,7 +17,12 @@ fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let key = Output::run(Command::new("openssl").args(["genrsa", "2048"]), "").ok();
-    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "etcd-jwt-token"}, "stringData": {"jwt-token.pem": key}});
+    let secret = json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": "etcd-jwt-token"},
+        "stringData": {"jwt-token.pem": key}
+    });
     shop.apply(&secret.to_string());
     shop.apply(include_str!("../manifests/bitnami.yaml"));
     shop.rolled_out("statefulset/etcd");
@@ -26,10 +31,14 @@ fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     }
     let writer = Writer::as_user(&shop, "http://etcd:2379", ROOT);
     // This client keeps its connection and its token.
-    let watch = Follow::start(&shop, &["exec", "writer", "--", "sh", "-c", "exec etcdctl watch moved 2>&1"]);
+    let watch = Follow::start(
+        &shop,
+        &["exec", "writer", "--", "sh", "-c", "exec etcdctl watch moved 2>&1"],
+    );
     let tunnel = Follow::start(&shop, &["port-forward", "service/etcd", ":2379"]);
-    let address =
-        eventually(SOON, "the tunnel is open", || tunnel.said().split(' ').nth(2).map(str::to_owned));
+    let address = eventually(SOON, "the tunnel is open", || {
+        tunnel.said().split(' ').nth(2).map(str::to_owned)
+    });
     let mut shell = Shell::new(&shop, IMAGE_3_6);
     shell.variables.push(("ETCDCTL_ENDPOINTS", address));
     shell.follow(PAGE, 0);
@@ -38,13 +47,20 @@ fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     let mut main = Etcd::named(&shop, "main");
     main.flags.push(format!("--user={ROOT}"));
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
-    main.until("ScaleOperationComplete", "False", "etcd-2 would add itself again after its removal");
+    main.until(
+        "ScaleOperationComplete",
+        "False",
+        "etcd-2 would add itself again after its removal",
+    );
     assert_eq!(main.voters(0).len(), 6);
     let term = || main.endpoint_status(0)["raftTerm"].as_u64().unwrap();
     let before = term();
     shell.follow(PAGE, 2);
     assert!(term() <= before + 1, "leadership has moved from one old member to the next");
-    assert_eq!(shop.kubectl(&["get", "statefulset", "etcd", "--output=jsonpath={.spec.replicas}"]).ok(), "0");
+    assert_eq!(
+        shop.kubectl(&["get", "statefulset", "etcd", "--output=jsonpath={.spec.replicas}"]).ok(),
+        "0"
+    );
     shell.follow(PAGE, 3);
     main.until("AuthenticationReady", "True", "with the passwords in the Secrets");
     main.until_ready();

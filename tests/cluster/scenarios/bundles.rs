@@ -39,7 +39,8 @@ fn bundle(installed: &Installed, kind: &str) -> String {
 /// Replaces the bundle by that of another CA.
 fn overwrite(installed: &Installed, kind: &str, manager: &str) {
     let other = BASE64_STANDARD.encode(Authority::new("another").pem);
-    let patch = json!([{"op": "replace", "path": "/webhooks/0/clientConfig/caBundle", "value": other}]);
+    let patch =
+        json!([{"op": "replace", "path": "/webhooks/0/clientConfig/caBundle", "value": other}]);
     let (manager, patch) = (format!("--field-manager={manager}"), patch.to_string());
     let patch = ["patch", kind, "etcd-warden", "--type=json", &manager, "--patch", &patch];
     installed.bed.kubectl(&patch).ok();
@@ -58,7 +59,8 @@ fn fixed(installed: &Installed, kind: &str, good: &str, deadline: Duration) -> D
 
 fn events(installed: &Installed) -> String {
     let about = "--field-selector=reason=CABundleOverwritten";
-    let notes = "--output=jsonpath={range .items[*]}{.involvedObject.kind}: {.message}{\"\\n\"}{end}";
+    let notes =
+        "--output=jsonpath={range .items[*]}{.involvedObject.kind}: {.message}{\"\\n\"}{end}";
     installed.bed.kubectl(&["--namespace=default", "get", "events", about, notes]).ok()
 }
 
@@ -102,7 +104,11 @@ fn deleted_and_installed_again(installed: &Installed) {
     installed.apply_again();
     installed.validates();
     assert_eq!(installed.pods(), pods, "no server had to be started again");
-    assert_eq!(events(installed).lines().count(), before, "nobody is blamed for a fresh registration");
+    assert_eq!(
+        events(installed).lines().count(),
+        before,
+        "nobody is blamed for a fresh registration"
+    );
 }
 
 /// Returns each server's verbose readiness.
@@ -118,8 +124,8 @@ fn a_fight(installed: &Installed) {
     let good = bundle(installed, MUTATING);
     let mut took = Vec::new();
 
-    // The server repairs a bundle three times at once within ten minutes. One of these may be used up already. The next
-    // repair waits for five seconds.
+    // The server repairs a bundle three times at once within ten minutes. One of these may be used
+    // up already. The next repair waits for five seconds.
     while took.iter().all(|took| *took < Duration::from_secs(3)) {
         assert!(took.len() < 5, "no repair was held back: {took:?}");
         overwrite(installed, MUTATING, "some-gitops-tool");
@@ -131,7 +137,8 @@ fn a_fight(installed: &Installed) {
     overwrite(installed, MUTATING, "some-gitops-tool");
     eventually(SOON, "the server says that it is held back", || {
         let output = verbose(installed, &installed.pods()).join("\n");
-        let held_back = output.contains("overwritten again and again") && output.contains("some-gitops-tool");
+        let held_back =
+            output.contains("overwritten again and again") && output.contains("some-gitops-tool");
         if held_back { Ok(()) } else { Err(output) }
     });
     installed.rejects();
@@ -139,22 +146,33 @@ fn a_fight(installed: &Installed) {
 }
 
 fn without_the_right_to_patch(installed: &Installed) {
-    let verbs = json!([{"op": "replace", "path": "/rules/0/verbs", "value": ["get", "list", "watch"]}]);
+    let verbs =
+        json!([{"op": "replace", "path": "/rules/0/verbs", "value": ["get", "list", "watch"]}]);
     let role = ["patch", "clusterrole", "etcd-warden-certificates", "--type=json", "--patch"];
     installed.bed.kubectl(&[&role[..], &[&verbs.to_string()]].concat()).ok();
     let good = bundle(installed, VALIDATING);
 
     // The bundle keeps the old CA, so that the API server can still call the webhook.
     let both = BASE64_STANDARD.encode(
-        [BASE64_STANDARD.decode(&good).unwrap(), Authority::new("another").pem.into_bytes()].concat(),
+        [BASE64_STANDARD.decode(&good).unwrap(), Authority::new("another").pem.into_bytes()]
+            .concat(),
     );
     let patch =
-        json!([{"op": "replace", "path": "/webhooks/0/clientConfig/caBundle", "value": both}]).to_string();
-    installed.bed.kubectl(&["patch", VALIDATING, "etcd-warden", "--type=json", "--patch", &patch]).ok();
+        json!([{"op": "replace", "path": "/webhooks/0/clientConfig/caBundle", "value": both}])
+            .to_string();
+    installed
+        .bed
+        .kubectl(&["patch", VALIDATING, "etcd-warden", "--type=json", "--patch", &patch])
+        .ok();
 
-    let parts = ["patch", "validatingwebhookconfigurations.admissionregistration.k8s.io", "\"etcd-warden\""];
+    let parts = [
+        "patch",
+        "validatingwebhookconfigurations.admissionregistration.k8s.io",
+        "\"etcd-warden\"",
+    ];
     eventually(SOON, "readiness and log name verb, resource and name", || {
-        let (readiness, logs) = (verbose(installed, &installed.pods()).join("\n"), installed.logs());
+        let (readiness, logs) =
+            (verbose(installed, &installed.pods()).join("\n"), installed.logs());
         let named = |text: &str| {
             text.lines().any(|line| parts.iter().all(|part| line.replace('\\', "").contains(part)))
         };
@@ -170,7 +188,8 @@ fn without_the_right_to_patch(installed: &Installed) {
     fixed(installed, VALIDATING, &good, SOON);
 }
 
-/// One server keeps running. The other one, started without an API server, waits, and needs no second start.
+/// One server keeps running. The other one, started without an API server, waits, and needs no
+/// second start.
 fn without_an_api_server(installed: &Installed) {
     let pods = installed.pods();
     let [goes_on, starts] = &pods[..] else { panic!("{pods:?}") };
@@ -205,9 +224,11 @@ fn without_an_api_server(installed: &Installed) {
         installed.kubectl(&["get", "pod", pod, count]).ok()
     };
     // Without an API server, the kubelet couldn't report the restart.
-    eventually(SOON, "the kubelet has reported the one restart", || match restarts(starts).as_str() {
-        "1" => Ok(()),
-        other => Err(other.to_owned()),
+    eventually(SOON, "the kubelet has reported the one restart", || {
+        match restarts(starts).as_str() {
+            "1" => Ok(()),
+            other => Err(other.to_owned()),
+        }
     });
     assert_eq!(restarts(goes_on), "0");
     let sound = fixture("bootstrap-members/accepted-one-member.json").to_string();

@@ -17,7 +17,11 @@ fn until_policies_read_etcds(shop: &Namespace<'_>, can_read: bool) {
     shop.apply(r#"{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "ours", "labels": {"app.kubernetes.io/managed-by": "etcd-warden"}}}"#);
     eventually(SOON, "the policies have noticed", || {
         let output = shop.kubectl(&["delete", "secret/ours", "--dry-run=server"]);
-        if can_read { output.status.success() } else { output.stderr.contains("failed to configure") }
+        if can_read {
+            output.status.success()
+        } else {
+            output.stderr.contains("failed to configure")
+        }
     });
 }
 
@@ -82,10 +86,20 @@ fn outage_and_careless_removal_harm_no_bystander() {
     // The Etcd's finalizer would keep the CRD.
     bed.kubectl(&["delete", "validatingwebhookconfiguration/etcd-warden"]).ok();
     eventually(SOON, "the finalizer is removed", || {
-        shop.kubectl(&["patch", "etcd/main", "--type=merge", r#"--patch={"metadata":{"finalizers":null}}"#])
-            .attempt()
+        shop.kubectl(&[
+            "patch",
+            "etcd/main",
+            "--type=merge",
+            r#"--patch={"metadata":{"finalizers":null}}"#,
+        ])
+        .attempt()
     });
-    bed.kubectl(&["annotate", "crd/etcds.druid.gardener.cloud", "etcd-warden.dev/allow-deletion=true"]).ok();
+    bed.kubectl(&[
+        "annotate",
+        "crd/etcds.druid.gardener.cloud",
+        "etcd-warden.dev/allow-deletion=true",
+    ])
+    .ok();
     bed.kubectl(&["delete", "crd/etcds.druid.gardener.cloud", "--timeout=2m"]).ok();
     bystander.is_unharmed("our namespace deleted, then the CRD");
 
@@ -100,7 +114,8 @@ fn chart_upgrade_and_uninstall_harm_no_bystander() {
     let bed = Bed::with_options(&Options { control_plane: true, ..Options::default() });
     let bystander = Bystander::start(&bed, &["default"]);
     let install = format!(
-        "manifests/chart/package {IMAGE} target; helm install etcd-warden target/*.tgz -n {HOME} --create-namespace"
+        "manifests/chart/package {IMAGE} target; helm install etcd-warden target/*.tgz -n {HOME} \
+         --create-namespace"
     );
     Chart::sources_of("54c50447").run(&install, Some(&bed)).ok();
 
@@ -117,7 +132,8 @@ fn no_policy_of_580a9374_outlasts_an_apply() {
     let bed = Bed::with_options(&Options { control_plane: true, ..Options::default() });
     let shop = bed.namespace();
     shop.kubectl(&["create", "secret", "generic", "foreign"]).ok();
-    let is_deletable = || shop.kubectl(&["delete", "secret/foreign", "--dry-run=server"]).status.success();
+    let is_deletable =
+        || shop.kubectl(&["delete", "secret/foreign", "--dry-run=server"]).status.success();
     Chart::sources_of("580a9374").run("kubectl apply -k manifests/standalone", Some(&bed)).ok();
     eventually(SOON, "that release blocks the deletion", || !is_deletable());
 
@@ -157,13 +173,15 @@ Y
     );
     installed.apply_definition();
     sources
-        .run(&format!("mkdir etcd-warden; mv manifests etcd-warden\n{overlay}kubectl apply -k ."), Some(bed))
+        .run(
+            &format!("mkdir etcd-warden; mv manifests etcd-warden\n{overlay}kubectl apply -k ."),
+            Some(bed),
+        )
         .ok();
     installed.rejects();
     let shop = installed.namespace();
     Etcd::create(&shop, "main", &spec(1, IMAGE_3_6)).until_ready();
-    let critical =
-        r#"--overrides={"spec":{"schedulerName":"none","priorityClassName":"system-cluster-critical"}}"#;
+    let critical = r#"--overrides={"spec":{"schedulerName":"none","priorityClassName":"system-cluster-critical"}}"#;
     for number in 0..25 {
         platform.kubectl(&["run", &format!("round-{number}"), "--image", IMAGE_3_6, critical]).ok();
     }
@@ -184,12 +202,14 @@ fn webhook_alone_rejects_and_records() {
     installed.apply_again();
     installed.validates();
 
-    let stderr =
-        shop.kubectl(&["apply", "--filename", &manifests("../examples/join-broken.yaml")]).rejected();
+    let stderr = shop
+        .kubectl(&["apply", "--filename", &manifests("../examples/join-broken.yaml")])
+        .rejected();
 
     assert!(stderr.contains("[bootstrap-peer-url-scheme]"), "{stderr}");
     eventually(SOON, "the audit log has the rejection", || {
-        let list = ["audit", "list", "-", "--decision=rejected", "--rule=bootstrap-peer-url-scheme"];
+        let list =
+            ["audit", "list", "-", "--decision=rejected", "--rule=bootstrap-peer-url-scheme"];
         Output::run(process::program().args(list), &installed.logs()).stdout.contains("shop/orders")
     });
 }

@@ -1,4 +1,5 @@
-//! The server's account changes only `caBundle`. The other fields come from the API server's own schema.
+//! The server's account changes only `caBundle`. The other fields come from the API server's own
+//! schema.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,24 +13,38 @@ use crate::harness::{Installed, Options, eventually};
 
 const GROUP: &str = "apis/admissionregistration.k8s.io/v1";
 
-/// Returns a valid other value for each field, as a merge patch of its parent. The fields without one have a reason.
+/// Returns a valid other value for each field, as a merge patch of its parent. The fields without
+/// one have a reason.
 fn changes() -> Value {
     let selector = json!({"matchLabels": {"a": "b"}});
-    let rule =
-        json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]});
+    let rule = json!({
+        "apiGroups": [""],
+        "apiVersions": ["v1"],
+        "operations": ["CREATE"],
+        "resources": ["secrets"]
+    });
     let owner = json!({"apiVersion": "v1", "kind": "Namespace", "name": "gone", "uid": "1"});
 
     json!({
-        "": {"apiVersion": "fixed", "kind": "fixed", "metadata": "below", "webhooks": {"webhooks": null}},
+        "": {
+            "apiVersion": "fixed",
+            "kind": "fixed",
+            "metadata": "below",
+            "webhooks": {"webhooks": null}
+        },
         "/metadata": {
             "annotations": {"annotations": {"cert-manager.io/inject-ca-from": "a/b"}},
             "finalizers": {"finalizers": ["a.example/b"]},
             "generateName": {"generateName": "a"},
             "labels": {"labels": null},
             "ownerReferences": {"ownerReferences": [owner]},
-            "creationTimestamp": "fixed", "deletionGracePeriodSeconds": "fixed", "deletionTimestamp": "fixed",
+            "creationTimestamp": "fixed",
+            "deletionGracePeriodSeconds": "fixed",
+            "deletionTimestamp": "fixed",
             "name": "fixed", "namespace": "fixed", "selfLink": "not stored", "uid": "fixed",
-            "generation": "changes along", "managedFields": "changes along", "resourceVersion": "changes along",
+            "generation": "changes along",
+            "managedFields": "changes along",
+            "resourceVersion": "changes along",
         },
         "/webhooks/0": {
             "admissionReviewVersions": {"admissionReviewVersions": ["v1beta1"]},
@@ -66,8 +81,10 @@ fn every_other_field_is_rejected(api: &Api, kind: &str) {
     let stored = api.get(&address).ok();
 
     // RBAC would reject the verb, and so hide the policy.
-    let server =
-        json!({"username": "system:serviceaccount:etcd-warden:etcd-warden", "groups": ["system:masters"]});
+    let server = json!({
+        "username": "system:serviceaccount:etcd-warden:etcd-warden",
+        "groups": ["system:masters"]
+    });
     let put = |object: &Value, user: &Value| {
         api.request("PUT", &format!("{address}?dryRun=All"), Some((object, Content::Object)), user)
     };

@@ -9,7 +9,9 @@ use super::operations::refused;
 use super::security::{refresh_writer, set_value, settle, until_password_is, value};
 use super::users::{Application, CERTIFICATE, until_orders_can_write};
 use crate::harness::certificates::until_mounted;
-use crate::harness::{Bed, Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure};
+use crate::harness::{
+    Bed, Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure,
+};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -26,24 +28,38 @@ pub(super) fn run_cert_manager(bed: &Bed) -> Follow {
 
 /// Creates an Issuer with a CA of its own, as cert-manager's documentation describes it.
 fn issuer(shop: &Namespace<'_>, name: &str) {
-    let object = |kind: &str, name: &str, spec: Value| json!({"apiVersion": "cert-manager.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec});
+    let object = |kind: &str, name: &str, spec: Value| {
+        json!({
+            "apiVersion": "cert-manager.io/v1",
+            "kind": kind,
+            "metadata": {"name": name},
+            "spec": spec
+        })
+    };
     let items = [
         object("Issuer", "self-signed", json!({"selfSigned": {}})),
         object(
             "Certificate",
             name,
-            json!({"isCA": true, "commonName": name, "secretName": name, "issuerRef": {"name": "self-signed"}}),
+            json!({
+                "isCA": true,
+                "commonName": name,
+                "secretName": name,
+                "issuerRef": {"name": "self-signed"}
+            }),
         ),
         object("Issuer", name, json!({"ca": {"secretName": name}})),
     ];
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
 }
 
-/// Checks that the former and the new binding both work during the overlap, and only the new one after it.
+/// Checks that the former and the new binding both work during the overlap, and only the new one
+/// after it.
 fn change_source(main: &Etcd<'_>, issuer: &Value) {
     let shop = main.shop;
     let overlap = |end: &str| {
-        shop.kubectl(&["annotate", "etcd/main", &format!("etcd-warden.dev/client-ca-overlap{end}")]).ok()
+        shop.kubectl(&["annotate", "etcd/main", &format!("etcd-warden.dev/client-ca-overlap{end}")])
+            .ok()
     };
     let (former, certificate) =
         (Application::with(shop, "main-binding"), value(shop, "main-binding", "tls.crt"));
@@ -63,7 +79,9 @@ fn change_source(main: &Etcd<'_>, issuer: &Value) {
     settle(main);
     overlap("-");
     new.etcdctl(CERTIFICATE, "put after overlap").ok();
-    former.etcdctl(&format!("{CERTIFICATE} --insecure-skip-tls-verify"), "put after overlap").rejected();
+    former
+        .etcdctl(&format!("{CERTIFICATE} --insecure-skip-tls-verify"), "put after overlap")
+        .rejected();
 }
 
 #[test]
@@ -72,8 +90,10 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let mut wanted = secure(3, IMAGE_3_6);
-    wanted["security"]["tls"] = json!({"issuerRef": {"name": "clients"}, "peerIssuerRef": {"name": "peers"}});
-    wanted["security"]["authentication"]["users"] = json!([{"name": "orders", "readWrite": ["/orders/"]}]);
+    wanted["security"]["tls"] =
+        json!({"issuerRef": {"name": "clients"}, "peerIssuerRef": {"name": "peers"}});
+    wanted["security"]["authentication"]["users"] =
+        json!([{"name": "orders", "readWrite": ["/orders/"]}]);
     wanted["etcd"]["enableGRPCGateway"] = true.into();
     let main = Etcd::create(&shop, "main", &wanted);
     main.until("TLSReady", "False", "cert-manager");
@@ -86,11 +106,13 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     assert_eq!(value(&shop, "main-binding", "ca.crt"), value(&shop, "clients", "tls.crt"));
     until_orders_can_write(&shop);
     assert!(refused(&main, &["rotate-ca", "main"]).contains("has no CA of the controller"));
-    let (writer, pods) = (Writer::for_etcd(&main, 1), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
+    let (writer, pods) =
+        (Writer::for_etcd(&main, 1), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
 
     let selector = "--selector=app.kubernetes.io/part-of=main";
-    let names =
-        shop.kubectl(&["get", "certificates", selector, "--output=jsonpath={.items[*].metadata.name}"]).ok();
+    let names = shop
+        .kubectl(&["get", "certificates", selector, "--output=jsonpath={.items[*].metadata.name}"])
+        .ok();
     let renewed: Vec<(&str, String)> = names
         .split(' ')
         .map(|name| {
@@ -102,11 +124,14 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
         .collect();
     assert_eq!(renewed.len(), 6, "{names}");
     let of = |part: &str| &renewed.iter().find(|(name, _)| name.contains(part)).unwrap().1;
-    eventually(SOON, "applications have it", || value(&shop, "main-binding", "tls.crt") == *of("-app-cert"));
+    eventually(SOON, "applications have it", || {
+        value(&shop, "main-binding", "tls.crt") == *of("-app-cert")
+    });
     until_mounted(&shop, "main-0", "/var/etcd/ssl/server/tls.crt", of("-server"));
     let address = format!("{}:2379", main.pod(0)["status"]["podIP"].as_str().unwrap());
     eventually(SOON, "the member presents it", || {
-        let shown = Command::new("openssl").args(["s_client", "-connect", &address]).output().unwrap();
+        let shown =
+            Command::new("openssl").args(["s_client", "-connect", &address]).output().unwrap();
         String::from_utf8_lossy(&shown.stdout).contains(of("-server").trim_end())
     });
     settle(&main);
@@ -115,7 +140,9 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     // The peers' CA gets a new key, and signs their certificate.
     let former = value(&shop, "peers", "tls.crt");
     shop.kubectl(&["delete", "secret", "peers"]).ok();
-    eventually(SOON, "the CA is issued again", || shop.kubectl(&["get", "secret", "peers"]).attempt());
+    eventually(SOON, "the CA is issued again", || {
+        shop.kubectl(&["get", "secret", "peers"]).attempt()
+    });
     let peers = names.split(' ').find(|name| name.contains("-peer")).unwrap();
     shop.kubectl(&["delete", "secret", peers]).ok();
     let authority = value(&shop, "peers", "tls.crt");
@@ -176,7 +203,11 @@ fn idle_etcd_notices_a_renewal_and_a_password() {
 
 /// Writes what `cmctl renew` does.
 fn renew(shop: &Namespace<'_>, certificate: &str) {
-    let issuing = json!([{"op": "add", "path": "/status/conditions/-", "value": {"type": "Issuing", "status": "True"}}]);
+    let issuing = json!([{
+        "op": "add",
+        "path": "/status/conditions/-",
+        "value": {"type": "Issuing", "status": "True"}
+    }]);
     shop.kubectl(&[
         "patch",
         "certificate",

@@ -1,4 +1,5 @@
-//! Helm changes the source of the server's certificate, and its network, while a client creates Etcds.
+//! Helm changes the source of the server's certificate, and its network, while a client creates
+//! Etcds.
 
 use std::time::Duration;
 
@@ -17,19 +18,28 @@ const PACE: Duration = Duration::from_millis(100);
 fn install(chart: &Chart, options: &Options<'_>) -> Installed {
     let installed = Installed::on(with_image(options), "");
     installed.apply_definition();
-    chart.apply(&installed.bed, "install", &["--create-namespace", "--set=nextToDruid=true", "--wait"]).ok();
+    chart
+        .apply(
+            &installed.bed,
+            "install",
+            &["--create-namespace", "--set=nextToDruid=true", "--wait"],
+        )
+        .ok();
     installed.rejects();
     installed
 }
 
-/// Upgrades to these values, and runs the commands that the chart names if it refuses. Returns the chart's notes.
+/// Upgrades to these values, and runs the commands that the chart names if it refuses. Returns the
+/// chart's notes.
 fn upgrade(installed: &Installed, chart: &Chart, values: &Value) -> String {
     let mut all = json!({"nextToDruid": true, "server": {"flags": {"drain-time": "5s"}}});
     json_patch::merge(&mut all, values);
-    let all = all.as_object().unwrap().iter().map(|(key, value)| format!("--set-json={key}={value}"));
+    let all =
+        all.as_object().unwrap().iter().map(|(key, value)| format!("--set-json={key}={value}"));
     let arguments: Vec<String> = all.chain(["--wait".to_owned()]).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let revision = || installed.kubectl(&["get", "secrets", "--selector=owner=helm", "--output=name"]).ok();
+    let revision =
+        || installed.kubectl(&["get", "secrets", "--selector=owner=helm", "--output=name"]).ok();
 
     for _ in 0..3 {
         let before = revision();
@@ -65,12 +75,17 @@ fn change_in_every_direction(chart: &Chart, helm: &str) {
         "self-managed": {"server": {"flags": {"ca-settle-time": "3s"}}},
         "cert-manager": {"certManager": true},
         "files": {"webhooks": {"caBundle": authority.pem}, "server": {
-            "flags": {"certificates": "files", "tls-cert": "/own/tls.crt", "tls-key": "/own/tls.key"},
+            "flags": {
+                "certificates": "files",
+                "tls-cert": "/own/tls.crt",
+                "tls-key": "/own/tls.key"
+            },
             "volumes": [{"name": "own", "secret": {"secretName": "own"}}],
             "volumeMounts": [{"name": "own", "mountPath": "/own"}]}},
     });
 
-    for source in ["files", "cert-manager", "self-managed", "cert-manager", "files", "self-managed"] {
+    for source in ["files", "cert-manager", "self-managed", "cert-manager", "files", "self-managed"]
+    {
         let shop = installed.namespace();
         let load = Load::paced(&shop, PACE);
         let notes = upgrade(&installed, chart, &values[source]);
@@ -85,12 +100,14 @@ fn change_in_every_direction(chart: &Chart, helm: &str) {
         for kind in ["validatingwebhookconfiguration", "mutatingwebhookconfiguration"] {
             let configuration = installed.registration(kind);
             let is_injected =
-                configuration["metadata"]["annotations"]["cert-manager.io/inject-ca-from"].is_string();
+                configuration["metadata"]["annotations"]["cert-manager.io/inject-ca-from"]
+                    .is_string();
             assert_eq!(is_injected, source == "cert-manager");
 
             for webhook in configuration["webhooks"].as_array().unwrap() {
-                let bundle =
-                    BASE64_STANDARD.decode(webhook["clientConfig"]["caBundle"].as_str().unwrap()).unwrap();
+                let bundle = BASE64_STANDARD
+                    .decode(webhook["clientConfig"]["caBundle"].as_str().unwrap())
+                    .unwrap();
                 let authorities = String::from_utf8(bundle).unwrap().matches("BEGIN").count();
                 assert_eq!(authorities, if source == "self-managed" { 2 } else { 1 }, "{source}");
             }

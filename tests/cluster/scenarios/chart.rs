@@ -47,8 +47,12 @@ fn sorted(mut objects: BTreeMap<String, Value>) -> BTreeMap<String, Value> {
 }
 
 fn variables(deployment: &Value) -> BTreeMap<&str, &Value> {
-    let variables = deployment["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
-    variables.iter().map(|variable| (variable["name"].as_str().unwrap(), &variable["value"])).collect()
+    let variables =
+        deployment["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
+    variables
+        .iter()
+        .map(|variable| (variable["name"].as_str().unwrap(), &variable["value"]))
+        .collect()
 }
 
 #[test]
@@ -68,7 +72,11 @@ fn chart_has_the_same_objects_as_the_manifests() {
         (&["openshift=true"], "standalone", &["openshift"]),
         (&["nextToDruid=true", "warnOnly=true"], "next-to-druid", &["warn-only"]),
         (&["server.flags.deletion-protection=true"], "standalone", &["deletion-protection"]),
-        (&["monitoring=true", "networkPolicy=true"], "standalone", &["monitoring", "network-policy"]),
+        (
+            &["monitoring=true", "networkPolicy=true"],
+            "standalone",
+            &["monitoring", "network-policy"],
+        ),
     ] {
         let mut made = rendered(&chart, values);
         let mut expected = sorted(objects(&kustomized(folder, components)));
@@ -76,10 +84,14 @@ fn chart_has_the_same_objects_as_the_manifests() {
         // Helm creates the namespace, and brings the definition, which it never deletes.
         assert!(expected.remove("Namespace//etcd-warden").is_some());
         for name in ["etcds", "etcdopstasks"] {
-            let definition = made.remove(&format!("CustomResourceDefinition//{name}.druid.gardener.cloud"));
+            let definition =
+                made.remove(&format!("CustomResourceDefinition//{name}.druid.gardener.cloud"));
             assert_eq!(definition.is_some(), made.contains_key(CONTROLLER), "{values:?}: {name}");
             if let Some(definition) = definition {
-                assert_eq!(definition["metadata"]["annotations"], json!({"helm.sh/resource-policy": "keep"}));
+                assert_eq!(
+                    definition["metadata"]["annotations"],
+                    json!({"helm.sh/resource-policy": "keep"})
+                );
             }
         }
 
@@ -132,10 +144,13 @@ fn values_change_what_they_say(chart: &Chart) {
 fn alerts_and_rejections_link_to_the_documentation(chart: &Chart) {
     let made = rendered(chart, &["monitoring=true", "docsUrl=https://docs.example/"]);
     assert_eq!(variables(&made[SERVER])["ETCD_WARDEN_DOCS_URL"], "https://docs.example/");
-    let groups = made["PrometheusRule/etcd-warden/etcd-warden"]["spec"]["groups"].as_array().unwrap();
+    let groups =
+        made["PrometheusRule/etcd-warden/etcd-warden"]["spec"]["groups"].as_array().unwrap();
     for rule in groups.iter().flat_map(|group| group["rules"].as_array().unwrap()) {
-        let (page, section) = rule["annotations"]["runbook"].as_str().unwrap().split_once(".md").unwrap();
-        let link = format!("https://docs.example/{}.html{section}", page.strip_prefix("docs/").unwrap());
+        let (page, section) =
+            rule["annotations"]["runbook"].as_str().unwrap().split_once(".md").unwrap();
+        let link =
+            format!("https://docs.example/{}.html{section}", page.strip_prefix("docs/").unwrap());
         assert_eq!(rule["annotations"]["runbook_url"], link);
     }
 }
@@ -145,15 +160,22 @@ fn every_name_contains_the_releases_namespace(chart: &Chart) {
     let text = chart.template("guard", &values).ok();
     for (name, object) in objects(&text) {
         let namespace = &object["metadata"]["namespace"];
-        assert!(namespace.is_null() || namespace == "guard" || namespace == "default", "{name}: {namespace}");
+        assert!(
+            namespace.is_null() || namespace == "guard" || namespace == "default",
+            "{name}: {namespace}"
+        );
     }
 
-    for part in ["serviceaccount:guard:etcd-warden-controller", "etcd-warden.guard.svc", "guard/etcd-warden"]
-    {
+    for part in [
+        "serviceaccount:guard:etcd-warden-controller",
+        "etcd-warden.guard.svc",
+        "guard/etcd-warden",
+    ] {
         assert!(text.contains(part), "{part} is missing");
     }
 
-    for part in ["serviceaccount:etcd-warden:", "etcd-warden.etcd-warden", "namespace: etcd-warden"] {
+    for part in ["serviceaccount:etcd-warden:", "etcd-warden.etcd-warden", "namespace: etcd-warden"]
+    {
         let found = text.lines().find(|line| line.contains(part));
         assert_eq!(found, None, "{part}");
     }
@@ -194,7 +216,8 @@ fn values_take_effect() {
 
     values_reach_the_other_objects(&chart);
     let page = include_str!("../../../docs/install-settings.md");
-    let examples: Vec<&str> = page.split("```yaml\n").filter(|rest| rest.starts_with("server:")).collect();
+    let examples: Vec<&str> =
+        page.split("```yaml\n").filter(|rest| rest.starts_with("server:")).collect();
     assert_eq!(examples.len(), 2);
 
     for example in examples {
@@ -212,28 +235,35 @@ fn values_reach_the_pod(template: &Value) {
 
     let container = &pod["containers"][0];
     assert_eq!(container["volumeMounts"], json!([{"name": "extra", "mountPath": "/extra"}]));
-    assert_eq!(container["resources"], json!({"requests": {"memory": "64Mi"}, "limits": {"memory": "1Gi"}}));
+    assert_eq!(
+        container["resources"],
+        json!({"requests": {"memory": "64Mi"}, "limits": {"memory": "1Gi"}})
+    );
 
     let ports = container["ports"].as_array().unwrap();
     assert!(ports.contains(&json!({"name": "probes", "containerPort": 8081})), "{ports:?}");
     let position = |variable: Value| {
-        let position = container["env"].as_array().unwrap().iter().position(|other| *other == variable);
+        let position =
+            container["env"].as_array().unwrap().iter().position(|other| *other == variable);
         position.unwrap_or_else(|| panic!("no {variable} in {}", container["env"]))
     };
 
-    let level =
-        position(json!({"name": "LEVEL", "valueFrom": {"configMapKeyRef": {"name": "a", "key": "b"}}}));
+    let level = position(
+        json!({"name": "LEVEL", "valueFrom": {"configMapKeyRef": {"name": "a", "key": "b"}}}),
+    );
     let flag = position(json!({"name": "ETCD_WARDEN_LOG_LEVEL", "value": "$(LEVEL)"}));
     assert!(level < flag, "Kubernetes only expands earlier variables");
 
-    position(
-        json!({"name": "ETCD_WARDEN_LOG_FORMAT", "valueFrom": {"secretKeyRef": {"name": "c", "key": "d"}}}),
-    );
+    position(json!({
+        "name": "ETCD_WARDEN_LOG_FORMAT",
+        "valueFrom": {"secretKeyRef": {"name": "c", "key": "d"}}
+    }));
     assert_eq!(container["env"].to_string().matches("ETCD_WARDEN_LOG_FORMAT").count(), 1);
 }
 
 fn values_reach_the_other_objects(chart: &Chart) {
-    let selector = json!({"matchExpressions": [{"key": "team", "operator": "NotIn", "values": ["a"]}]});
+    let selector =
+        json!({"matchExpressions": [{"key": "team", "operator": "NotIn", "values": ["a"]}]});
     let values = json!({
         "webhooks": {
             "namespaceSelector": selector,
@@ -242,7 +272,11 @@ fn values_reach_the_other_objects(chart: &Chart) {
         },
         "server": {
             "replicas": 1,
-            "flags": {"certificates": "files", "tls-cert": "/own/tls.crt", "tls-key": "/own/tls.key"},
+            "flags": {
+                "certificates": "files",
+                "tls-cert": "/own/tls.crt",
+                "tls-key": "/own/tls.key"
+            },
             "volumes": [{"name": "own", "secret": {"secretName": "own"}}],
             "volumeMounts": [{"name": "own", "mountPath": "/own"}],
         },
@@ -256,10 +290,15 @@ fn values_reach_the_other_objects(chart: &Chart) {
         assert_eq!(webhook["clientConfig"]["caBundle"], "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t");
     }
     assert!(!made.contains_key("PodDisruptionBudget/etcd-warden/etcd-warden"));
-    assert_eq!(made["ResourceQuota/etcd-warden/etcd-warden-critical"]["spec"]["hard"]["pods"], "1G");
+    assert_eq!(
+        made["ResourceQuota/etcd-warden/etcd-warden-critical"]["spec"]["hard"]["pods"],
+        "1G"
+    );
 
-    let made =
-        rendered_with(chart, "{certManager: true, server: {pod: {volumes: [{name: a, emptyDir: {}}]}}}");
+    let made = rendered_with(
+        chart,
+        "{certManager: true, server: {pod: {volumes: [{name: a, emptyDir: {}}]}}}",
+    );
     let volumes = &made[SERVER]["spec"]["template"]["spec"]["volumes"];
     assert_eq!([&volumes[0]["name"], &volumes[1]["name"]], ["tls", "a"]);
 }
@@ -296,7 +335,8 @@ fn flags_become_variables_that_the_program_accepts() {
             // The program checks the log filter last, before it opens anything.
             let mut program = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
             program.args([&command, "--kubeconfig=no-such-file", "--log-level=["]).env_clear();
-            program.envs(variables.iter().filter_map(|(name, value)| Some((name, value.as_str()?))));
+            program
+                .envs(variables.iter().filter_map(|(name, value)| Some((name, value.as_str()?))));
             let error = Output::run(&mut program, "").rejected();
             assert!(error.contains("is no filter"), "{values}: {error}");
         }
@@ -320,13 +360,23 @@ fn values_without_effect_are_rejected_with_their_fix() {
 #[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn chart_works_as_a_dependency_and_without_lookup() {
     let chart = Chart::package();
-    let dependency =
-        json!({"name": "etcd-warden", "version": "*", "alias": "warden", "condition": "warden.enabled"});
-    let parent =
-        json!({"apiVersion": "v2", "name": "platform", "version": "1.0.0", "dependencies": [dependency]});
+    let dependency = json!({
+        "name": "etcd-warden",
+        "version": "*",
+        "alias": "warden",
+        "condition": "warden.enabled"
+    });
+    let parent = json!({
+        "apiVersion": "v2",
+        "name": "platform",
+        "version": "1.0.0",
+        "dependencies": [dependency]
+    });
     chart
         .run(
-            &format!("mkdir platform; cp -r target platform/charts; echo '{parent}' >platform/Chart.yaml"),
+            &format!(
+                "mkdir platform; cp -r target platform/charts; echo '{parent}' >platform/Chart.yaml"
+            ),
             None,
         )
         .ok();

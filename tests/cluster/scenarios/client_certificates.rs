@@ -11,11 +11,16 @@ use crate::harness::{Bed, Options, Warden, eventually, fixture};
 use crate::support::SOON;
 use crate::support::pem::{Authority, Pair};
 
-/// Writes the admission configuration of an API server that presents `pair` to every webhook. Returns its path.
+/// Writes the admission configuration of an API server that presents `pair` to every webhook.
+/// Returns its path.
 fn presenting(pair: &Pair, folder: &Path) -> String {
     let base64 = |pem: &str| BASE64_STANDARD.encode(pem);
-    let user = json!({"client-certificate-data": base64(&pair.chain), "client-key-data": base64(&pair.key)});
-    let kubeconfig = write(folder, "webhooks.json", &json!({"users": [{"name": "*", "user": user}]}));
+    let user = json!({
+        "client-certificate-data": base64(&pair.chain),
+        "client-key-data": base64(&pair.key)
+    });
+    let kubeconfig =
+        write(folder, "webhooks.json", &json!({"users": [{"name": "*", "user": user}]}));
     let plugin = |name: &str| {
         json!({"name": name, "configuration": {
             "apiVersion": "apiserver.config.k8s.io/v1",
@@ -56,7 +61,8 @@ fn an_api_server_with_a_certificate_gets_in_where_one_is_asked_for() {
     bed.install_etcd_crd();
 
     let shop = bed.namespace();
-    let arguments = ["--client-ca", clients_ca.to_str().unwrap(), "--client-names", "kube-apiserver"];
+    let arguments =
+        ["--client-ca", clients_ca.to_str().unwrap(), "--client-names", "kube-apiserver"];
     let warden = Warden::with_both_webhooks(&shop, &arguments);
     warden.create(&fixture("bootstrap-members/accepted-one-member.json"), &[]).ok();
     warden.create(&fixture("labels/rejected-labels-missing.json"), &[]).rejected();

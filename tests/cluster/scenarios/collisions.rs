@@ -21,7 +21,12 @@ fn a_peer_url_and_a_name_that_are_taken_stop_a_target_and_are_named() {
 
     let [first, second] = two_of_one_name([&shop, &elsewhere], &spec);
     let theirs = format!("http://c2-0.c2-peer.{}.svc:2380", first.shop.name);
-    second.until_held_up(&["its name c2-0 is that of c2-0 (", &theirs, "memberNamePrefix", "[Collision]"]);
+    second.until_held_up(&[
+        "its name c2-0 is that of c2-0 (",
+        &theirs,
+        "memberNamePrefix",
+        "[Collision]",
+    ]);
     let members = first.members(0);
     second.delete();
     second.until_gone();
@@ -52,7 +57,11 @@ fn whose_url_a_source_member_holds(shop: &Namespace<'_>, source: &Source<'_>, sp
 
     let c3 = Etcd::create(shop, "c3", spec);
     let remedy = format!("etcdctl member update {id}");
-    c3.until_held_up(&[&format!("its peer URL {taken} is that of src-0 ({id}"), &remedy, "[Collision]"]);
+    c3.until_held_up(&[
+        &format!("its peer URL {taken} is that of src-0 ({id}"),
+        &remedy,
+        "[Collision]",
+    ]);
     assert_eq!(source.members(), before);
 
     advertise(own);
@@ -60,17 +69,19 @@ fn whose_url_a_source_member_holds(shop: &Namespace<'_>, source: &Source<'_>, sp
     assert_eq!(c3.voters(0), ["c3-0", "src-0"]);
 }
 
-/// Creates two Etcds of the same name at the same time. Returns them in the order in which they join.
+/// Creates two Etcds of the same name at the same time. Returns them in the order in which they
+/// join.
 fn two_of_one_name<'a>(shops: [&'a Namespace<'a>; 2], spec: &Value) -> [Etcd<'a>; 2] {
     let [one, other] = shops.map(|shop| Etcd::create(shop, "c2", spec));
-    let is_one =
-        eventually(SOON, "one of the two has joined", || match (one.has_joined(), other.has_joined()) {
+    let is_one = eventually(SOON, "one of the two has joined", || {
+        match (one.has_joined(), other.has_joined()) {
             (false, false) => Err("neither has".to_owned()),
             (is_one, is_other) => {
                 assert_ne!(is_one, is_other, "both have, under one name");
                 Ok(is_one)
             }
-        });
+        }
+    });
 
     let both = if is_one { [one, other] } else { [other, one] };
     both[0].until_ready();

@@ -17,11 +17,13 @@ const COMPONENTS: [&str; 8] = [
 #[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn every_component_works_with_every_base() {
     for base in ["webhook-only", "next-to-druid", "standalone"] {
-        for components in COMPONENTS.iter().map(std::slice::from_ref).chain([&COMPONENTS[..], &[]]) {
+        for components in COMPONENTS.iter().map(std::slice::from_ref).chain([&COMPONENTS[..], &[]])
+        {
             let objects = objects(&kustomized(base, components));
             let server = &objects["Deployment/etcd-warden/etcd-warden"];
             let variables = server["spec"]["template"]["spec"]["containers"][0]["env"].to_string();
-            let runs_clusters = objects.contains_key("Deployment/etcd-warden/etcd-warden-controller");
+            let runs_clusters =
+                objects.contains_key("Deployment/etcd-warden/etcd-warden-controller");
             assert_eq!(runs_clusters, base == "standalone");
             assert_eq!(
                 variables.contains("ETCD_WARDEN_CONTROLLER_USER"),
@@ -44,7 +46,8 @@ fn every_component_works_with_every_base() {
 #[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn cert_manager_makes_write_permissions_unnecessary() {
     let objects = objects(&kustomized("next-to-druid", &["cert-manager"]));
-    let roles: Vec<&str> = objects.keys().map(String::as_str).filter(|name| name.contains("Role/")).collect();
+    let roles: Vec<&str> =
+        objects.keys().map(String::as_str).filter(|name| name.contains("Role/")).collect();
     assert_eq!(roles, ["ClusterRole//etcd-warden"]);
     assert!(!objects.contains_key("Secret/etcd-warden/etcd-warden-ca"));
 }

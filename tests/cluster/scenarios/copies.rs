@@ -19,15 +19,22 @@ fn rescue_without_finalizer(is_created_again: bool) {
     let backup = without_volumes(&back_up(&shop));
 
     // A CSI driver deletes no volume that is attached, but the bed's provisioner would.
-    let volume = shop.kubectl(&["get", "pvc", "--output=jsonpath={.items[0].spec.volumeName}"]).ok();
-    shop.kubectl(&["patch", "pv", &volume, r#"--patch={"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#])
-        .ok();
+    let volume =
+        shop.kubectl(&["get", "pvc", "--output=jsonpath={.items[0].spec.volumeName}"]).ok();
+    shop.kubectl(&[
+        "patch",
+        "pv",
+        &volume,
+        r#"--patch={"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#,
+    ])
+    .ok();
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
 
     let claim = main.claim(0);
     let drop_finalizer = |flags: &[&str]| {
         shop.kubectl(
-            &[&["patch", "pvc", &claim, r#"--patch={"metadata":{"finalizers":null}}"#], flags].concat(),
+            &[&["patch", "pvc", &claim, r#"--patch={"metadata":{"finalizers":null}}"#], flags]
+                .concat(),
         )
     };
 
@@ -85,7 +92,9 @@ fn scale_in_waits_for_the_rescue_of_the_remaining_member() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn retention_policy_is_put_back_without_the_policy() {
     let installed = Installed::start_with_controller();
-    installed.kubectl(&["delete", "validatingadmissionpolicybinding", "etcd-warden-stateful-sets"]).ok();
+    installed
+        .kubectl(&["delete", "validatingadmissionpolicybinding", "etcd-warden-stateful-sets"])
+        .ok();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();

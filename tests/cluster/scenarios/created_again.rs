@@ -70,8 +70,10 @@ fn too_few_replicas_are_named_with_the_number_to_write() {
     });
     create_again(&main, &spec(1, IMAGE_3_6));
 
-    let message = main.until("AllMembersReady", "False", "its data lists the voters main-0, main-1, main-2");
-    let replicas: u32 = message.split_once("set spec.replicas to ").unwrap().1[..1].parse().unwrap();
+    let message =
+        main.until("AllMembersReady", "False", "its data lists the voters main-0, main-1, main-2");
+    let replicas: u32 =
+        message.split_once("set spec.replicas to ").unwrap().1[..1].parse().unwrap();
     main.change(&json!({"replicas": replicas}));
     main.until_ready();
     writer.nothing_is_lost_by(&main, 0);

@@ -11,8 +11,9 @@ use crate::harness::{Bed, druid, eventually};
 use std::time::Duration;
 
 fn definition(strength: &str) -> String {
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_etcd-warden")).args(["crd", "--validation", strength]).output();
+    let output = Command::new(env!("CARGO_BIN_EXE_etcd-warden"))
+        .args(["crd", "--validation", strength])
+        .output();
     String::from_utf8(output.unwrap().stdout).unwrap()
 }
 
@@ -21,7 +22,8 @@ fn install(bed: &Bed, definition: &str) {
     bed.kubectl_with(&apply, definition).ok();
 }
 
-/// Checks what must work for every stored object: reading it, and changing its labels, its size and its status.
+/// Checks what must work for every stored object: reading it, and changing its labels, its size and
+/// its status.
 fn is_alive(api: &Api, path: &str) {
     let replicas = api.get(path).ok()["spec"]["replicas"].as_i64().unwrap();
     let answers: [Answer; 3] = [
@@ -43,8 +45,8 @@ fn serves_defaults(api: &Api, path: &str) {
     });
 }
 
-/// Checks that an Etcd which was stored under etcd-druid's definition keeps working under the new one, at either
-/// strength, and under the old one again.
+/// Checks that an Etcd which was stored under etcd-druid's definition keeps working under the new
+/// one, at either strength, and under the old one again.
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn what_is_stored_lives_on_under_a_newer_definition() {
@@ -89,12 +91,15 @@ fn etcd_druids_examples_apply_unchanged() {
     let bed = Bed::control_plane("1.36");
     install(&bed, &definition("full"));
 
-    let files: Vec<PathBuf> = fs::read_dir(examples).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let files: Vec<PathBuf> =
+        fs::read_dir(examples).unwrap().map(|entry| entry.unwrap().path()).collect();
     assert!(files.len() >= 4, "{files:?}");
     for file in files {
         let text = fs::read_to_string(&file).unwrap();
-        eventually(Duration::from_secs(20), "the definition is served, and takes the example", || {
-            bed.kubectl_with(&["apply", "--dry-run=server", "--filename", "-"], &text).attempt()
-        });
+        eventually(
+            Duration::from_secs(20),
+            "the definition is served, and takes the example",
+            || bed.kubectl_with(&["apply", "--dry-run=server", "--filename", "-"], &text).attempt(),
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Members that leave a cluster which goes on: when fewer are wanted, and at the end of a migration.
+//! Members that leave a cluster which goes on: when fewer are wanted, and at the end of a
+//! migration.
 
 use std::time::Duration;
 
@@ -19,7 +20,8 @@ fn scale(etcd: &Etcd<'_>, replicas: usize) -> Vec<Listed> {
         let object = etcd.object();
         let status = &object["status"];
         let is_observed = status["observedGeneration"] == object["metadata"]["generation"];
-        let is_done = is_observed && status["replicas"] == replicas && status["readyReplicas"] == replicas;
+        let is_done =
+            is_observed && status["replicas"] == replicas && status["readyReplicas"] == replicas;
         if is_done && etcd.condition(SCALED).0 == "True" { Ok(()) } else { Err(status.to_string()) }
     });
 
@@ -28,7 +30,8 @@ fn scale(etcd: &Etcd<'_>, replicas: usize) -> Vec<Listed> {
     members
 }
 
-/// The leader goes too, and the controllers are killed meanwhile. Members that come back find the volumes that they left.
+/// The leader goes too, and the controllers are killed meanwhile. Members that come back find the
+/// volumes that they left.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn five_members_become_three_and_one_and_three_again_while_clients_write() {
@@ -54,10 +57,16 @@ fn five_members_become_three_and_one_and_three_again_while_clients_write() {
 
     let again = scale(&main, 3);
     assert_eq!(again[0], five[0]);
-    assert!(again[1..].iter().all(|member| five.iter().all(|other| other.id != member.id)), "{again:?}");
+    assert!(
+        again[1..].iter().all(|member| five.iter().all(|other| other.id != member.id)),
+        "{again:?}"
+    );
     writer.until_more_than(50);
     let (written, rejected) = writer.nothing_is_lost_by(&main, 2);
-    println!("{written} writes, the longest pause was {:.1?}; rejected: {rejected}", writer.longest_pause());
+    println!(
+        "{written} writes, the longest pause was {:.1?}; rejected: {rejected}",
+        writer.longest_pause()
+    );
 }
 
 /// Its namespace has no room for the pod of a member, and that is why a person wants fewer.
@@ -73,7 +82,10 @@ fn member_without_a_pod_is_removed_by_the_others() {
     shop.kubectl(&["delete", "pod", "main-2"]).ok();
     main.until("AllMembersReady", "False", "main-2 has no pod");
     let two = scale(&main, 2);
-    assert_eq!(two.iter().map(|member| member.name.as_str()).collect::<Vec<_>>(), ["main-0", "main-1"]);
+    assert_eq!(
+        two.iter().map(|member| member.name.as_str()).collect::<Vec<_>>(),
+        ["main-0", "main-1"]
+    );
 
     // Its volume still has the data of the member that was removed.
     shop.kubectl(&["delete", "quota", "small"]).ok();
@@ -82,8 +94,8 @@ fn member_without_a_pod_is_removed_by_the_others() {
     writer.nothing_is_lost_by(&main, 2);
 }
 
-/// Three edits of one manifest: it joins, it goes on alone, and it gets the next minor. One member of the source is dead by then.
-/// What several clients see all the time is linearizable.
+/// Three edits of one manifest: it joins, it goes on alone, and it gets the next minor. One member
+/// of the source is dead by then. What several clients see all the time is linearizable.
 #[test]
 #[ignore = "needs a test bed: tests/run smoke"]
 fn a_cluster_moves_to_an_etcd_and_leaves_its_former_members_behind() {
@@ -94,7 +106,8 @@ fn a_cluster_moves_to_an_etcd_and_leaves_its_former_members_behind() {
     let c2 = Etcd::create(&shop, "c2", &joining(3, IMAGE_3_6, &source.bootstrap()));
     c2.until_joined();
     c2.until(SCALED, "True", "no member joins or leaves");
-    let urls = [source.client_urls(), (0..3).map(|ordinal| c2.client_url(ordinal)).collect()].concat();
+    let urls =
+        [source.client_urls(), (0..3).map(|ordinal| c2.client_url(ordinal)).collect()].concat();
     // The leader is one of those that leave.
     c2.lead(0, &urls);
     let source_id = c2.members(0).1.into_iter().find(|member| member.name == "src-1").unwrap().id;
@@ -119,10 +132,17 @@ fn a_cluster_moves_to_an_etcd_and_leaves_its_former_members_behind() {
     eventually(SOON, "all run the next minor", || {
         let versions = (0..3).map(|ordinal| c2.endpoint_status(ordinal)["version"].to_string());
         let versions: Vec<String> = versions.collect();
-        if versions.iter().all(|version| version.contains("3.7")) { Ok(()) } else { Err(versions.join(", ")) }
+        if versions.iter().all(|version| version.contains("3.7")) {
+            Ok(())
+        } else {
+            Err(versions.join(", "))
+        }
     });
     c2.until_ready();
     writer.until_more_than(50);
     let (written, rejected) = writer.nothing_is_lost_by(&c2, 1);
-    println!("{written} writes, the longest pause was {:.1?}; rejected: {rejected}", writer.longest_pause());
+    println!(
+        "{written} writes, the longest pause was {:.1?}; rejected: {rejected}",
+        writer.longest_pause()
+    );
 }

@@ -1,4 +1,5 @@
-//! How clients and new clusters find members: DNS SRV records, and an Etcd as discovery service. As the manual describes.
+//! How clients and new clusters find members: DNS SRV records, and an Etcd as discovery service. As
+//! the manual describes.
 
 use std::time::Duration;
 
@@ -54,11 +55,16 @@ fn etcd_is_the_discovery_service_of_another_cluster() {
              --discovery-endpoints=http://main-client:2379"
         );
 
-        let address = json!({"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}});
+        let address =
+            json!({"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}});
         json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
             "spec": {"terminationGracePeriodSeconds": 0, "containers": [{
-                "name": "etcd", "image": IMAGE_3_6, "imagePullPolicy": "Never", "command": ["sh", "-c", etcd], "env": [address],
+                "name": "etcd",
+                "image": IMAGE_3_6,
+                "imagePullPolicy": "Never",
+                "command": ["sh", "-c", etcd],
+                "env": [address],
             }]},
         })
     };

@@ -7,7 +7,9 @@ use serde_json::json;
 use super::backups::{backed_up, without_proxy};
 use super::forming::version;
 use super::interrupted::while_killing;
-use crate::harness::{Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Output, Writer, eventually};
+use crate::harness::{
+    Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Output, Writer, eventually,
+};
 use crate::seed::seed;
 
 const IN_THE_END: Duration = Duration::from_mins(8);
@@ -16,7 +18,9 @@ const IN_THE_END: Duration = Duration::from_mins(8);
 fn until_back_at(main: &Etcd<'_>, minor: &str) {
     eventually(IN_THE_END, "the downgrade has succeeded", || {
         let tasks = main.shop.kubectl(&["get", "etcdopstasks", "--no-headers"]).ok();
-        let has = |name: &str| tasks.lines().any(|line| line.contains(name) && line.contains("Succeeded"));
+        let has = |name: &str| {
+            tasks.lines().any(|line| line.contains(name) && line.contains("Succeeded"))
+        };
         let is_done = has(&format!("before-etcd-{minor}")) && has("after-downgrade");
         if is_done { Ok(()) } else { Err(main.object()["status"].to_string()) }
     });
@@ -40,8 +44,11 @@ fn a_cluster_goes_back_to_3_5_under_kills_and_is_restored() {
     writer.nothing_is_lost_by(&main, 0);
 
     for command in [&["backup", "now", "main"][..], &["restore", "main", "--yes"]] {
-        Output::run(&mut without_proxy(main.program(&[command, &["--namespace", &shop.name]].concat())), "")
-            .ok();
+        Output::run(
+            &mut without_proxy(main.program(&[command, &["--namespace", &shop.name]].concat())),
+            "",
+        )
+        .ok();
     }
     writer.nothing_is_lost_by(&main, 0);
 }
@@ -67,7 +74,14 @@ fn a_single_member_goes_back_from_3_7() {
 
     let restore = |flag| {
         Output::run(
-            &mut without_proxy(main.program(&["restore", "main", &before, flag, "--namespace", &shop.name])),
+            &mut without_proxy(main.program(&[
+                "restore",
+                "main",
+                &before,
+                flag,
+                "--namespace",
+                &shop.name,
+            ])),
             "",
         )
     };

@@ -1,4 +1,5 @@
-//! Runs the commands of `docs/troubleshooting.md` and its pages on secure clusters. `lost_node` has those for lost nodes.
+//! Runs the commands of `docs/troubleshooting.md` and its pages on secure clusters. `lost_node` has
+//! those for lost nodes.
 
 use std::fs::{self, File};
 use std::io::read_to_string;
@@ -70,13 +71,17 @@ fn deleted_prefix_and_full_database_are_repaired() {
         Shell::new(&shop, IMAGE_3_6).run(log).stdout.contains("delete all keys")
     });
     assert!(
-        follow(&main, &format!("etcd-warden backup list main -n shop\n{log}")).contains("put /orders/17")
+        follow(&main, &format!("etcd-warden backup list main -n shop\n{log}"))
+            .contains("put /orders/17")
     );
     follow(&main, &Shell::block("Undo from a backup store", 0).replace("10m", &before));
 
     for remedy in [1, 2] {
         fill(&main);
-        until_metric(installed, &format!("etcd_warden_etcd_problem{{{labels},problem=\"not_writable\"}} 1"));
+        until_metric(
+            installed,
+            &format!("etcd_warden_etcd_problem{{{labels},problem=\"not_writable\"}} 1"),
+        );
         assert!(follow(&main, Shell::block("First steps", 0)).contains("docs/database-full.md"));
         assert!(follow(&main, Shell::block("The database is full", 0)).contains("/cache/"));
 
@@ -131,7 +136,9 @@ fn change_is_made_while_the_webhook_is_down() {
 
     let until_calls_fail = || {
         let change = ["annotate", "etcd/main", "try=1", "--dry-run=server"];
-        eventually(SOON, "calls fail", || shop.kubectl(&change).stderr.contains("failed calling webhook"));
+        eventually(SOON, "calls fail", || {
+            shop.kubectl(&change).stderr.contains("failed calling webhook")
+        });
     };
     installed.kubectl(&["scale", "deployment/etcd-warden", "--replicas=0"]).ok();
     until_calls_fail();
@@ -151,14 +158,20 @@ fn change_is_made_while_the_webhook_is_down() {
 /// Returns the beginning of each password and key in the namespace, as text and in base64.
 fn secret_values(main: &Etcd<'_>) -> Vec<String> {
     let all: Value =
-        serde_json::from_str(&main.shop.kubectl(&["get", "secrets", "--output=json"]).ok()).unwrap();
-    let files =
-        all["items"].as_array().unwrap().iter().flat_map(|secret| secret["data"].as_object().unwrap());
-    let secret = files.filter(|(name, _)| *name == "password" || name.to_lowercase().ends_with("key"));
+        serde_json::from_str(&main.shop.kubectl(&["get", "secrets", "--output=json"]).ok())
+            .unwrap();
+    let files = all["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .flat_map(|secret| secret["data"].as_object().unwrap());
+    let secret =
+        files.filter(|(name, _)| *name == "password" || name.to_lowercase().ends_with("key"));
 
     secret
         .flat_map(|(_, value)| {
-            let text = String::from_utf8(BASE64_STANDARD.decode(value.as_str().unwrap()).unwrap()).unwrap();
+            let text = String::from_utf8(BASE64_STANDARD.decode(value.as_str().unwrap()).unwrap())
+                .unwrap();
             [value.as_str().unwrap(), text.lines().find(|line| !line.starts_with("-----")).unwrap()]
                 .map(str::to_owned)
         })
@@ -174,8 +187,13 @@ fn report_has_no_planted_secret() {
     json_patch::merge(
         &mut spec,
         &json!({
-            "replicas": 1, "annotations": {"vault.example/token": "planted"}, "backup": {"env": proxy},
-            "etcd": {"env": [{"name": "API_TOKEN", "value": "planted"}], "settings": {"log-level": "debug"}},
+            "replicas": 1,
+            "annotations": {"vault.example/token": "planted"},
+            "backup": {"env": proxy},
+            "etcd": {
+                "env": [{"name": "API_TOKEN", "value": "planted"}],
+                "settings": {"log-level": "debug"}
+            },
         }),
     );
     let main = Etcd::create(&shop, "main", &spec);
@@ -187,13 +205,19 @@ fn report_has_no_planted_secret() {
     let foreign = json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim",
         "metadata": {"name": "planted", "labels": {"app.kubernetes.io/part-of": "main"}},
-        "spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": "", "resources": {"requests": {"storage": "1Gi"}}},
+        "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": "",
+            "resources": {"requests": {"storage": "1Gi"}}
+        },
     });
     shop.apply(&foreign.to_string());
 
     let folder = tempfile::tempdir().unwrap();
-    let said =
-        Output::run(&mut Shell::new(&shop, IMAGE_3_6).command(&folder, Shell::block("Report a bug", 0)), "");
+    let said = Output::run(
+        &mut Shell::new(&shop, IMAGE_3_6).command(&folder, Shell::block("Report a bug", 0)),
+        "",
+    );
     assert_eq!(said.stderr, "");
     let file = folder.path().join(said.ok().split(' ').nth(1).unwrap().trim_end_matches('.'));
     let mut archive = zip::ZipArchive::new(File::open(file).unwrap()).unwrap();

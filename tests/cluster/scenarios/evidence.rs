@@ -46,7 +46,8 @@ fn deleted_pvc_is_guarded_only_once_it_has_data() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn forged_report_holds_up_no_other_tenant() {
     let shops = [(); 2].map(|()| Installed::with_controller().namespace());
-    let [main, other] = shops.each_ref().map(|shop| Etcd::create(shop, "main", &spec(1, IMAGE_3_6)));
+    let [main, other] =
+        shops.each_ref().map(|shop| Etcd::create(shop, "main", &spec(1, IMAGE_3_6)));
     main.until_ready();
     other.until_ready();
     signal(&other, &["--signal=SIGSTOP"]);
@@ -57,10 +58,19 @@ fn forged_report_holds_up_no_other_tenant() {
     forged["members"].as_array_mut().unwrap().push(real["members"][0].clone());
     let token = other
         .shop
-        .kubectl(&["create", "token", "main", "--bound-object-kind=Pod", "--bound-object-name=main-0"])
+        .kubectl(&[
+            "create",
+            "token",
+            "main",
+            "--bound-object-kind=Pod",
+            "--bound-object-name=main-0",
+        ])
         .ok();
     let annotation = format!("{REPORT}={forged}");
-    other.shop.kubectl(&["annotate", "--overwrite", "pod/main-0", &annotation, "--token", token.trim()]).ok();
+    other
+        .shop
+        .kubectl(&["annotate", "--overwrite", "pod/main-0", &annotation, "--token", token.trim()])
+        .ok();
     other.shop.kubectl(&["wait", "pod/main-0", "--for=condition=Ready=false", "--timeout=2m"]).ok();
 
     let before = main.pod_uid(0);

@@ -1,5 +1,5 @@
-//! Problems that block a join. The status names them with the remedy, nothing changes at the source meanwhile, and the
-//! join continues by itself once the cause is fixed.
+//! Problems that block a join. The status names them with the remedy, nothing changes at the source
+//! meanwhile, and the join continues by itself once the cause is fixed.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 
 use crate::harness::certificates::{secrets, trust, with_tls};
 use crate::harness::{
-    Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Namespace, Source, Writer, eventually, joining, spec,
+    Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Namespace, Source, Writer, eventually,
+    joining, spec,
 };
 use crate::support::pem::Authority;
 
@@ -28,7 +29,9 @@ fn a_spec_that_differs_foreign_data_a_stale_learner_and_a_dead_voter_are_named_a
     let (mut fewer, mut renamed) = (right.clone(), right.clone());
     fewer["members"].as_array_mut().unwrap().pop();
     renamed["members"][0]["name"] = json!("source-zero");
-    let create = |name: &str, bootstrap: &Value| Etcd::create(&shop, name, &joining(1, IMAGE_3_6, bootstrap));
+    let create = |name: &str, bootstrap: &Value| {
+        Etcd::create(&shop, name, &joining(1, IMAGE_3_6, bootstrap))
+    };
 
     let (fewer, renamed) = (create("fewer", &fewer), create("renamed", &renamed));
     let occupied = create("occupied", &right);
@@ -66,7 +69,10 @@ fn claim_with_foreign_data(shop: &Namespace<'_>, etcd: &str) -> String {
     let items = json!([
         {
             "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": claim},
-            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}},
+            "spec": {
+                "accessModes": ["ReadWriteOnce"],
+                "resources": {"requests": {"storage": "64Mi"}}
+            },
         },
         {
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "stranger"},
@@ -90,7 +96,8 @@ fn claim_with_foreign_data(shop: &Namespace<'_>, etcd: &str) -> String {
     format!("{:x}", list["header"]["cluster_id"].as_u64().unwrap())
 }
 
-/// Creates an Etcd that finds a learner at the source which belongs to no Etcd. Waits until this blocks the join.
+/// Creates an Etcd that finds a learner at the source which belongs to no Etcd. Waits until this
+/// blocks the join.
 fn waits_for_a_stale_learner<'a>(
     source: &Source<'_>,
     create: &impl Fn(&str, &Value) -> Etcd<'a>,
@@ -130,14 +137,23 @@ fn a_wrong_ca_and_a_certificate_that_the_source_rejects_are_named_and_new_secret
     let writer = Writer::start(&old, "https://main-client:2379", Some("client"));
     let endpoint = format!("https://main-client.{}.svc:2379", old.name);
     let bootstrap = json!({
-        "members": [{"name": "main-0", "peerUrls": [format!("https://main-0.main-peer.{}.svc:2380", old.name)]}],
+        "members": [{
+            "name": "main-0",
+            "peerUrls": [format!("https://main-0.main-peer.{}.svc:2380", old.name)]
+        }],
         "clientEndpoints": [endpoint],
     });
-    let create = |shop, name| Etcd::create(shop, name, &with_tls(joining(1, IMAGE_3_6, &bootstrap)));
+    let create =
+        |shop, name| Etcd::create(shop, name, &with_tls(joining(1, IMAGE_3_6, &bootstrap)));
     let (c2, c3) = (create(&distrusting, "c2"), create(&distrusted, "c3"));
     let remedy = "compare the CA and the names in the certificates of both sides";
     c2.until_held_up(&["c2-0: waits for", &endpoint, "UnknownIssuer", remedy, "[Certificate]"]);
-    c3.until_held_up(&["c3-0: waits for", &endpoint, "rejects this member's client certificate", remedy]);
+    c3.until_held_up(&[
+        "c3-0: waits for",
+        &endpoint,
+        "rejects this member's client certificate",
+        remedy,
+    ]);
     assert_eq!(main.members(0), before);
 
     for etcd in [&c2, &c3] {
@@ -153,7 +169,8 @@ fn a_wrong_ca_and_a_certificate_that_the_source_rejects_are_named_and_new_secret
     writer.nothing_is_lost_by(&c3, 0);
 }
 
-/// Right after the source's update by one minor, its log may still begin with entries of the earlier minor.
+/// Right after the source's update by one minor, its log may still begin with entries of the
+/// earlier minor.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_source_two_minors_behind_is_left_alone_and_joined_by_an_etcd_that_is_created_again() {
@@ -162,12 +179,14 @@ fn a_source_two_minors_behind_is_left_alone_and_joined_by_an_etcd_that_is_create
     let source = Source::serving(&shop, "src", 1, IMAGE_3_5);
     let before = source.members();
     let c2 = Etcd::create(&shop, "c2", &joining(1, IMAGE_3_7, &source.bootstrap()));
-    let is_too_new = ["this image has etcd 3.7.", "oldest member 3.5.", "use an image of 3.5 or 3.6"];
+    let is_too_new =
+        ["this image has etcd 3.7.", "oldest member 3.5.", "use an image of 3.5 or 3.6"];
     let remedies = ["created again", "update the source to 3.6 first", "[Version]"];
     c2.until_held_up(&[is_too_new, remedies].concat());
     // This is why the message doesn't simply recommend another image.
     let lower = json!({"spec": {"etcd": {"image": IMAGE_3_6}}}).to_string();
-    let rejected = shop.kubectl(&["patch", "etcd", "c2", "--type=merge", "--patch", &lower]).rejected();
+    let rejected =
+        shop.kubectl(&["patch", "etcd", "c2", "--type=merge", "--patch", &lower]).rejected();
     assert!(rejected.contains("[image-minor-jump]"), "{rejected}");
     assert_eq!(source.members(), before);
 

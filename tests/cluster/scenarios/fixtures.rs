@@ -1,4 +1,5 @@
-//! Sends the fixtures through a real API server: a user of kubectl must read what the program answers.
+//! Sends the fixtures through a real API server: a user of kubectl must read what the program
+//! answers.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,10 +9,11 @@ use serde_json::Value;
 use crate::harness::{Bed, Warden, fixture, is_long};
 
 /// Spells its namespace in upper case, so this test can't replace it by the namespace that it uses.
-const BOUND_TO_ITS_NAMESPACE: &str = "bootstrap-peer-url-own/rejected-own-pod-other-port-upper-case";
+const BOUND_TO_ITS_NAMESPACE: &str =
+    "bootstrap-peer-url-own/rejected-own-pod-other-port-upper-case";
 
-/// Messages of the API server for objects that it rejects before it calls a validating webhook: names that no object
-/// may have, and replicas that the scale subresource can't show.
+/// Messages of the API server for objects that it rejects before it calls a validating webhook:
+/// names that no object may have, and replicas that the scale subresource can't show.
 const ITS_OWN_WORDS: [&str; 2] =
     ["a lowercase RFC 1123 subdomain must", "invalid: .spec.replicas: Invalid value"];
 
@@ -27,7 +29,8 @@ impl Rejected {
     fn read(path: &Path, namespace: &str) -> Option<Self> {
         let folder = path.parent()?.file_name()?.to_string_lossy();
         let name = format!("{folder}/{}", path.file_stem()?.to_string_lossy());
-        let read = |path: PathBuf| serde_json::from_str::<Value>(&fs::read_to_string(path).ok()?).ok();
+        let read =
+            |path: PathBuf| serde_json::from_str::<Value>(&fs::read_to_string(path).ok()?).ok();
         let review = read(path.to_owned())?;
         let answer = read(path.with_extension("answer.json"))?;
         let its_own = review["request"]["namespace"].as_str()?;
@@ -38,7 +41,8 @@ impl Rejected {
             let text = text.replace(&format!(".{its_own}"), &format!(".{namespace}"));
             text.replace(&format!("\"{its_own}\""), &format!("\"{namespace}\""))
         };
-        let is_created = review["request"]["operation"] == "CREATE" && name != BOUND_TO_ITS_NAMESPACE;
+        let is_created =
+            review["request"]["operation"] == "CREATE" && name != BOUND_TO_ITS_NAMESPACE;
 
         is_created.then(|| Self {
             object: moved(fixture(&format!("{name}.json")).to_string()).parse().unwrap(),
@@ -64,9 +68,11 @@ fn rejected_creations(namespace: &str) -> Vec<Vec<Rejected>> {
     };
 
     let is_default = |path: &PathBuf| {
-        path.is_dir() && !["HOOK", "FLAGS", "STORED.json"].iter().any(|file| path.join(file).exists())
+        path.is_dir()
+            && !["HOOK", "FLAGS", "STORED.json"].iter().any(|file| path.join(file).exists())
     };
-    let is_rejected = |path: &PathBuf| path.file_name().unwrap().to_string_lossy().starts_with("rejected-");
+    let is_rejected =
+        |path: &PathBuf| path.file_name().unwrap().to_string_lossy().starts_with("rejected-");
     let in_folder = |path: PathBuf| {
         list(&path)
             .filter(is_rejected)
@@ -88,12 +94,15 @@ fn every_violation_of_a_rejected_creation_reaches_the_user() {
     assert!(folders.len() > 30, "{} rules", folders.len());
 
     let of_each = if is_long() { usize::MAX } else { 1 };
-    let kept_back = folders.iter().flat_map(|folder| folder.iter().take(of_each)).filter_map(|rejected| {
-        let output = warden.create(&rejected.object, &["--dry-run=server"]);
-        let is_whole = rejected.violations.iter().all(|violation| output.stderr.contains(violation))
-            || ITS_OWN_WORDS.iter().any(|words| output.stderr.contains(words));
-        (!is_whole || output.status.success()).then(|| format!("{}: {output:#?}", rejected.name))
-    });
+    let kept_back =
+        folders.iter().flat_map(|folder| folder.iter().take(of_each)).filter_map(|rejected| {
+            let output = warden.create(&rejected.object, &["--dry-run=server"]);
+            let is_whole =
+                rejected.violations.iter().all(|violation| output.stderr.contains(violation))
+                    || ITS_OWN_WORDS.iter().any(|words| output.stderr.contains(words));
+            (!is_whole || output.status.success())
+                .then(|| format!("{}: {output:#?}", rejected.name))
+        });
     let kept_back: Vec<String> = kept_back.collect();
     assert!(kept_back.is_empty(), "{}", kept_back.join("\n"));
 }

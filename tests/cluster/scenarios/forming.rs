@@ -1,5 +1,5 @@
-//! Clusters that are bootstrapped, and what happens to them later: restarts, lost disks, hibernation, growth, rolling
-//! updates.
+//! Clusters that are bootstrapped, and what happens to them later: restarts, lost disks,
+//! hibernation, growth, rolling updates.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,8 @@ use serde_json::json;
 
 use crate::harness::certificates::{secrets, with_tls};
 use crate::harness::{
-    Etcd, Follow, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Installed, Writer, eventually, secure, spec,
+    Etcd, Follow, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Installed, Writer, eventually,
+    secure, spec,
 };
 use crate::support::pem::Authority;
 
@@ -38,7 +39,11 @@ fn three_members_over_tls_keep_identity_and_data_through_restarts_a_lost_disk_an
     main.until_ready();
     assert_eq!(main.voters(0), ["main-0", "main-1", "main-2"]);
     let (cluster, members) = main.members(2);
-    assert_eq!((cluster, &members[..2]), (formed.0, &formed.1[..2]), "the others are who they were");
+    assert_eq!(
+        (cluster, &members[..2]),
+        (formed.0, &formed.1[..2]),
+        "the others are who they were"
+    );
     assert_ne!(members[2].id, formed.1[2].id, "a disk that is lost takes its member with it");
     assert_eq!(main.get(2, "color"), "blue");
 
@@ -52,14 +57,20 @@ fn three_members_over_tls_keep_identity_and_data_through_restarts_a_lost_disk_an
 }
 
 pub(super) fn status_says_what_etcd_says(etcd: &Etcd<'_>) {
-    let of_etcd: Vec<(String, String)> =
-        etcd.members(0).1.into_iter().map(|member| (member.name, format!("{:x}", member.id))).collect();
+    let of_etcd: Vec<(String, String)> = etcd
+        .members(0)
+        .1
+        .into_iter()
+        .map(|member| (member.name, format!("{:x}", member.id)))
+        .collect();
     eventually(SOON, "status has the members that etcd has", || {
         let status = etcd.object()["status"].clone();
         let listed = status["members"].as_array().cloned().unwrap_or_default();
-        let text =
-            |member: &serde_json::Value, field: &str| member[field].as_str().unwrap_or_default().to_owned();
-        let found: Vec<_> = listed.iter().map(|member| (text(member, "name"), text(member, "id"))).collect();
+        let text = |member: &serde_json::Value, field: &str| {
+            member[field].as_str().unwrap_or_default().to_owned()
+        };
+        let found: Vec<_> =
+            listed.iter().map(|member| (text(member, "name"), text(member, "id"))).collect();
         if found == of_etcd { Ok(()) } else { Err(status["members"].to_string()) }
     });
 }
@@ -92,14 +103,15 @@ fn one_member_grows_to_three_and_changes_its_version_and_settings_under_writes()
     writer.nothing_is_lost_by(&main, 2);
 }
 
-/// A corrected spec fixes what a wrong one has broken. Of three members, only the first updated one is down by it; a
-/// single member is down in any case.
+/// A corrected spec fixes what a wrong one has broken. Of three members, only the first updated one
+/// is down by it; a single member is down in any case.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn an_image_without_etcd_is_corrected_though_a_member_is_down_by_it() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let all = [1, 3].map(|size| Etcd::create(&shop, &format!("of-{size}"), &secure(size, IMAGE_3_6)));
+    let all =
+        [1, 3].map(|size| Etcd::create(&shop, &format!("of-{size}"), &secure(size, IMAGE_3_6)));
     for etcd in &all {
         etcd.until_ready();
         etcd.etcdctl(0, &["put", "color", "blue"]).ok();
@@ -122,8 +134,8 @@ fn an_image_without_etcd_is_corrected_though_a_member_is_down_by_it() {
     }
 }
 
-/// etcd 3.7 can't read what 3.5 wrote, and no member goes back to an older image: a cluster with one member would be
-/// lost.
+/// etcd 3.7 can't read what 3.5 wrote, and no member goes back to an older image: a cluster with
+/// one member would be lost.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn from_3_5_by_3_6_a_cluster_comes_to_3_7_only_once_its_log_can_be_read_there() {
@@ -158,15 +170,16 @@ fn from_3_5_by_3_6_a_cluster_comes_to_3_7_only_once_its_log_can_be_read_there() 
 }
 
 /// Prints each pod whenever it changes: its UID, and the image of its etcd.
-const POD_AND_IMAGE: &str = r#"--output=jsonpath={.metadata.uid}{" "}{.spec.containers[0].image}{"\n"}"#;
+const POD_AND_IMAGE: &str =
+    r#"--output=jsonpath={.metadata.uid}{" "}{.spec.containers[0].image}{"\n"}"#;
 
 /// Returns the release that a member runs.
 pub(super) fn version(etcd: &Etcd<'_>, ordinal: u32) -> String {
     etcd.endpoint_status(ordinal)["version"].as_str().unwrap().to_owned()
 }
 
-/// The controller never changes an object that has a name it needs but belongs to another owner. The status names the
-/// remedy, and the controller starts no bootstrap before that is done.
+/// The controller never changes an object that has a name it needs but belongs to another owner.
+/// The status names the remedy, and the controller starts no bootstrap before that is done.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn an_object_of_somebody_else_is_named_and_never_taken_over() {
@@ -205,8 +218,11 @@ fn an_object_of_somebody_else_is_named_and_never_taken_over() {
 fn etcds_at_rest_cost_no_write() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let (count, rest) =
-        if crate::harness::is_long() { (200, Duration::from_mins(5)) } else { (10, Duration::from_secs(20)) };
+    let (count, rest) = if crate::harness::is_long() {
+        (200, Duration::from_mins(5))
+    } else {
+        (10, Duration::from_secs(20))
+    };
 
     let etcds: Vec<_> = (0..count)
         .map(|number| Etcd::create(&shop, &format!("rests-{number}"), &secure(0, IMAGE_3_6)))
@@ -223,7 +239,8 @@ fn etcds_at_rest_cost_no_write() {
         writes.filter(|write| write.namespace() == shop.name).collect::<Vec<_>>()
     };
 
-    // The controller creates the objects in one reconciliation. Its last status writes may still be on their way.
+    // The controller creates the objects in one reconciliation. Its last status writes may still be
+    // on their way.
     let mark = eventually(SOON, "the last write is over", || {
         let mark = installed.bed.mark();
         std::thread::sleep(Duration::from_secs(2));

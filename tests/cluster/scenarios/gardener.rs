@@ -1,5 +1,5 @@
-//! gardenlet's writes, with etcd-druid's CRD and a provider's mutating webhook after ours. Two servers share the calls of each
-//! request. Gardener itself doesn't run.
+//! gardenlet's writes, with etcd-druid's CRD and a provider's mutating webhook after ours. Two
+//! servers share the calls of each request. Gardener itself doesn't run.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -33,11 +33,15 @@ struct Provider;
 impl Validator for Provider {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
         let outcome = review(stage, body, &Policy::new(&Settings::default(), Audited::Nothing))?;
-        let patch = json!([{"op": "add", "path": "/spec/storageClass", "value": "gardener.cloud-fast"}]);
+        let patch =
+            json!([{"op": "add", "path": "/spec/storageClass", "value": "gardener.cloud-fast"}]);
         let response = json!({"uid": outcome.facts.uid, "allowed": true,
             "patchType": "JSONPatch", "patch": BASE64_STANDARD.encode(patch.to_string())});
-        let answer =
-            json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response});
+        let answer = json!({
+            "apiVersion": "admission.k8s.io/v1",
+            "kind": "AdmissionReview",
+            "response": response
+        });
         Ok(Outcome { body: answer.to_string().into_bytes(), ..outcome })
     }
 
@@ -60,8 +64,10 @@ impl Webhooks {
         let authority = Authority::new("test CA");
         let (certificate, key) = authority.sign_host(&bed.host()).write(directory.path(), "server");
         let servers = ["--audit-log=a.log", "--audit-log=b.log"].map(|log| {
-            let files = ["--tls-cert", certificate.to_str().unwrap(), "--tls-key", key.to_str().unwrap()];
-            let flags = [&files[..], &[log, "--audit-after-mutation", "--deletion-protection"]].concat();
+            let files =
+                ["--tls-cert", certificate.to_str().unwrap(), "--tls-key", key.to_str().unwrap()];
+            let flags =
+                [&files[..], &[log, "--audit-after-mutation", "--deletion-protection"]].concat();
             process::spawn_on(&bed.host(), directory.path(), &flags)
         });
         let runtime = Runtime::new().unwrap();
@@ -73,21 +79,26 @@ impl Webhooks {
             })
         });
 
-        let call = |url: String| json!({"url": url, "caBundle": BASE64_STANDARD.encode(&authority.pem)});
+        let call =
+            |url: String| json!({"url": url, "caBundle": BASE64_STANDARD.encode(&authority.pem)});
         let mut all = objects(&kustomized("next-to-druid", &["deletion-protection"]));
         all.retain(|_, object| object["apiVersion"] == "admissionregistration.k8s.io/v1");
-        for webhook in
-            all.values_mut().filter_map(|object| object.get_mut("webhooks")?.as_array_mut()).flatten()
+        for webhook in all
+            .values_mut()
+            .filter_map(|object| object.get_mut("webhooks")?.as_array_mut())
+            .flatten()
         {
             let server = &servers[usize::from(webhook["name"] != "mutate.etcd-warden.dev")];
             let path = webhook["clientConfig"]["service"]["path"].as_str().unwrap();
             webhook["clientConfig"] = call(format!("https://{}{path}", server.https));
         }
         let later = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration",
-            "metadata": {"name": "gardener-extension-provider-aws"},
-            "webhooks": [{"name": "provider.gardener.example", "sideEffects": "None", "admissionReviewVersions": ["v1"],
-                "clientConfig": call(format!("https://{}/mutate", provider.addresses.https)),
-                "rules": [all["MutatingWebhookConfiguration//etcd-warden"]["webhooks"][0]["rules"][0]]}]});
+        "metadata": {"name": "gardener-extension-provider-aws"},
+        "webhooks": [{"name": "provider.gardener.example", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+            "clientConfig": call(format!("https://{}/mutate", provider.addresses.https)),
+            "rules": [
+                all["MutatingWebhookConfiguration//etcd-warden"]["webhooks"][0]["rules"][0]
+            ]}]});
         let items: Vec<Value> = all.into_values().chain([later]).collect();
         bed.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
         Self { servers, _provider: provider, directory, runtime }
@@ -104,10 +115,13 @@ impl Webhooks {
     fn have_counted(&self, mistakes: u64) {
         let summary = self.summary();
         assert_eq!(summary["records"], mistakes, "{summary}");
-        let scrape = |server: &Process| self.runtime.block_on(client::plain(server.probes, "/metrics")).body;
+        let scrape =
+            |server: &Process| self.runtime.block_on(client::plain(server.probes, "/metrics")).body;
         let metrics: String = self.servers.iter().map(scrape).collect();
-        let series = metrics.lines().filter(|line| line.starts_with("etcd_warden_rule_violations_total"));
-        let counted: u64 = series.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum();
+        let series =
+            metrics.lines().filter(|line| line.starts_with("etcd_warden_rule_violations_total"));
+        let counted: u64 =
+            series.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum();
         assert_eq!(counted, mistakes, "{summary}");
     }
 }
@@ -132,7 +146,8 @@ impl Gardenlet<'_> {
     fn deploy(&self, mut patch: Value) -> Output {
         self.clock.set(self.clock.get() + 1);
         patch["metadata"]["annotations"]["gardener.cloud/operation"] = "reconcile".into();
-        patch["metadata"]["annotations"]["gardener.cloud/timestamp"] = self.clock.get().to_string().into();
+        patch["metadata"]["annotations"]["gardener.cloud/timestamp"] =
+            self.clock.get().to_string().into();
         patch["spec"]["storageClass"] = Value::Null;
         self.patch(&patch, &[])
     }
@@ -140,19 +155,33 @@ impl Gardenlet<'_> {
     fn runs_a_shoot(&self) {
         self.create(&[]).ok();
         self.shoot.kubectl(&["annotate", ETCD, &format!("{PROTECTION}=true")]).ok();
-        let peers = |ca: &str| json!({"peerUrlTls": {"tlsCASecretRef": {"name": ca}, "serverTLSSecretRef": {"name": "etcd-peer-server-main-1"}}});
+        let peers = |ca: &str| {
+            json!({
+                "peerUrlTls": {
+                    "tlsCASecretRef": {"name": ca},
+                    "serverTLSSecretRef": {"name": "etcd-peer-server-main-1"}
+                }
+            })
+        };
         let available = json!({"replicas": 3, "etcd": peers("ca-etcd-peer-bundle-1")});
-        for spec in [json!({}), available, json!({"replicas": 0}), json!({}), json!({"replicas": 3})] {
+        for spec in
+            [json!({}), available, json!({"replicas": 0}), json!({}), json!({"replicas": 3})]
+        {
             self.deploy(json!({"spec": spec})).ok();
         }
 
         // The rotation of the peers' CA replaces all annotations.
-        self.deploy(json!({"metadata": {"annotations": {PROTECTION: null}}, "spec": {"etcd": peers("ca-etcd-peer-bundle-2")}})).ok();
+        self.deploy(json!({
+            "metadata": {"annotations": {PROTECTION: null}},
+            "spec": {"etcd": peers("ca-etcd-peer-bundle-2")}
+        }))
+        .ok();
 
         // Repaired, these change nothing, so the API server doesn't call /validate.
         for mode in ["--dry-run=server", "--dry-run=none"] {
-            let stored =
-                self.patch(&json!({"spec": {"storageClass": "other"}}), &[mode, "--output=json"]).ok();
+            let stored = self
+                .patch(&json!({"spec": {"storageClass": "other"}}), &[mode, "--output=json"])
+                .ok();
             assert!(stored.contains("gardener.cloud-fast"), "{stored}");
             assert!(!stored.contains("selfLink"), "{stored}");
         }
@@ -170,8 +199,14 @@ fn life_of_a_shoot_and_its_seed_passes_quietly() {
         let shoot = bed.namespace();
         let gardenlet = Gardenlet { shoot: &shoot, clock: Cell::new(0) };
         eventually(SOON, "the API server has loaded webhooks and policies", || {
-            gardenlet.create(&["--dry-run=server", "--output=json"]).stdout.contains("gardener.cloud-fast")
-                && bed.kubectl(&["delete", CRD, "--dry-run=server"]).stderr.contains("delete every Etcd")
+            gardenlet
+                .create(&["--dry-run=server", "--output=json"])
+                .stdout
+                .contains("gardener.cloud-fast")
+                && bed
+                    .kubectl(&["delete", CRD, "--dry-run=server"])
+                    .stderr
+                    .contains("delete every Etcd")
         });
 
         gardenlet.runs_a_shoot();
@@ -181,7 +216,8 @@ fn life_of_a_shoot_and_its_seed_passes_quietly() {
         let by_crd = gardenlet.deploy(json!({"spec": {"replicas": 1}})).rejected();
         assert!(!by_crd.contains("[replicas-no-shrink]"), "{by_crd}");
         webhooks.have_counted(1);
-        let by_webhook = gardenlet.deploy(json!({"spec": {"labels": {"a": "not a label"}}})).rejected();
+        let by_webhook =
+            gardenlet.deploy(json!({"spec": {"labels": {"a": "not a label"}}})).rejected();
         assert!(by_webhook.contains("[labels]"), "{by_webhook}");
         webhooks.have_counted(2);
 

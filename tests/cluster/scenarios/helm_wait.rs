@@ -6,7 +6,12 @@ use crate::harness::chart::Chart;
 use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Output, spec};
 
 fn deploy(shop: &Namespace<'_>, replicas: u32, flags: &str) -> Output {
-    let etcd = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "main"}, "spec": spec(replicas, IMAGE_3_6)});
+    let etcd = json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "Etcd",
+        "metadata": {"name": "main"},
+        "spec": spec(replicas, IMAGE_3_6)
+    });
     let commands = format!(
         "mkdir -p app/templates
         echo '{{apiVersion: v2, name: app, version: 1.0.0}}' >app/Chart.yaml
@@ -29,7 +34,13 @@ fn helm_waits_for_a_controller_and_for_its_cluster() {
     deploy(&shop, 1, "--wait --timeout 2m").ok();
     assert_eq!(main.condition("Ready").0, "True");
     deploy(&shop, 0, "--wait=legacy --rollback-on-failure --timeout 1m").ok();
-    shop.kubectl(&["wait", "etcd/main", "--for=jsonpath={.status.phase}=Hibernated", "--timeout=2m"]).ok();
+    shop.kubectl(&[
+        "wait",
+        "etcd/main",
+        "--for=jsonpath={.status.phase}=Hibernated",
+        "--timeout=2m",
+    ])
+    .ok();
     deploy(&shop, 1, "--wait --timeout 2m").ok();
     assert_eq!(main.condition("Ready").0, "True");
 }

@@ -17,22 +17,45 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
     let shop = installed.namespace();
     let listed = Source::serving(&shop, "listed", 3, IMAGE_3_6);
     listed.etcdctl(0, &["put", "/_etcd/registry/token/_config/size", "2"]);
-    let flags =
-        vec!["--discovery-token=token".to_owned(), format!("--discovery-endpoints={}", listed.endpoint())];
+    let flags = vec![
+        "--discovery-token=token".to_owned(),
+        format!("--discovery-endpoints={}", listed.endpoint()),
+    ];
     let found = Source::discovering(&shop, "found", 2, IMAGE_3_6, flags);
     let domain = format!("records.{}.svc.cluster.local", shop.name);
-    let named = Source::discovering(&shop, "named", 2, IMAGE_3_6, vec![format!("--discovery-srv={domain}")]);
+    let named = Source::discovering(
+        &shop,
+        "named",
+        2,
+        IMAGE_3_6,
+        vec![format!("--discovery-srv={domain}")],
+    );
     // Each member must find all records.
     eventually(SOON, "the pods have addresses", || {
-        let addresses =
-            ["get", "pods", "--selector=source=named", "--output=jsonpath={.items[*].status.podIP}"];
+        let addresses = [
+            "get",
+            "pods",
+            "--selector=source=named",
+            "--output=jsonpath={.items[*].status.podIP}",
+        ];
         shop.kubectl(&addresses).ok().split_whitespace().count() == 2
     });
-    let ports = json!([{"name": "etcd-server", "port": 2380}, {"name": "etcd-client", "port": 2379}]);
-    let spec = json!({"clusterIP": "None", "publishNotReadyAddresses": true, "selector": {"source": "named"}, "ports": ports});
+    let ports =
+        json!([{"name": "etcd-server", "port": 2380}, {"name": "etcd-client", "port": 2379}]);
+    let spec = json!({
+        "clusterIP": "None",
+        "publishNotReadyAddresses": true,
+        "selector": {"source": "named"},
+        "ports": ports
+    });
     shop.apply(
-        &json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "records"}, "spec": spec})
-            .to_string(),
+        &json!({
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": "records"},
+            "spec": spec
+        })
+        .to_string(),
     );
     found.publish();
 
@@ -45,13 +68,15 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
     ] {
         source.until_ready();
         let before = source.members();
-        let import = format!("etcd-warden import {name}-next -n shop --replicas 1 {flags} >etcd.yaml");
+        let import =
+            format!("etcd-warden import {name}-next -n shop --replicas 1 {flags} >etcd.yaml");
         shell.run(&format!("{import}; etcd-warden lint etcd.yaml")).ok();
         assert_eq!(source.members(), before);
         shell.run(&format!("{import}; kubectl apply -f etcd.yaml")).ok();
     }
     Etcd::named(&shop, "listed-next").until_joined();
-    let again = shell.run(&format!("etcd-warden import listed-next -n shop {}", by_endpoint(&listed)));
+    let again =
+        shell.run(&format!("etcd-warden import listed-next -n shop {}", by_endpoint(&listed)));
     assert!(again.stderr.contains("listed-next is in this cluster already"), "{again:?}");
     for name in ["listed-next", "found-next", "named-next"] {
         let joined = Etcd::named(&shop, name);
@@ -60,7 +85,10 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
         joined.until_gone();
     }
 
-    listed.etcdctl(0, &["member", "add", "late", "--learner", "--peer-urls=http://late.example:2380"]);
+    listed.etcdctl(
+        0,
+        &["member", "add", "late", "--learner", "--peer-urls=http://late.example:2380"],
+    );
     listed.stop(2);
     let refused = shell.run(&format!("etcd-warden import main -n shop {}", by_endpoint(&listed)));
     assert_eq!((refused.status.code(), &*refused.stdout), (Some(1), ""));
@@ -83,8 +111,10 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
         &json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "etcd"}, "spec": spec})
             .to_string(),
     );
-    let address = shop.kubectl(&["get", "service", "etcd", "--output=jsonpath={.spec.clusterIP}"]).ok();
-    let (folder, store) = (tempfile::tempdir().unwrap(), format!("--etcd-servers=http://{address}:2379"));
+    let address =
+        shop.kubectl(&["get", "service", "etcd", "--output=jsonpath={.spec.clusterIP}"]).ok();
+    let (folder, store) =
+        (tempfile::tempdir().unwrap(), format!("--etcd-servers=http://{address}:2379"));
     let server = ApiServer::start(folder.path(), &store);
     let mut shell = Shell::new(&shop, IMAGE_3_5);
     shell.variables.push(("ETCDCTL_ENDPOINTS", source.endpoint()));
@@ -96,7 +126,9 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
             let (mut written, mut failed) = (Vec::new(), Vec::new());
             while ended.recv_timeout(Duration::from_millis(200)) == Err(RecvTimeoutError::Timeout) {
                 let name = format!("map-{}", written.len() + failed.len());
-                match server.request(MAPS, &["--json", &json!({"metadata": {"name": name}}).to_string()]) {
+                match server
+                    .request(MAPS, &["--json", &json!({"metadata": {"name": name}}).to_string()])
+                {
                     Ok(_) => written.push((Instant::now(), name)),
                     Err(error) => failed.push(error),
                 }
@@ -106,15 +138,20 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
         });
 
         shell.follow("Move any cluster", 0);
-        shop.kubectl(&["set", "selector", "service", "etcd", "app.kubernetes.io/part-of=main"]).ok();
+        shop.kubectl(&["set", "selector", "service", "etcd", "app.kubernetes.io/part-of=main"])
+            .ok();
         shell.follow("Move any cluster", 1);
         source.end();
         server.request(MAPS, &[]).unwrap();
         drop(end);
         writer.join().unwrap()
     });
-    let pause = written.array_windows().map(|[(before, _), (next, _)]| *next - *before).max().unwrap();
-    println!("{} writes, the longest pause was {pause:.1?}, and these failed: {failed:?}", written.len());
+    let pause =
+        written.array_windows().map(|[(before, _), (next, _)]| *next - *before).max().unwrap();
+    println!(
+        "{} writes, the longest pause was {pause:.1?}, and these failed: {failed:?}",
+        written.len()
+    );
     assert_eq!(Etcd::named(&shop, "main").voters(0), ["main-0", "main-1", "main-2"]);
     // Each removal can cut off the request that is in flight.
     assert!(written.len() > 20, "{failed:?}");

@@ -1,6 +1,6 @@
-//! Bootstraps clusters, joins them and leaves them again and again: none may hang. `FORMINGS` and `JOINS` set how
-//! often, `LANES` how many at the same time. The long form bootstraps a thousand and joins three hundred, next to busy
-//! loops that load the machine.
+//! Bootstraps clusters, joins them and leaves them again and again: none may hang. `FORMINGS` and
+//! `JOINS` set how often, `LANES` how many at the same time. The long form bootstraps a thousand
+//! and joins three hundred, next to busy loops that load the machine.
 
 use std::hint::black_box;
 use std::str::FromStr;
@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use crate::harness::{Etcd, IMAGE_3_6, Installed, Source, is_long, joining, spec};
 
-/// Number of loops next to the long form that only use the processor. Other scenarios run next to the short form.
+/// Number of loops next to the long form that only use the processor. Other scenarios run next to
+/// the short form.
 const BUSY_LOOPS: usize = 4;
 
 #[test]
@@ -25,15 +26,20 @@ fn clusters_are_formed_and_joined_in_a_row() {
         let _busy = Busy::start(scope, &is_over);
         let formed = in_lanes("formed", given("FORMINGS", formings), lanes, |number| {
             let shop = installed.namespace();
-            [timed(|| Etcd::create(&shop, &format!("main-{number}"), &spec(3, IMAGE_3_6)).until_ready())]
+            [timed(|| {
+                Etcd::create(&shop, &format!("main-{number}"), &spec(3, IMAGE_3_6)).until_ready()
+            })]
         });
         report("formed", formed.into_iter().map(|[formed]| formed));
 
         let joined = in_lanes("joined", given("JOINS", joins), lanes, |number| {
             let shop = installed.namespace();
             let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
-            let etcd =
-                Etcd::create(&shop, &format!("c2-{number}"), &joining(2, IMAGE_3_6, &source.bootstrap()));
+            let etcd = Etcd::create(
+                &shop,
+                &format!("c2-{number}"),
+                &joining(2, IMAGE_3_6, &source.bootstrap()),
+            );
             let joined = timed(|| etcd.until_joined());
             etcd.delete();
 
@@ -116,5 +122,9 @@ fn report(what: &str, durations: impl Iterator<Item = Duration>) {
     let mut sorted: Vec<Duration> = durations.collect();
     sorted.sort_unstable();
     let (Some(worst), median) = (sorted.last(), sorted.get(sorted.len() / 2)) else { return };
-    println!("{what}: {} in a row, median {:.1?}, worst {worst:.1?}", sorted.len(), median.unwrap_or(worst));
+    println!(
+        "{what}: {} in a row, median {:.1?}, worst {worst:.1?}",
+        sorted.len(),
+        median.unwrap_or(worst)
+    );
 }

@@ -9,7 +9,8 @@ use crate::harness::api::Api;
 use crate::harness::chart::{Chart, IMAGE};
 use crate::harness::installed::{HOME, manifests, with_image};
 use crate::harness::{
-    Bed, Bystander, Etcd, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually, fixture, spec,
+    Bed, Bystander, Etcd, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually,
+    fixture, spec,
 };
 
 const ETCD: &str = include_str!("../manifests/etcd.yaml");
@@ -27,9 +28,7 @@ const REMOVED: Duration = Duration::from_mins(2);
 const SOON: Duration = Duration::from_secs(30);
 
 /// The cluster-scoped kinds that the manifests install.
-const CLUSTER_WIDE: &str = "namespaces,validatingwebhookconfigurations,mutatingwebhookconfigurations,\
-                            validatingadmissionpolicies,validatingadmissionpolicybindings,clusterroles,\
-                            clusterrolebindings";
+const CLUSTER_WIDE: &str = "namespaces,validatingwebhookconfigurations,mutatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings,clusterroles,clusterrolebindings";
 
 #[test]
 #[ignore = "needs a test bed: tests/run smoke"]
@@ -45,7 +44,8 @@ fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
     installed.apply("crd");
     installed.apply("standalone");
     installed.rejects();
-    writeln!(std::io::stderr(), "first rejection {:.1?} after the first apply", start.elapsed()).unwrap();
+    writeln!(std::io::stderr(), "first rejection {:.1?} after the first apply", start.elapsed())
+        .unwrap();
     create(&shop, "sound");
     installed.rolled_out();
 
@@ -62,7 +62,11 @@ fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
 
     servers_first_and_then_their_registration(&installed, &shop);
     the_namespace_first_with_an_etcd_in_it(&installed, &shop);
-    assert!(bed.kubectl(&["get", "customresourcedefinition", "etcds.druid.gardener.cloud"]).status.success());
+    assert!(
+        bed.kubectl(&["get", "customresourcedefinition", "etcds.druid.gardener.cloud"])
+            .status
+            .success()
+    );
     shop.kubectl(&["get", "etcd", "sound"]).ok();
     bystander.is_unharmed("during three installations and removals");
 }
@@ -70,7 +74,8 @@ fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
 /// Starts a bed that has the images which the manual and the manifests name.
 fn prepare_bed() -> Installed {
     let bed = with_image(&Options::default());
-    let values: Value = serde_saphyr::from_str(include_str!("../../../manifests/chart/values.yaml")).unwrap();
+    let values: Value =
+        serde_saphyr::from_str(include_str!("../../../manifests/chart/values.yaml")).unwrap();
     let own = format!("docker.io/library/{IMAGE}");
     bed.containerd(&["images", "tag", &own, NEW_IMAGE, OLD_IMAGE]).ok();
     bed.containerd(&["images", "tag", IMAGE_3_6, values["etcdImage"].as_str().unwrap()]).ok();
@@ -83,8 +88,8 @@ fn create(shop: &Namespace<'_>, name: &str) {
     shop.apply(&etcd.to_string());
 }
 
-/// Applies the manifests again, which is how an upgrade begins. What the servers have filled in must stay, and kubectl
-/// must print no warning.
+/// Applies the manifests again, which is how an upgrade begins. What the servers have filled in
+/// must stay, and kubectl must print no warning.
 fn what_is_applied_again_stays(installed: &Installed) {
     stays(installed, || {
         let again = installed.bed.kubectl(&["apply", "--kustomize", &manifests("standalone")]);
@@ -96,8 +101,9 @@ fn what_is_applied_again_stays(installed: &Installed) {
 /// Checks that the servers' CA and certificates are the same after `apply`.
 fn stays(installed: &Installed, apply: impl FnOnce()) {
     let filled_in = || {
-        let secret =
-            installed.kubectl(&["get", "secret", "etcd-warden-ca", "--output=jsonpath={.data}"]).ok();
+        let secret = installed
+            .kubectl(&["get", "secret", "etcd-warden-ca", "--output=jsonpath={.data}"])
+            .ok();
         let registration = installed.registration("validatingwebhookconfiguration");
         (secret, registration["webhooks"].clone())
     };
@@ -109,7 +115,8 @@ fn stays(installed: &Installed, apply: impl FnOnce()) {
 }
 
 fn pods_of_the_namespace_are_restricted(installed: &Installed) {
-    let stderr = installed.kubectl(&["run", "other", "--image=docker.io/local/etcd:3.6"]).rejected();
+    let stderr =
+        installed.kubectl(&["run", "other", "--image=docker.io/local/etcd:3.6"]).rejected();
     assert!(stderr.contains("violates PodSecurity \"restricted:latest\""), "{stderr}");
 }
 
@@ -170,7 +177,8 @@ const NEEDED: [(&str, &[&str]); 2] = [
     ),
 ];
 
-/// Checks that each token allows what its process needs and nothing else, not even what only the other process needs.
+/// Checks that each token allows what its process needs and nothing else, not even what only the
+/// other process needs.
 fn the_two_tokens_open_nothing_else(installed: &Installed) {
     for (account, needed) in NEEDED {
         let token = installed.kubectl(&["create", "token", account]).ok();
@@ -185,7 +193,8 @@ fn the_two_tokens_open_nothing_else(installed: &Installed) {
             .flat_map(|(_, needed)| *needed)
             .filter(|path| !needed.contains(path) && !path.contains("/secrets/"));
         let own = FORBIDDEN_TO_THE_SERVER.into_iter().filter(|_| account == "etcd-warden");
-        for (method, path) in FORBIDDEN.into_iter().chain(own).chain(of_the_other.map(|path| ("GET", *path)))
+        for (method, path) in
+            FORBIDDEN.into_iter().chain(own).chain(of_the_other.map(|path| ("GET", *path)))
         {
             let body = json!({});
             let content = match method {
@@ -199,8 +208,8 @@ fn the_two_tokens_open_nothing_else(installed: &Installed) {
     }
 }
 
-/// Writes and reads through the etcd cluster that the server doesn't manage. Returns the UIDs and restart counts of its
-/// pods.
+/// Writes and reads through the etcd cluster that the server doesn't manage. Returns the UIDs and
+/// restart counts of its pods.
 fn serving(shop: &Namespace<'_>) -> String {
     let etcdctl = |arguments: &[&str]| {
         shop.exec("etcd-0", &[&["etcdctl", "--endpoints=etcd-client:2379"], arguments].concat())
@@ -209,24 +218,34 @@ fn serving(shop: &Namespace<'_>) -> String {
         etcdctl(&["put", "color", "blue"]).attempt()?;
         etcdctl(&["get", "color"]).attempt()
     });
-    let started = "--output=jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[*].restartCount} {end}";
+    let started = "--output=jsonpath={range .items[*]}{.metadata.uid} \
+                   {.status.containerStatuses[*].restartCount} {end}";
     shop.kubectl(&["get", "pods", "--selector=app=etcd", started]).ok()
 }
 
 #[track_caller]
 fn remove(bed: &Bed, folder: &str) {
-    bed.kubectl(&["delete", "--kustomize", &manifests(folder), "--ignore-not-found", "--timeout=120s"]).ok();
+    bed.kubectl(&[
+        "delete",
+        "--kustomize",
+        &manifests(folder),
+        "--ignore-not-found",
+        "--timeout=120s",
+    ])
+    .ok();
 }
 
 fn nothing_calls_us(bed: &Bed) {
     let left = bed.kubectl(&["get", CLUSTER_WIDE, "--output=name"]).ok();
     let ours: Vec<&str> = left.lines().filter(|name| name.contains("etcd-warden")).collect();
     assert!(ours.is_empty(), "{ours:?}");
-    let roles = bed.kubectl(&["get", "roles,rolebindings", "--all-namespaces", "--output=name"]).ok();
+    let roles =
+        bed.kubectl(&["get", "roles,rolebindings", "--all-namespaces", "--output=name"]).ok();
     assert!(!roles.contains("etcd-warden"), "{roles}");
 }
 
-/// Checks that the API server calls no webhook any more: it accepts even an Etcd that breaks a rule.
+/// Checks that the API server calls no webhook any more: it accepts even an Etcd that breaks a
+/// rule.
 fn writes_pass(shop: &Namespace<'_>) {
     let mut broken = fixture("bootstrap-peer-url-host/rejected-below-localhost.json");
     broken["metadata"]["name"] = json!("unjudged");
@@ -237,13 +256,25 @@ fn writes_pass(shop: &Namespace<'_>) {
     shop.kubectl(&["delete", "etcd", "unjudged"]).ok();
 }
 
-/// Runs the first commands below a heading of the manual, with this image, and with more arguments for Helm.
-fn follow(installed: &Installed, chart: &Chart, heading: &str, image: &str, arguments: &str) -> Output {
+/// Runs the first commands below a heading of the manual, with this image, and with more arguments
+/// for Helm.
+fn follow(
+    installed: &Installed,
+    chart: &Chart,
+    heading: &str,
+    image: &str,
+    arguments: &str,
+) -> Output {
     let architecture = "--output=jsonpath={.status.nodeInfo.architecture}";
     let architecture = installed.kubectl(&["get", "node/node-1", architecture]).ok();
-    let commands = Shell::block(heading, 0).replace(NEW_IMAGE, image).replace("amd64", &architecture);
-    let commands = commands.replace(concat!(env!("CARGO_PKG_VERSION"), ".tgz"), &(chart.version() + ".tgz"));
-    chart.run(&format!("helm() {{ command helm \"$@\" {arguments}; }}\n{commands}"), Some(&installed.bed))
+    let commands =
+        Shell::block(heading, 0).replace(NEW_IMAGE, image).replace("amd64", &architecture);
+    let commands =
+        commands.replace(concat!(env!("CARGO_PKG_VERSION"), ".tgz"), &(chart.version() + ".tgz"));
+    chart.run(
+        &format!("helm() {{ command helm \"$@\" {arguments}; }}\n{commands}"),
+        Some(&installed.bed),
+    )
 }
 
 /// Returns the images of all pods, and those that the controllers give to agents.
@@ -254,10 +285,14 @@ fn images(installed: &Installed) -> String {
 }
 
 fn until_all_have_image(installed: &Installed, image: &str) {
-    eventually(REMOVED, &format!("two servers, two controllers and their agents have {image}"), || {
-        let images = images(installed);
-        if images == [image; 6].join(" ") { Ok(()) } else { Err(images) }
-    });
+    eventually(
+        REMOVED,
+        &format!("two servers, two controllers and their agents have {image}"),
+        || {
+            let images = images(installed);
+            if images == [image; 6].join(" ") { Ok(()) } else { Err(images) }
+        },
+    );
 }
 
 /// Follows the manual's upgrade, and checks that all pods and the members' agent get the new image.
@@ -287,8 +322,9 @@ fn with_helm(installed: &Installed, chart: &Chart) {
     servers_listen_on_10250(installed);
 
     eventually(SOON, "a server has written the rejection to its audit log", || {
-        let list =
-            |pod: &String| installed.kubectl(&["exec", pod, "--", "/etcd-warden", "audit", "list"]).stdout;
+        let list = |pod: &String| {
+            installed.kubectl(&["exec", pod, "--", "/etcd-warden", "audit", "list"]).stdout
+        };
         installed.pods().iter().any(|pod| list(pod).contains("labels"))
     });
 }
@@ -345,7 +381,14 @@ fn installation_of_89e0e561_upgrades_and_leaves_nothing() {
 
     bed.containerd(&["images", "tag", "docker.io/library/etcd-warden:89e0e561", OLD_IMAGE]).ok();
     bed.containerd(&["images", "tag", &format!("docker.io/library/{IMAGE}"), NEW_IMAGE]).ok();
-    follow(&installed, &Chart::sources_of("89e0e561"), "With Helm", OLD_IMAGE, "--set warnOnly=false").ok();
+    follow(
+        &installed,
+        &Chart::sources_of("89e0e561"),
+        "With Helm",
+        OLD_IMAGE,
+        "--set warnOnly=false",
+    )
+    .ok();
     let chart = Chart::package();
     upgrade_with_helm(&installed, &chart, "");
     has_both_bundles();
@@ -377,7 +420,10 @@ fn manifests_and_chart_of_e4811943_can_be_upgraded() {
     let bed = &installed.bed;
     upgrade_manifests(&installed, &released);
     let arguments = "--output=jsonpath={.items[*].spec.template.spec.containers[0].args}";
-    assert_eq!(installed.kubectl(&["get", "deployments", arguments]).ok(), r#"["serve"] ["controller"]"#);
+    assert_eq!(
+        installed.kubectl(&["get", "deployments", arguments]).ok(),
+        r#"["serve"] ["controller"]"#
+    );
     remove(bed, "standalone");
 
     let ignored = "--take-ownership --set 'server.flags.listen=[::]:10250'";
@@ -391,11 +437,17 @@ fn manifests_and_chart_of_e4811943_can_be_upgraded() {
         let output = format!("--output=jsonpath={{{field}}}");
         installed.kubectl(&["get", "lease", name, "--ignore-not-found", &output]).ok()
     };
-    installed.kubectl(&["annotate", "lease", "etcd-warden-loop", "helm.sh/resource-policy=keep"]).ok();
+    installed
+        .kubectl(&["annotate", "lease", "etcd-warden-loop", "helm.sh/resource-policy=keep"])
+        .ok();
     let before = ["etcd-warden-loop", "etcd-warden"].map(|name| lease(name, ".metadata.uid"));
     // kubectl has installed the CRD, and still manages its fields.
     upgrade_with_helm(&installed, &chart, "--force-conflicts");
-    assert_eq!(lease("etcd-warden-loop", ".metadata.uid"), before[0], "Helm keeps the annotated Lease");
+    assert_eq!(
+        lease("etcd-warden-loop", ".metadata.uid"),
+        before[0],
+        "Helm keeps the annotated Lease"
+    );
     assert_ne!(lease("etcd-warden", ".metadata.uid"), before[1], "Helm deletes the other Lease");
     eventually(SOON, "a server has created its Lease again", || {
         !lease("etcd-warden", ".spec.holderIdentity").is_empty()
@@ -439,8 +491,8 @@ fn servers_first_and_then_their_registration(installed: &Installed, shop: &Names
     writes_pass(shop);
 }
 
-/// Deletes the server's namespace with an Etcd in it. Afterwards, no server is left that could allow the Etcd's
-/// deletion.
+/// Deletes the server's namespace with an Etcd in it. Afterwards, no server is left that could
+/// allow the Etcd's deletion.
 fn the_namespace_first_with_an_etcd_in_it(installed: &Installed, shop: &Namespace<'_>) {
     installed.apply("standalone");
     installed.validates();
@@ -452,8 +504,8 @@ fn the_namespace_first_with_an_etcd_in_it(installed: &Installed, shop: &Namespac
     installed.bed.kubectl(&["delete", "namespace", HOME, "--wait=false"]).ok();
     eventually(REMOVED, "the servers are gone", || installed.pods().is_empty());
 
-    // An Etcd that the controller has run keeps its finalizer until a controller or this patch removes it. Without the
-    // webhook configurations, no server has to allow the patch.
+    // An Etcd that the controller has run keeps its finalizer until a controller or this patch
+    // removes it. Without the webhook configurations, no server has to allow the patch.
     let registrations = "validatingwebhookconfiguration,mutatingwebhookconfiguration";
     installed.kubectl(&["delete", registrations, "etcd-warden"]).ok();
 

@@ -1,4 +1,5 @@
-//! Kills processes in the middle of joins and other changes. These must complete, and no acknowledged write may be lost.
+//! Kills processes in the middle of joins and other changes. These must complete, and no
+//! acknowledged write may be lost.
 
 use std::fmt;
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -12,11 +13,12 @@ use crate::harness::{
 };
 use crate::seed::seed;
 
-/// The deadline for a join. A source that has briefly lost two of its members accepts membership changes some 5 s later
-/// at the earliest.
+/// The deadline for a join. A source that has briefly lost two of its members accepts membership
+/// changes some 5 s later at the earliest.
 const IN_THE_END: Duration = Duration::from_mins(4);
 
-/// The longest time between two kills, in milliseconds: a member is added, copied and promoted within seconds.
+/// The longest time between two kills, in milliseconds: a member is added, copied and promoted
+/// within seconds.
 const PAUSE_MAX: usize = 1500;
 
 /// What to kill, and how.
@@ -31,8 +33,9 @@ enum Victim {
 }
 
 impl Victim {
-    /// Returns the victims in random order, except for the target's members, which join one after the other. Each
-    /// source member is killed only once: after a second kill, the kubelet's back-off would last longer than the join.
+    /// Returns the victims in random order, except for the target's members, which join one after
+    /// the other. Each source member is killed only once: after a second kill, the kubelet's
+    /// back-off would last longer than the join.
     fn all(dice: &mut Dice) -> Vec<Self> {
         let mut order = Vec::new();
         for ordinal in 0..2 {
@@ -53,7 +56,8 @@ impl Victim {
         let name = format!("c2-{ordinal}");
         eventually(IN_THE_END, &format!("{name} is added"), || {
             let members = c2.object()["status"]["members"].clone();
-            let is_in = members.as_array().into_iter().flatten().any(|member| member["name"] == *name);
+            let is_in =
+                members.as_array().into_iter().flatten().any(|member| member["name"] == *name);
             if is_in { Ok(()) } else { Err(members.to_string()) }
         });
     }
@@ -81,7 +85,8 @@ impl fmt::Display for Victim {
     }
 }
 
-/// Kills one victim after the other. Returns a description of the kills, including those that came too late.
+/// Kills one victim after the other. Returns a description of the kills, including those that came
+/// too late.
 fn kill_at_random(c2: &Etcd<'_>, seed: u64) -> String {
     let mut dice = Dice(seed);
     let mut hits = Vec::new();
@@ -127,7 +132,8 @@ fn source_members_and_agents_that_are_killed_at_random_moments_hold_a_join_up_an
     writer.nothing_is_lost_by(&c2, 1);
 }
 
-/// Shortest and longest time between two kills, in milliseconds: a change must be able to make progress.
+/// Shortest and longest time between two kills, in milliseconds: a change must be able to make
+/// progress.
 const RESPITE: [usize; 2] = [8000, 24_000];
 
 /// Kills the controllers and pods of an Etcd at random moments, until `change` returns.
@@ -143,8 +149,11 @@ pub(super) fn while_killing(
         let killer = scope.spawn(move || {
             let (mut dice, mut kills) = (Dice(seed), Vec::new());
             loop {
-                let pause = u64::try_from(respite[0] + dice.below(respite[1] - respite[0])).unwrap();
-                if ended.recv_timeout(Duration::from_millis(pause)) != Err(RecvTimeoutError::Timeout) {
+                let pause =
+                    u64::try_from(respite[0] + dice.below(respite[1] - respite[0])).unwrap();
+                if ended.recv_timeout(Duration::from_millis(pause))
+                    != Err(RecvTimeoutError::Timeout)
+                {
                     return kills.join(", ");
                 }
 
@@ -176,7 +185,8 @@ pub(super) fn while_killing(
 fn until_in_the_end(etcd: &Etcd<'_>, kind: &str) {
     eventually(IN_THE_END, &format!("{kind} is True"), || {
         let object = etcd.object();
-        let is_observed = object["status"]["observedGeneration"] == object["metadata"]["generation"];
+        let is_observed =
+            object["status"]["observedGeneration"] == object["metadata"]["generation"];
         let (status, message) = etcd.condition(kind);
         if is_observed && status == "True" { Ok(()) } else { Err(message) }
     });

@@ -47,7 +47,10 @@ fn three_join_three_and_leave_them_as_they_were(image: &str) {
     c2.until_ready();
     let all = ["c2-0", "c2-1", "c2-2", "src-0", "src-1", "src-2"];
     assert_eq!(c2.voters(1), all);
-    assert_eq!((c2.members(2), source.voters()), (source.members(), all.map(str::to_owned).to_vec()));
+    assert_eq!(
+        (c2.members(2), source.voters()),
+        (source.members(), all.map(str::to_owned).to_vec())
+    );
     assert_eq!(c2.members(2).0, cluster);
     let (_, minor) = image.rsplit_once(':').unwrap();
     assert!(version(&c2, 0).starts_with(&format!("{minor}.")), "{}", version(&c2, 0));
@@ -65,11 +68,12 @@ fn three_join_three_and_leave_them_as_they_were(image: &str) {
     writer.nothing_is_lost(read);
 }
 
-/// The targets have three empty volumes, and the source's name has no address yet. Agents that relied on a majority of
-/// the targets would bootstrap a new cluster here.
+/// The targets have three empty volumes, and the source's name has no address yet. Agents that
+/// relied on a majority of the targets would bootstrap a new cluster here.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
-fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a_cluster_of_their_own() {
+fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a_cluster_of_their_own()
+ {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::start(&shop, "src", 1, IMAGE_3_7);
@@ -77,9 +81,19 @@ fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a
     source.until_ready();
     let (cluster, _) = source.members();
     let writer = Writer::start(&shop, "http://src:2379", None);
-    c2.until_held_up(&["0/3 joined", "c2-0: waits for", "c2-1: waits for", "c2-2: waits for", "src-client"]);
+    c2.until_held_up(&[
+        "0/3 joined",
+        "c2-0: waits for",
+        "c2-1: waits for",
+        "c2-2: waits for",
+        "src-client",
+    ]);
     for pod in ["c2-0", "c2-1", "c2-2"] {
-        assert_eq!(shop.exec(pod, &["ls", "/var/etcd/data"]).ok(), "", "the volume of {pod} is empty");
+        assert_eq!(
+            shop.exec(pod, &["ls", "/var/etcd/data"]).ok(),
+            "",
+            "the volume of {pod} is empty"
+        );
     }
     let members = c2.object()["status"]["members"].clone();
     assert!(members.as_array().is_none_or(Vec::is_empty), "{members}");
@@ -95,7 +109,8 @@ fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a
     for ordinal in 0..3 {
         assert_eq!(c2.members(ordinal), source.members());
         let log = shop.kubectl(&["logs", &format!("c2-{ordinal}"), "--container=etcd"]).ok();
-        let began_as = |state: &str| log.contains(&format!("\"initial-cluster-state\":\"{state}\""));
+        let began_as =
+            |state: &str| log.contains(&format!("\"initial-cluster-state\":\"{state}\""));
         assert!(began_as("existing"), "{log}");
         assert!(!began_as("new"), "{log}");
     }
@@ -117,7 +132,10 @@ fn over_tls_a_newer_minor_joins_an_etcd_of_another_namespace() {
     main.until_ready();
     let writer = Writer::start(&old, "https://main-client:2379", Some("client"));
     let bootstrap = json!({
-        "members": [{"name": "main-0", "peerUrls": [format!("https://main-0.main-peer.{}.svc:2380", old.name)]}],
+        "members": [{
+            "name": "main-0",
+            "peerUrls": [format!("https://main-0.main-peer.{}.svc:2380", old.name)]
+        }],
         "clientEndpoints": [format!("https://main-client.{}.svc:2379", old.name)],
     });
 
@@ -142,8 +160,8 @@ fn two_join_one_cluster_at_the_same_time() {
     let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
     let writer = Writer::start(&shop, "http://src:2379", None);
 
-    let both =
-        ["c2", "c3"].map(|name| Etcd::create(&shop, name, &joining(2, IMAGE_3_6, &source.bootstrap())));
+    let both = ["c2", "c3"]
+        .map(|name| Etcd::create(&shop, name, &joining(2, IMAGE_3_6, &source.bootstrap())));
     for etcd in &both {
         etcd.until_joined();
     }
@@ -154,7 +172,8 @@ fn two_join_one_cluster_at_the_same_time() {
     writer.nothing_is_lost_by(&both[1], 0);
 }
 
-/// Kills all servers again and again, while a cluster is bootstrapped, and while another Etcd joins it.
+/// Kills all servers again and again, while a cluster is bootstrapped, and while another Etcd joins
+/// it.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_loop_that_is_killed_again_and_again_forms_and_joins_all_the_same() {
@@ -169,9 +188,11 @@ fn a_loop_that_is_killed_again_and_again_forms_and_joins_all_the_same() {
     let attempts = main.object()["status"]["bootstrapAttempt"].clone();
     assert_eq!(attempts, 1, "no second word was given");
 
-    let urls = |ordinal: u32| json!([format!("http://main-{ordinal}.main-peer.{}.svc:2380", shop.name)]);
-    let sources: Vec<Value> =
-        (0..3).map(|ordinal| json!({"name": format!("main-{ordinal}"), "peerUrls": urls(ordinal)})).collect();
+    let urls =
+        |ordinal: u32| json!([format!("http://main-{ordinal}.main-peer.{}.svc:2380", shop.name)]);
+    let sources: Vec<Value> = (0..3)
+        .map(|ordinal| json!({"name": format!("main-{ordinal}"), "peerUrls": urls(ordinal)}))
+        .collect();
     let endpoint = format!("http://main-client.{}.svc:2379", shop.name);
     let bootstrap = json!({"members": sources, "clientEndpoints": [endpoint]});
     let writer = Writer::start(&shop, "http://main-client:2379", None);
@@ -203,7 +224,8 @@ fn is_true(etcd: &Etcd<'_>, condition: &str) -> bool {
     etcd.condition(condition).0 == "True"
 }
 
-/// Kills every server, waits until one of them is ready again and has worked for a moment, and repeats that.
+/// Kills every server, waits until one of them is ready again and has worked for a moment, and
+/// repeats that.
 fn until_in_spite_of_kills(installed: &Installed, is_so: impl Fn() -> bool) {
     let mut kills = 0;
     eventually(SOON * 2, "it is so in spite of kills", || {
@@ -217,7 +239,8 @@ fn until_in_spite_of_kills(installed: &Installed, is_so: impl Fn() -> bool) {
         }
 
         let work = eventually(SOON, "a server is up again", || {
-            let ready = ["get", "pods", "--output=jsonpath={.items[*].status.containerStatuses[0].ready}"];
+            let ready =
+                ["get", "pods", "--output=jsonpath={.items[*].status.containerStatuses[0].ready}"];
             let ready = installed.kubectl(&ready).ok();
             if ready.contains("true") { Ok(ready) } else { Err(ready) }
         });

@@ -1,4 +1,5 @@
-//! A snapshot of what kubectl prints when a manifest is rejected, with an example for each rule. It must read well.
+//! A snapshot of what kubectl prints when a manifest is rejected, with an example for each rule. It
+//! must read well.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -48,7 +49,8 @@ fn what_kubectl_prints_for_each_rule() {
 
 fn compare(seen: &str) {
     if std::env::var_os("BLESS").is_some() {
-        fs::create_dir_all(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/snapshots")).unwrap();
+        fs::create_dir_all(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/snapshots"))
+            .unwrap();
         fs::write(SNAPSHOT, seen).unwrap();
     }
 
@@ -62,14 +64,18 @@ fn by_rule() -> Vec<(usize, Vec<Case>)> {
     let mut all = Case::all();
     all.retain(|case| !case.lacks_a_block());
     let of = |rule: &str| -> Vec<Case> {
-        all.iter().filter(|case| case.folder == rule && !case.accepted).take(MOST).cloned().collect()
+        all.iter()
+            .filter(|case| case.folder == rule && !case.accepted)
+            .take(MOST)
+            .cloned()
+            .collect()
     };
     let rules = RULES.iter().enumerate().map(|(place, rule)| (place, of(rule.id)));
     rules.filter(|(_, cases)| !cases.is_empty()).collect()
 }
 
-/// Returns the output for the first fixture that its own rule rejects. If something else always rejects first, returns
-/// the output for the first fixture.
+/// Returns the output for the first fixture that its own rule rejects. If something else always
+/// rejects first, returns the output for the first fixture.
 fn best(bed: &Bed, wall: &Wall, cases: &[Case]) -> String {
     let rule = format!("[{}]", cases[0].folder);
     let mut sections = cases.iter().map(|case| print(bed, wall, case));
@@ -117,7 +123,9 @@ fn write(bed: &Bed, case: &Case) -> (String, Output) {
         object["metadata"]["name"] = json!(name);
     }
 
-    let output =
-        bed.kubectl_with(&[&["--namespace", &case.namespace], &command[..]].concat(), &object.to_string());
+    let output = bed.kubectl_with(
+        &[&["--namespace", &case.namespace], &command[..]].concat(),
+        &object.to_string(),
+    );
     (command.join(" "), output)
 }

@@ -1,5 +1,5 @@
-//! Target Etcds that are deleted: with each propagation policy, in the middle of a join, and after their source is
-//! gone.
+//! Target Etcds that are deleted: with each propagation policy, in the middle of a join, and after
+//! their source is gone.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,9 +16,9 @@ fn joining(replicas: u32, source: &Source<'_>) -> Value {
     crate::harness::joining(replicas, IMAGE_3_6, &source.bootstrap())
 }
 
-/// Foreground deletion starts with the objects that an Etcd owns, and orphaning removes its ownership. Neither may
-/// delete what a member needs to leave. A frozen voter of the source delays the removals, so that the test can check
-/// that.
+/// Foreground deletion starts with the objects that an Etcd owns, and orphaning removes its
+/// ownership. Neither may delete what a member needs to leave. A frozen voter of the source delays
+/// the removals, so that the test can check that.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn however_targets_are_deleted_their_members_leave_one_by_one_and_a_leader_hands_over_first() {
@@ -56,10 +56,15 @@ fn however_targets_are_deleted_their_members_leave_one_by_one_and_a_leader_hands
     });
     eventually(SOON, "nothing is owned any more", || {
         let finalizers = orphaning.object()["metadata"]["finalizers"].clone();
-        if finalizers == json!(["etcd-warden.dev/leave"]) { Ok(()) } else { Err(finalizers.to_string()) }
+        if finalizers == json!(["etcd-warden.dev/leave"]) {
+            Ok(())
+        } else {
+            Err(finalizers.to_string())
+        }
     });
     for name in ["background", "orphan"] {
-        let missing: Vec<String> = needed(name).difference(&live_objects(&shop, name)).cloned().collect();
+        let missing: Vec<String> =
+            needed(name).difference(&live_objects(&shop, name)).cloned().collect();
         assert!(missing.is_empty(), "{missing:?}");
     }
     assert_eq!(source.voters(), ["background-0", "foreground-0", "orphan-0", "src-0", "src-1"]);
@@ -91,7 +96,9 @@ const REMOVAL_REQUESTS: &str = r#"--output=jsonpath={.metadata.name}{"@"}{.metad
 fn one_at_a_time(requests: &str) {
     let (mut requested, mut leaving) = (BTreeSet::new(), BTreeSet::new());
     for line in requests.lines() {
-        let [pod, request, report] = line.splitn(3, '@').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let [pod, request, report] = line.splitn(3, '@').collect::<Vec<_>>()[..] else {
+            panic!("{line}")
+        };
         if request.is_empty() {
             continue;
         }
@@ -108,7 +115,8 @@ fn one_at_a_time(requests: &str) {
     assert_eq!(requested.len(), 3, "{requested:?}");
 }
 
-/// A frozen voter of the source keeps the members from leaving, so the Etcd has three voters while it asks for one.
+/// A frozen voter of the source keeps the members from leaving, so the Etcd has three voters while
+/// it asks for one.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn scaling_to_one_and_then_to_zero_leaves_the_source_its_quorum() {
@@ -154,8 +162,11 @@ fn without_a_webhook_a_hibernation_waits_for_the_votes_that_the_source_needs() {
         eventually(SOON, "no webhook is asked", || {
             shop.kubectl(&["scale", "etcd/main", "--replicas=0"]).attempt()
         });
-        let why =
-            target.until("ScaleOperationComplete", "False", "the other 2 of 4 voters would be no quorum");
+        let why = target.until(
+            "ScaleOperationComplete",
+            "False",
+            "the other 2 of 4 voters would be no quorum",
+        );
         assert!(why.contains("set spec.replicas to 2"), "{why}");
         assert!(why.contains("allow-quorum-loss=true"), "{why}");
         assert_eq!(target.condition("Stalled").1, why);
@@ -191,15 +202,15 @@ fn until_unhealthy(target: &Etcd<'_>, voter: &str) {
 
 /// Returns the objects of an Etcd that aren't terminating.
 fn live_objects(shop: &Namespace<'_>, etcd: &str) -> BTreeSet<String> {
-    let kinds =
-        "statefulsets,pods,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets";
+    let kinds = "statefulsets,pods,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets";
     let label = format!("--selector=app.kubernetes.io/part-of={etcd}");
     let list: Value =
         serde_json::from_str(&shop.kubectl(&["get", kinds, &label, "--output=json"]).ok()).unwrap();
     let items = list["items"].as_array().unwrap().iter();
     let live = items.filter(|item| item["metadata"]["deletionTimestamp"].is_null());
     let text = |value: &Value| value.as_str().unwrap().to_owned();
-    live.map(|item| format!("{}/{}", text(&item["kind"]), text(&item["metadata"]["name"]))).collect()
+    live.map(|item| format!("{}/{}", text(&item["kind"]), text(&item["metadata"]["name"])))
+        .collect()
 }
 
 /// Returns the objects that a member needs to leave.
@@ -244,7 +255,8 @@ fn a_target_that_is_deleted_in_the_middle_of_its_join_takes_its_members_out_agai
     writer.nothing_is_lost(|arguments| Ok(source.etcdctl(0, arguments)));
 }
 
-/// The scheduler finds no node for a pod next to its sibling, and another pod's image doesn't exist.
+/// The scheduler finds no node for a pod next to its sibling, and another pod's image doesn't
+/// exist.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn pods_that_never_became_members_keep_no_deletion_waiting() {
@@ -273,8 +285,8 @@ fn pods_that_never_became_members_keep_no_deletion_waiting() {
     assert_eq!(source.members(), before, "the source has its own member, and no other");
 }
 
-/// A missing image takes away a member's pod. An image without etcd leaves only its agent. Once the spec names another
-/// image, both members come back and leave.
+/// A missing image takes away a member's pod. An image without etcd leaves only its agent. Once the
+/// spec names another image, both members come back and leave.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn members_that_can_not_start_leave_when_the_spec_of_their_deleted_etcd_is_corrected() {
@@ -286,7 +298,9 @@ fn members_that_can_not_start_leave_when_the_spec_of_their_deleted_etcd_is_corre
         ("c2", "docker.io/local/no-such-image:3.6", "c2-0 can't start its container etcd"),
         ("c3", IMAGE_WITHOUT, "c3-0: the image has no etcd in its PATH"),
     ]
-    .map(|(name, image, message)| (Etcd::create(&shop, name, &joining(1, &source)), image, message));
+    .map(|(name, image, message)| {
+        (Etcd::create(&shop, name, &joining(1, &source)), image, message)
+    });
 
     for (target, _, _) in &targets {
         target.until_joined();
@@ -315,7 +329,8 @@ fn a_member_that_was_removed_is_not_waited_for_and_one_that_sleeps_is_woken() {
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
     let before = source.members();
-    let [removed, asleep] = ["removed", "asleep"].map(|name| Etcd::create(&shop, name, &joining(1, &source)));
+    let [removed, asleep] =
+        ["removed", "asleep"].map(|name| Etcd::create(&shop, name, &joining(1, &source)));
     removed.until_joined();
     asleep.until_joined();
     asleep.change(&json!({"replicas": 0}));
@@ -333,7 +348,8 @@ fn a_member_that_was_removed_is_not_waited_for_and_one_that_sleeps_is_woken() {
     assert_eq!(source.members(), before, "the source has its own members, and no other");
 }
 
-/// After a migration, the cluster belongs to the target alone. Its members don't leave, so that their data stays usable.
+/// After a migration, the cluster belongs to the target alone. Its members don't leave, so that
+/// their data stays usable.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_target_that_outlived_its_source_is_deleted_and_goes_on_with_its_data() {

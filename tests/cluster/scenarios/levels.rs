@@ -44,8 +44,13 @@ fn list_etcds() -> [(&'static str, &'static str, Value, &'static str); 5] {
 
 fn manifest(namespace: &str, name: &str, spec: &Value) -> String {
     let metadata = json!({"namespace": namespace, "name": name});
-    json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": metadata, "spec": spec})
-        .to_string()
+    json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "Etcd",
+        "metadata": metadata,
+        "spec": spec
+    })
+    .to_string()
 }
 
 /// Returns the program, with the levels in its variable.
@@ -58,14 +63,20 @@ fn program(bed: &Bed) -> Command {
 /// Runs the program, and returns the JSON that it prints.
 fn run(bed: &Bed, arguments: &[&str], input: &str) -> (Value, Option<i32>) {
     let output = Output::run(program(bed).args(arguments).arg("--output=json"), input);
-    (serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{output:?}")), output.status.code())
+    (
+        serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{output:?}")),
+        output.status.code(),
+    )
 }
 
 /// Returns the findings of `lint` or `scan` as `LEVEL ID`.
 fn list_findings<'v>(findings: impl Iterator<Item = &'v Value>) -> String {
     let shown = |finding: &Value| {
-        let level =
-            if finding["level"] == "error" || finding["level"] == "reject" { "reject" } else { "warn" };
+        let level = if finding["level"] == "error" || finding["level"] == "reject" {
+            "reject"
+        } else {
+            "warn"
+        };
         format!("{level} {}", finding["rule"].as_str().unwrap())
     };
     Vec::from_iter(findings.map(shown).collect::<BTreeSet<_>>()).join(", ")
@@ -100,7 +111,9 @@ fn kubectl_lint_scan_and_audit_agree_on_the_levels_of_helm() {
     let slip = |flags: &[&str]| Output::run(program(bed).arg("scan").args(flags), "");
     assert!(slip(&["--namespace=prd"]).rejected().contains("has no Etcd"));
     assert!(
-        slip(&["--rule-levels=prd/require-tls=reject"]).stderr.contains("namespace prd, which has no Etcd")
+        slip(&["--rule-levels=prd/require-tls=reject"])
+            .stderr
+            .contains("namespace prd, which has no Etcd")
     );
 
     let file = folder.path().join("rule-levels.txt");
@@ -111,8 +124,8 @@ fn kubectl_lint_scan_and_audit_agree_on_the_levels_of_helm() {
     installed.rolled_out();
     for pod in installed.pods() {
         eventually(SOON, "the gauge counts the stored Etcd", || {
-            let count =
-                installed.metric(&pod, r#"etcd_warden_stored_findings{rule="require-tls",level="reject"}"#);
+            let count = installed
+                .metric(&pod, r#"etcd_warden_stored_findings{rule="require-tls",level="reject"}"#);
             if count == Some(1.0) { Ok(()) } else { Err(format!("{count:?}")) }
         });
     }
@@ -144,8 +157,10 @@ fn kubectl_lint_scan_and_audit_agree_on_the_levels_of_helm() {
     assert!(replay["summary"]["same"].as_u64().unwrap() >= 5, "{replay}");
 
     // The stored Etcd lacks TLS. Its controller still runs it, and people can still change it.
-    bed.kubectl(&["--namespace=prod", "wait", "etcd/old", "--for=condition=Ready", "--timeout=3m"]).ok();
-    bed.kubectl(&["--namespace=prod", "scale", "etcd/old", "--replicas=3", "--dry-run=server"]).ok();
+    bed.kubectl(&["--namespace=prod", "wait", "etcd/old", "--for=condition=Ready", "--timeout=3m"])
+        .ok();
+    bed.kubectl(&["--namespace=prod", "scale", "etcd/old", "--replicas=3", "--dry-run=server"])
+        .ok();
     let error = bed.kubectl(&["--namespace=prod", "scale", "etcd/old", "--replicas=2"]).rejected();
     assert!(error.contains("[even-replicas]"), "{error}");
     bed.kubectl(&["--namespace=prod", "delete", "etcd/old", "--timeout=2m"]).ok();
@@ -170,13 +185,20 @@ fn read_enforcers(flags: &[&str]) -> BTreeMap<String, BTreeSet<String>> {
     text.lines().filter_map(read).collect()
 }
 
-/// Whether the API server rejects a field that the webhook names for the fixture, a field within it, or one around it.
+/// Whether the API server rejects a field that the webhook names for the fixture, a field within
+/// it, or one around it.
 fn rejects_the_same_field(case: &Case, answer: &Answer) -> bool {
-    let file = format!("{}/fixtures/{}/{}.answer.json", env!("CARGO_MANIFEST_DIR"), case.folder, case.name);
+    let file = format!(
+        "{}/fixtures/{}/{}.answer.json",
+        env!("CARGO_MANIFEST_DIR"),
+        case.folder,
+        case.name
+    );
     let webhook: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
     let fields = |status: &Value| -> Vec<String> {
         let causes = status["details"]["causes"].as_array().into_iter().flatten();
-        let causes = causes.filter(|cause| !cause["message"].to_string().contains("rules were not checked"));
+        let causes =
+            causes.filter(|cause| !cause["message"].to_string().contains("rules were not checked"));
         let path = |field: &str| match field {
             // A rule of CEL about the whole object.
             "<nil>" => String::new(),
@@ -188,15 +210,19 @@ fn rejects_the_same_field(case: &Case, answer: &Answer) -> bool {
     let (ours, theirs) = (fields(&webhook["response"]["status"]), fields(&answer.body));
     let is_alone = webhook["response"]["auditAnnotations"]["rules"] == *case.folder;
     is_alone
-        && ours.iter().any(|one| theirs.iter().any(|other| one.starts_with(other) || other.starts_with(one)))
+        && ours
+            .iter()
+            .any(|one| theirs.iter().any(|other| one.starts_with(other) || other.starts_with(one)))
 }
 
-/// Checks that the server names exactly the rules of which a CRD without a webhook rejects a fixture.
+/// Checks that the server names exactly the rules of which a CRD without a webhook rejects a
+/// fixture.
 fn assert_names_what_is_enforced(definition: &Value, crd: &str, flags: &[&str]) {
     let bed = Bed::control_plane("1.36");
     let wall = Wall::of(&bed, definition.clone());
-    let is_enforced =
-        |case: &Case| wall.validate(case).is_some_and(|answer| rejects_the_same_field(case, &answer));
+    let is_enforced = |case: &Case| {
+        wall.validate(case).is_some_and(|answer| rejects_the_same_field(case, &answer))
+    };
     let cases = Case::all().into_iter().filter(|case| !case.accepted && case.operation != "DELETE");
     let enforced: BTreeSet<String> = cases.filter(is_enforced).map(|case| case.folder).collect();
     let named = read_enforcers(flags);
@@ -208,12 +234,20 @@ fn assert_names_what_is_enforced(definition: &Value, crd: &str, flags: &[&str]) 
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn start_names_the_lowered_rules_that_our_crd_enforces() {
     let definition = crd::definition(Strength::Structural, true).unwrap();
-    assert_names_what_is_enforced(&definition, "etcd-warden's CRD", &["--controller-user=controller"]);
+    assert_names_what_is_enforced(
+        &definition,
+        "etcd-warden's CRD",
+        &["--controller-user=controller"],
+    );
 }
 
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn start_names_the_lowered_rules_that_etcd_druid_enforces() {
     let definition = fs::read_to_string(druid::data().join("crd-etcds.yaml")).unwrap();
-    assert_names_what_is_enforced(&serde_saphyr::from_str(&definition).unwrap(), "etcd-druid's CRD", &[]);
+    assert_names_what_is_enforced(
+        &serde_saphyr::from_str(&definition).unwrap(),
+        "etcd-druid's CRD",
+        &[],
+    );
 }

@@ -51,7 +51,8 @@ fn limited_controller_joins_and_leaves_across_its_border() {
     assert!(warning.contains("[no-controller]"), "{warning}");
     eventually(SOON, "the status isn't trusted", || old.shown().contains("NoController"));
 
-    // The members of a deleted namespace leave their cluster, which takes the controller's permissions there.
+    // The members of a deleted namespace leave their cluster, which takes the controller's
+    // permissions there.
     let main = Etcd::create(&shop, "main", &joining(2, IMAGE_3_6, &old.as_source()));
     main.until_joined();
     assert_eq!(old.voters(0).len(), 3);
@@ -59,7 +60,9 @@ fn limited_controller_joins_and_leaves_across_its_border() {
 
     let billing = Namespace::new(bed, "billing".to_owned());
     assert!(!limit().contains("the namespace billing doesn't exist"));
-    eventually(SOON, "the namespace is gone", || bed.api().get("/api/v1/namespaces/shop").code == 404);
+    eventually(SOON, "the namespace is gone", || {
+        bed.api().get("/api/v1/namespaces/shop").code == 404
+    });
     assert_eq!(old.voters(0), ["old-0"]);
     writer.nothing_is_lost_by(&old, 0);
 
@@ -70,8 +73,9 @@ fn limited_controller_joins_and_leaves_across_its_border() {
     new.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     new.until_within(SOON, "SourcesLeft", "True", "");
     assert_eq!(new.get(0, "moved"), "yes");
-    let log =
-        installed.kubectl(&["logs", "--selector=app.kubernetes.io/component=controller", "--tail=-1"]).ok();
+    let log = installed
+        .kubectl(&["logs", "--selector=app.kubernetes.io/component=controller", "--tail=-1"])
+        .ok();
     assert_eq!(log.matches("the namespace billing is missing").count(), 1, "{log}");
     assert!(!log.contains("kube_runtime::watcher"), "{log}");
 }

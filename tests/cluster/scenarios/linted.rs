@@ -5,8 +5,8 @@ use std::fs;
 use crate::harness::{Bed, Installed, Output, Warden};
 use crate::support::process;
 
-const ETCD: &str = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata:\n  name: main\nspec:\n  replicas: 3\n  \
-                    labels: {app: main}\n  etcd: {}\n  backup: {}\n";
+const ETCD: &str = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata:\n  name: \
+                    main\nspec:\n  replicas: 3\n  labels: {app: main}\n  etcd: {}\n  backup: {}\n";
 const JSON: &str = r#"{"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "main"},
     "spec": {"replicas": 3, "labels": {"app": "main"}, "etcd": {}, "backup": {}}}"#;
 const MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: other\n";
@@ -20,7 +20,8 @@ const DIFFERENT: [(&str, &str); 2] = [
 fn files() -> Vec<(&'static str, Vec<u8>)> {
     let etcd = |config: &str| ETCD.replace("etcd: {}", &format!("etcd: {config}"));
     let spec = |line: &str| format!("{ETCD}  {line}\n");
-    let metadata = |line: &str| ETCD.replace("  name: main\n", &format!("  name: main\n  {line}\n"));
+    let metadata =
+        |line: &str| ETCD.replace("  name: main\n", &format!("  name: main\n  {line}\n"));
     let replicas = |value: &str| ETCD.replace("replicas: 3", &format!("replicas: {value}"));
     let texts = [
         ("plain", ETCD.to_owned()),
@@ -50,13 +51,15 @@ fn files() -> Vec<(&'static str, Vec<u8>)> {
         (
             "anti-affinity without topologyKey",
             spec(
-                "schedulingConstraints: {affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{}]}}}",
+                "schedulingConstraints: {affinity: {podAntiAffinity: \
+                 {requiredDuringSchedulingIgnoredDuringExecution: [{}]}}}",
             ),
         ),
         (
             "spread without topologyKey",
             spec(
-                "schedulingConstraints: {topologySpreadConstraints: [{maxSkew: 1, whenUnsatisfiable: DoNotSchedule}]}",
+                "schedulingConstraints: {topologySpreadConstraints: [{maxSkew: 1, \
+                 whenUnsatisfiable: DoNotSchedule}]}",
             ),
         ),
         ("toleration", spec("schedulingConstraints: {tolerations: [{operator: Exists}]}")),
@@ -84,12 +87,16 @@ fn files() -> Vec<(&'static str, Vec<u8>)> {
         ),
         ("bare JSON array", format!("[{JSON}]")),
         ("List", format!(r#"{{"apiVersion": "v1", "kind": "List", "items": [{JSON}]}}"#)),
-        ("another operator's Etcd", ETCD.replace("druid.gardener.cloud/v1alpha1", "etcd.example.com/v1")),
+        (
+            "another operator's Etcd",
+            ETCD.replace("druid.gardener.cloud/v1alpha1", "etcd.example.com/v1"),
+        ),
         ("a broken object of another kind", format!("{ETCD}---\n{MAP}data: 1\n")),
     ];
 
-    let wide =
-        |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
+    let wide = |text: &str, bytes: fn(u16) -> [u8; 2]| {
+        text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>()
+    };
     let encoded = [
         ("UTF-16, little-endian", wide(&format!("\u{feff}{ETCD}"), u16::to_le_bytes)),
         ("UTF-16, big-endian", wide(&format!("\u{feff}{JSON}"), u16::to_be_bytes)),
@@ -112,8 +119,10 @@ fn lint_and_kubectl_agree_on_awkward_files() {
 
     for (name, bytes) in files() {
         fs::write(&file, bytes).unwrap();
-        let applied = home.kubectl(&["apply", "--dry-run=server", "--filename", file.to_str().unwrap()]);
-        let linted = Output::run(process::command(directory.path()).args(["lint", "etcd.yaml"]), "");
+        let applied =
+            home.kubectl(&["apply", "--dry-run=server", "--filename", file.to_str().unwrap()]);
+        let linted =
+            Output::run(process::command(directory.path()).args(["lint", "etcd.yaml"]), "");
         accepted += usize::from(applied.status.success());
 
         if applied.status.success() != linted.status.success() {
@@ -122,6 +131,10 @@ fn lint_and_kubectl_agree_on_awkward_files() {
         }
     }
 
-    println!("{} files, {accepted} accepted by kubectl, {} differences", files().len(), different.len());
+    println!(
+        "{} files, {accepted} accepted by kubectl, {} differences",
+        files().len(),
+        different.len()
+    );
     assert_eq!(different, DIFFERENT.map(|(name, _)| name));
 }

@@ -1,4 +1,5 @@
-//! A node is lost, with the volumes that are bound to it. The test runs the manual's commands, which the program must name too.
+//! A node is lost, with the volumes that are bound to it. The test runs the manual's commands,
+//! which the program must name too.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,8 @@ use crate::harness::{
 
 const SOON: Duration = Duration::from_mins(3);
 
-/// Creates three members, of which the first has its volume on the first node, and the last on the second.
+/// Creates three members, of which the first has its volume on the first node, and the last on the
+/// second.
 fn spread<'a>(shop: &'a Namespace<'a>, second: &str) -> Etcd<'a> {
     spread_by(shop, "kubernetes.io/hostname", second)
 }
@@ -25,14 +27,23 @@ fn spread<'a>(shop: &'a Namespace<'a>, second: &str) -> Etcd<'a> {
 fn spread_by<'a>(shop: &'a Namespace<'a>, label: &str, second: &str) -> Etcd<'a> {
     for (ordinal, node) in ["node-1", second, "node-2"].into_iter().enumerate() {
         let (name, claim) = (format!("{}-{ordinal}", shop.name), format!("main-main-{ordinal}"));
-        let term = json!({"matchExpressions": [{"key": label, "operator": "In", "values": [node]}]});
+        let term =
+            json!({"matchExpressions": [{"key": label, "operator": "In", "values": [node]}]});
         let (modes, size) = (["ReadWriteOnce"], json!({"storage": "64Mi"}));
         let items = json!([
             {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
-                "accessModes": modes, "capacity": size, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
-                "hostPath": {"path": format!("/tmp/hostpath_pv/{name}"), "type": "DirectoryOrCreate"}}},
+                "accessModes": modes,
+                "capacity": size,
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
+                "hostPath": {
+                    "path": format!("/tmp/hostpath_pv/{name}"),
+                    "type": "DirectoryOrCreate"
+                }}},
             {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": claim}, "spec": {
-                "accessModes": modes, "resources": {"requests": size}, "storageClassName": "", "volumeName": name}},
+                "accessModes": modes,
+                "resources": {"requests": size},
+                "storageClassName": "",
+                "volumeName": name}},
         ]);
         shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
     }
@@ -68,7 +79,10 @@ fn install_on_first_node() -> Installed {
 
 fn lose_second_node(bed: &Bed) {
     bed.stop("kubelet-2");
-    let ctr = format!("ctr --address {FOLDER}/{}/node-2/containerd.sock --namespace k8s.io task", bed.number);
+    let ctr = format!(
+        "ctr --address {FOLDER}/{}/node-2/containerd.sock --namespace k8s.io task",
+        bed.number
+    );
     bed.exec(&[
         "sh",
         "-c",
@@ -94,7 +108,9 @@ fn a_lost_node_leads_back_to_all_members() {
 
     let early = eventually(SOON, "the survivor notices", || {
         let shown = two.shown();
-        command(&shown, "there is no quorum").or_else(|_| command(&shown, "down since")).map(|_| shown)
+        command(&shown, "there is no quorum")
+            .or_else(|_| command(&shown, "down since"))
+            .map(|_| shown)
     });
     assert!(early.contains("no member here proves"), "{early}");
     one.until("AllMembersReady", "False", "node node-2");
@@ -117,7 +133,8 @@ fn a_lost_node_leads_back_to_all_members() {
     for part in ["main: down since", "#two-nodes-are-lost", "of main-0 in main.db"] {
         assert!(shown.contains(part), "{part}");
     }
-    let taint = command(&Shell::new(two.shop, IMAGE_3_6).run(&step(1)).rejected(), "kubectl taint").unwrap();
+    let taint = command(&Shell::new(two.shop, IMAGE_3_6).run(&step(1)).rejected(), "kubectl taint")
+        .unwrap();
     assert_eq!((taint.trim(), two.pod_uid(0)), (step(0).lines().next().unwrap().trim(), survivor));
     for number in 0..3 {
         follow(two, &step(number));
@@ -140,7 +157,19 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
     let writers = etcds.each_ref().map(|etcd| Writer::for_etcd(etcd, 1));
     let [starved, replaced] = &etcds;
     for source in [format!("10.244.{}.128/25", bed.number), format!("10.200.{}.2", bed.number)] {
-        bed.exec(&["iptables", "-w", "-t", "mangle", "-A", "PREROUTING", "-s", &source, "-j", "DROP"]).ok();
+        bed.exec(&[
+            "iptables",
+            "-w",
+            "-t",
+            "mangle",
+            "-A",
+            "PREROUTING",
+            "-s",
+            &source,
+            "-j",
+            "DROP",
+        ])
+        .ok();
     }
     let lost_at = Instant::now();
     lose_second_node(bed);
@@ -149,12 +178,16 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
     assert!(refusal.contains("--delete-volume"), "{refusal}");
     starved.until("AllMembersReady", "False", "node node-2");
     println!("the lost node is noticed after {:.0?}", lost_at.elapsed());
-    asked(replaced, &["replace-member", "main", "main-2", "--yes", "--delete-volume", "--timeout=3m"]);
+    asked(
+        replaced,
+        &["replace-member", "main", "main-2", "--yes", "--delete-volume", "--timeout=3m"],
+    );
 
     // Kubernetes does this after five minutes.
     starved.shop.kubectl(&["delete", "pod", "main-2", "--wait=false"]).ok();
-    let limit =
-        |memory: &str| starved.change(&json!({"etcd": {"resources": {"limits": {"memory": memory}}}}));
+    let limit = |memory: &str| {
+        starved.change(&json!({"etcd": {"resources": {"limits": {"memory": memory}}}}))
+    };
     limit("48Mi");
     eventually(SOON, "the template has the limit", || {
         starved.shop.kubectl(&["get", "statefulset", "main", "--output=yaml"]).ok().contains("48Mi")
@@ -171,17 +204,26 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
 }
 
 fn leave_a_gibibyte_on_second_node(shop: &Namespace<'_>) {
-    let allocatable =
-        shop.kubectl(&["get", "node/node-2", "--output=jsonpath={.status.allocatable.memory}"]).ok();
+    let allocatable = shop
+        .kubectl(&["get", "node/node-2", "--output=jsonpath={.status.allocatable.memory}"])
+        .ok();
     let kibibytes: u64 = allocatable.trim_end_matches("Ki").parse().unwrap();
     let container = json!({
-        "name": "filler", "image": IMAGE_3_6, "imagePullPolicy": "Never", "command": ["sleep", "600"],
+        "name": "filler",
+        "image": IMAGE_3_6,
+        "imagePullPolicy": "Never",
+        "command": ["sleep", "600"],
         "resources": {"requests": {"memory": format!("{}Ki", kibibytes - (1 << 20))}},
     });
 
-    let spec = json!({"nodeName": "node-2", "terminationGracePeriodSeconds": 0, "containers": [container]});
+    let spec = json!({
+        "nodeName": "node-2",
+        "terminationGracePeriodSeconds": 0,
+        "containers": [container]
+    });
     shop.apply(
-        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "filler"}, "spec": spec}).to_string(),
+        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "filler"}, "spec": spec})
+            .to_string(),
     );
     shop.kubectl(&["wait", "pod/filler", "--for=condition=Ready", "--timeout=2m"]).ok();
 }

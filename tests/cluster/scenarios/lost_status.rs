@@ -108,9 +108,13 @@ fn member_without_volume_and_record_asks_for_a_restore() {
     main.until_ready();
     shop.kubectl(&["delete", "pvc/main-main-0", "pod/main-0"]).ok();
     shop.kubectl(&["delete", "configmap/main-cluster"]).ok();
-    eventually(SOON, "the record returns", || shop.kubectl(&["get", "configmap/main-cluster"]).attempt());
+    eventually(SOON, "the record returns", || {
+        shop.kubectl(&["get", "configmap/main-cluster"]).attempt()
+    });
     until_hindered(&main, "restore a backup");
 
     assert!(command(&main, "recover", &["--dry-run"]).rejected().contains("No member has data"));
-    assert!(command(&main, "rescue-volumes", &[]).rejected().contains("no deleted PVC has data left"));
+    assert!(
+        command(&main, "rescue-volumes", &[]).rejected().contains("no deleted PVC has data left")
+    );
 }

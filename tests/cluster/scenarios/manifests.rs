@@ -1,5 +1,5 @@
-//! Applies the manifests with pods whose image doesn't exist. No server answers the webhooks, so the API server rejects
-//! exactly the writes for which it calls them.
+//! Applies the manifests with pods whose image doesn't exist. No server answers the webhooks, so
+//! the API server rejects exactly the writes for which it calls them.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ fn folder(name: &str) -> String {
     format!("{}/manifests/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Installs the manifests, and waits until the API server heeds the webhook configurations and the policies.
+/// Installs the manifests, and waits until the API server heeds the webhook configurations and the
+/// policies.
 fn install(bed: &Bed, shop: &Namespace<'_>) {
     bed.kubectl(&["apply", "--kustomize", &folder("standalone")]).ok();
     eventually(SOON, "the registration is heeded", || asked(&annotate(shop, "alone", "note=1")));
@@ -37,7 +38,12 @@ fn annotate(shop: &Namespace<'_>, etcd: &str, annotation: &str) -> Output {
     shop.kubectl(&["annotate", "--overwrite", "etcd", etcd, annotation])
 }
 
-fn patch(shop: &Namespace<'_>, etcd: &str, subresource: Option<&str>, patch: &serde_json::Value) -> Output {
+fn patch(
+    shop: &Namespace<'_>,
+    etcd: &str,
+    subresource: Option<&str>,
+    patch: &serde_json::Value,
+) -> Output {
     let (patch, subresource) =
         (patch.to_string(), subresource.map(|subresource| format!("--subresource={subresource}")));
     let mut arguments = vec!["patch", "etcd", etcd, "--type=merge", "--patch", &patch];
@@ -53,14 +59,23 @@ fn etcds(shop: &Namespace<'_>) {
         shop.kubectl_with(&["create", "--filename", "-"], &etcd.to_string()).ok();
     }
 
-    let record = json!({"members": [{"name": "c1-0", "peerUrls": ["http://c1-0.c1-peer.old.svc:2380"]}]});
-    patch(shop, "joined", Some("status"), &json!({"status": {"bootstrapWithExistingCluster": record}})).ok();
+    let record =
+        json!({"members": [{"name": "c1-0", "peerUrls": ["http://c1-0.c1-peer.old.svc:2380"]}]});
+    patch(
+        shop,
+        "joined",
+        Some("status"),
+        &json!({"status": {"bootstrapWithExistingCluster": record}}),
+    )
+    .ok();
 }
 
 fn pod(name: &str, account: &str) -> String {
     format!(
-        "apiVersion: v1\nkind: Pod\nmetadata:\n  name: {name}\n  labels: {{app.kubernetes.io/managed-by: etcd-warden}}\n\
-         spec:\n  serviceAccountName: {account}\n  containers: [{{name: etcd, image: nowhere/etcd:1}}]\n"
+        "apiVersion: v1\nkind: Pod\nmetadata:\n  name: {name}\n  labels: \
+         {{app.kubernetes.io/managed-by: etcd-warden}}\n\
+         spec:\n  serviceAccountName: {account}\n  containers: [{{name: etcd, image: \
+         nowhere/etcd:1}}]\n"
     )
 }
 
@@ -103,7 +118,10 @@ fn only_what_has_rules_is_asked_about(shop: &Namespace<'_>) {
 
     let status = json!({"status": {"currentReplicas": 1}});
     patch(shop, "alone", Some("status"), &status).ok();
-    assert!(asked(&patch(shop, "joined", Some("status"), &status)), "the record of a join is guarded");
+    assert!(
+        asked(&patch(shop, "joined", Some("status"), &status)),
+        "the record of a join is guarded"
+    );
 }
 
 fn nothing_else_is_held_up(shop: &Namespace<'_>) {
@@ -117,7 +135,8 @@ fn nothing_else_is_held_up(shop: &Namespace<'_>) {
     shop.kubectl(&["delete", "pod", "free", "--now"]).ok();
 }
 
-/// The namespace enforces the restricted Pod Security Standard, and a quota admits the priority class.
+/// The namespace enforces the restricted Pod Security Standard, and a quota admits the priority
+/// class.
 fn the_servers_pods_are_let_in(bed: &Bed) {
     eventually(SOON, "two servers and two controllers are created", || {
         let pods = ["--namespace=etcd-warden", "get", "pods", "--output=name"];
@@ -181,8 +200,8 @@ const OF_NEITHER: [Asked; 12] = [
     ("create", "serviceaccounts/token", OWN),
 ];
 
-/// The admission server reads untrusted input, and has none of the controller's rights. The controller can't change
-/// what is the server's.
+/// The admission server reads untrusted input, and has none of the controller's rights. The
+/// controller can't change what is the server's.
 fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
     let check = |user: &str, rights: &[Asked], expected: bool| {
         for (verb, resource, place) in rights {
@@ -218,7 +237,12 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
         check(user, &OF_NEITHER, false);
     }
 
-    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "a"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+    let pod = json!({
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"generateName": "a"},
+        "spec": {"containers": [{"name": "a", "image": "a"}]}
+    });
     let create = |dry_run| {
         bed.kubectl_with(
             &["create", "--as", CONTROLLER, "--namespace=default", dry_run, "--filename=-"],
@@ -232,8 +256,8 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
     create("--dry-run=server").ok();
 }
 
-/// Checks which annotations each client may write: a member, the member next to it, the controller, the admission
-/// server and an administrator.
+/// Checks which annotations each client may write: a member, the member next to it, the controller,
+/// the admission server and an administrator.
 fn annotations_are_written_by_whose_they_are(shop: &Namespace<'_>) {
     let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {name: c1}\n\
                 rules: [{apiGroups: [''], resources: [pods, pods/status], verbs: [get, patch]}]\n";
@@ -250,8 +274,9 @@ fn annotations_are_written_by_whose_they_are(shop: &Namespace<'_>) {
         let token = format!("--token={token}");
         shop.kubectl(&[&[token.as_str()], arguments].concat())
     };
-    let annotate =
-        |token: &str, pod: &str, annotation: &str| with(token, &["annotate", "pod", pod, annotation]);
+    let annotate = |token: &str, pod: &str, annotation: &str| {
+        with(token, &["annotate", "pod", pod, annotation])
+    };
 
     annotate(&own, "c1-0", "etcd-warden.dev/member-report=report").ok();
     for rejected in [
@@ -277,11 +302,13 @@ fn annotations_are_written_by_whose_they_are(shop: &Namespace<'_>) {
     shop.kubectl(&["annotate", "pod", "c1-0", "note=1"]).ok();
 
     // A pod of something else can have any annotation, and never becomes a member.
-    let other = pod("other", "default").replace("app.kubernetes.io/managed-by: etcd-warden", "app: other");
+    let other =
+        pod("other", "default").replace("app.kubernetes.io/managed-by: etcd-warden", "app: other");
     shop.kubectl_with(&["create", "--filename", "-"], &other).ok();
     shop.kubectl(&["annotate", "pod", "other", "etcd-warden.dev/bootstrap-permit=word"]).ok();
-    let stderr =
-        shop.kubectl(&["label", "pod", "other", "app.kubernetes.io/managed-by=etcd-warden"]).rejected();
+    let stderr = shop
+        .kubectl(&["label", "pod", "other", "app.kubernetes.io/managed-by=etcd-warden"])
+        .rejected();
     assert!(stderr.contains("ValidatingAdmissionPolicy 'etcd-warden-annotations'"), "{stderr}");
     let binding = json!({
         "apiVersion": "v1", "kind": "Binding", "target": {"kind": "Node", "name": "node-1"},
@@ -290,28 +317,50 @@ fn annotations_are_written_by_whose_they_are(shop: &Namespace<'_>) {
     let stderr = shop.kubectl_with(&["create", "--filename", "-"], &binding.to_string()).rejected();
     assert!(stderr.contains("ValidatingAdmissionPolicy 'etcd-warden-bindings'"), "{stderr}");
 
-    // Even with the right to write pods, the admission server can't write the controller's annotations.
+    // Even with the right to write pods, the admission server can't write the controller's
+    // annotations.
     let by = |user| {
-        shop.kubectl(&["--as", user, "annotate", "pod", "c1-0", "etcd-warden.dev/bootstrap-permit=word"])
+        shop.kubectl(&[
+            "--as",
+            user,
+            "annotate",
+            "pod",
+            "c1-0",
+            "etcd-warden.dev/bootstrap-permit=word",
+        ])
     };
-    let server = ["create", "rolebinding", "server", "--role=c1", "--serviceaccount=etcd-warden:etcd-warden"];
+    let server = [
+        "create",
+        "rolebinding",
+        "server",
+        "--role=c1",
+        "--serviceaccount=etcd-warden:etcd-warden",
+    ];
     shop.kubectl(&server).ok();
     let stderr = by(SERVER).rejected();
     assert!(stderr.contains("ValidatingAdmissionPolicy 'etcd-warden-annotations'"), "{stderr}");
     by(CONTROLLER).ok();
 }
 
-const OTHER_IMAGE: &str = r#"[{"op": "replace", "path": "/spec/containers/0/image", "value": "other"}]"#;
+const OTHER_IMAGE: &str =
+    r#"[{"op": "replace", "path": "/spec/containers/0/image", "value": "other"}]"#;
 const OTHER_STATUS: &str = r#"{"status": {"message": "other"}}"#;
 
-/// A namespace with an Etcd can't be deleted while no server validates the deletion. It is deleted once the webhook's
-/// failure policy is `Ignore`.
+/// A namespace with an Etcd can't be deleted while no server validates the deletion. It is deleted
+/// once the webhook's failure policy is `Ignore`.
 fn the_way_out_lets_a_namespace_go(bed: &Bed) {
     let ignore = |policy: &str| {
         let patch =
-            json!([{"op": "replace", "path": "/webhooks/0/failurePolicy", "value": policy}]).to_string();
-        let arguments =
-            ["patch", "validatingwebhookconfiguration", "etcd-warden", "--type=json", "--patch", &patch];
+            json!([{"op": "replace", "path": "/webhooks/0/failurePolicy", "value": policy}])
+                .to_string();
+        let arguments = [
+            "patch",
+            "validatingwebhookconfiguration",
+            "etcd-warden",
+            "--type=json",
+            "--patch",
+            &patch,
+        ];
         bed.kubectl(&arguments).ok();
     };
 
@@ -346,7 +395,8 @@ fn the_way_out_lets_a_namespace_go(bed: &Bed) {
 
 fn removal_leaves_the_etcds(bed: &Bed, shop: &Namespace<'_>) {
     bed.kubectl(&["delete", "--kustomize", &folder("standalone"), "--timeout=120s"]).ok();
-    let left = ["get", "validatingwebhookconfigurations,mutatingwebhookconfigurations", "--output=name"];
+    let left =
+        ["get", "validatingwebhookconfigurations,mutatingwebhookconfigurations", "--output=name"];
     assert!(!bed.kubectl(&left).ok().contains("etcd-warden"));
     for etcd in ["alone", "joined"] {
         eventually(SOON, "Etcds are written again", || annotate(shop, etcd, "note=3").attempt());

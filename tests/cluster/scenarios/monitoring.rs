@@ -7,7 +7,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::upkeep::asked;
-use crate::harness::{Etcd, FOLDER, Follow, IMAGE_3_6, Installed, Output, Writer, eventually, part, secure};
+use crate::harness::{
+    Etcd, FOLDER, Follow, IMAGE_3_6, Installed, Output, Writer, eventually, part, secure,
+};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -22,7 +24,8 @@ fn the_command_of_a_recommendation_carries_it_out() {
     let writer = Writer::for_etcd(&main, 1);
     let find = |kind: &str| {
         let all: Vec<Value> =
-            serde_json::from_str(&asked(&main, &["recommendations", "-A", "--output=json"])).unwrap();
+            serde_json::from_str(&asked(&main, &["recommendations", "-A", "--output=json"]))
+                .unwrap();
         all.into_iter().find(|item| item["namespace"] == *shop.name && item["type"] == kind)
     };
 
@@ -36,7 +39,9 @@ fn the_command_of_a_recommendation_carries_it_out() {
             .env("PATH", format!("{FOLDER}/{}:/usr/bin:/bin", shop.bed.number))
             .env("KUBECONFIG", shop.bed.kubeconfig());
         Output::run(
-            shell.env("KUBECACHEDIR", shop.bed.kubeconfig().with_extension("cache")).args(["-c", command]),
+            shell
+                .env("KUBECACHEDIR", shop.bed.kubeconfig().with_extension("cache"))
+                .args(["-c", command]),
             "",
         )
         .ok();
@@ -60,15 +65,19 @@ fn prometheus_finds_the_members_and_a_proxy_serves_them() {
     let writer = Writer::for_etcd(&main, 1);
 
     let folder = tempfile::tempdir().unwrap();
-    let outside = format!("role: endpoints\n    kubeconfig_file: {}", shop.bed.kubeconfig().display());
-    let example = include_str!("../../../examples/prometheus.yaml").replace("role: endpoints", &outside);
+    let outside =
+        format!("role: endpoints\n    kubeconfig_file: {}", shop.bed.kubeconfig().display());
+    let example =
+        include_str!("../../../examples/prometheus.yaml").replace("role: endpoints", &outside);
     std::fs::write(folder.path().join("prometheus.yml"), example.replace("30s", "5s")).unwrap();
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let mut command = Command::new(part("prometheus").join("prometheus"));
     command.env_clear().current_dir(folder.path()).arg(format!("--web.listen-address={address}"));
     let _running = Follow::program(command.stderr(Stdio::null()));
-    let query =
-        format!(r#"query=sum(etcd_server_has_leader{{job="etcd",etcd="main",namespace="{}"}})"#, shop.name);
+    let query = format!(
+        r#"query=sum(etcd_server_has_leader{{job="etcd",etcd="main",namespace="{}"}})"#,
+        shop.name
+    );
     eventually(SOON, "each member is scraped once", || {
         let mut curl = Command::new("curl");
         curl.args([
@@ -89,7 +98,8 @@ fn prometheus_finds_the_members_and_a_proxy_serves_them() {
     );
     shop.rolled_out("deployment/main-proxy");
     let through_proxy = |arguments: &str| {
-        let client = "cd /binding && /usr/local/bin/etcdctl --endpoints=https://main-proxy:2379 --cacert=ca.crt --cert=tls.crt --key=tls.key";
+        let client = "cd /binding && /usr/local/bin/etcdctl --endpoints=https://main-proxy:2379 \
+                      --cacert=ca.crt --cert=tls.crt --key=tls.key";
         shop.exec("writer", &["sh", "-c", &format!("{client} {arguments}")])
     };
     eventually(SOON, "the proxy accepts a write", || {

@@ -15,7 +15,8 @@ fn claims(shop: &Namespace<'_>) -> String {
     shop.kubectl(&[
         "get",
         "pvc",
-        "--output=jsonpath={range .items[*]}{.spec.storageClassName} {.status.capacity.storage};{end}",
+        "--output=jsonpath={range .items[*]}{.spec.storageClassName} \
+         {.status.capacity.storage};{end}",
     ])
     .ok()
 }
@@ -26,8 +27,9 @@ fn until_moved(main: &Etcd<'_>, meanwhile: impl Fn(&Value)) {
         let status = main.object()["status"].take();
         meanwhile(&status);
         let mut operations = status["operations"].as_array().into_iter().flatten();
-        let has_moved = operations
-            .any(|operation| operation["type"] == "replaceVolumes" && operation["state"] == "Succeeded");
+        let has_moved = operations.any(|operation| {
+            operation["type"] == "replaceVolumes" && operation["state"] == "Succeeded"
+        });
         if has_moved { Ok(()) } else { Err(status["operations"].to_string()) }
     });
 }
@@ -38,22 +40,37 @@ fn members_move_to_another_class_under_kills() {
     let installed = &Installed::start_with_controller();
     let shop = installed.namespace();
     let class = json!({
-        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "fast"}, "provisioner": "kubernetes.io/host-path",
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": {"name": "fast"},
+        "provisioner": "kubernetes.io/host-path",
     });
     shop.apply(&class.to_string());
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let (writer, formed, pods) =
-        (Writer::for_etcd(&main, 1), main.members(0), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
+    let (writer, formed, pods) = (
+        Writer::for_etcd(&main, 1),
+        main.members(0),
+        [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)),
+    );
     let error = shop
-        .kubectl(&["patch", "etcd", "main", "--type=merge", r#"--patch={"spec":{"storageClass":"fast"}}"#])
+        .kubectl(&[
+            "patch",
+            "etcd",
+            "main",
+            "--type=merge",
+            r#"--patch={"spec":{"storageClass":"fast"}}"#,
+        ])
         .rejected();
     assert!(error.contains("replaceVolumes"), "{error}");
 
     main.change(&json!({"storageClass": "fsat", "replaceVolumes": true}));
     main.until("AllMembersUpdated", "False", "kubectl describe pvc main-main-3");
     writer.until_more_than(writer.count() + 10);
-    assert_eq!((main.members(0), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal))), (formed.clone(), pods));
+    assert_eq!(
+        (main.members(0), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal))),
+        (formed.clone(), pods)
+    );
 
     main.change(&json!({"storageClass": "fast"}));
     while_killing(installed, &main, seed(), [15_000, 40_000], || until_moved(&main, |_| {}));
@@ -77,7 +94,10 @@ fn a_single_member_moves_to_a_smaller_volume_and_serves() {
     until_moved(&main, |status| assert!(status["readyReplicas"].as_u64() >= Some(1), "{status}"));
     main.until_ready();
 
-    assert_eq!((claims(&shop).as_str(), main.voters(0)), ("standard 48Mi;", vec!["main-0".to_owned()]));
+    assert_eq!(
+        (claims(&shop).as_str(), main.voters(0)),
+        ("standard 48Mi;", vec!["main-0".to_owned()])
+    );
     main.until("Supported", "True", "");
     println!("the longest pause of writes was {:.1?}", writer.longest_pause());
     writer.nothing_is_lost_by(&main, 0);

@@ -1,12 +1,13 @@
-//! Namespaces that are deleted. The namespace controller deletes all objects in them at once, whatever happens to an
-//! Etcd.
+//! Namespaces that are deleted. The namespace controller deletes all objects in them at once,
+//! whatever happens to an Etcd.
 
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, Source, Writer, eventually, joining, secure, spec,
+    Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, Source, Writer, eventually, joining,
+    secure, spec,
 };
 
 const SOON: Duration = Duration::from_mins(2);
@@ -35,30 +36,34 @@ fn until_held(shop: &Namespace<'_>, etcds: &[&str]) {
     });
 }
 
-/// Returns the objects that a member can't do without, except for those that only Kubernetes itself creates.
+/// Returns the objects that a member can't do without, except for those that only Kubernetes itself
+/// creates.
 fn parts(shop: &Namespace<'_>) -> Vec<String> {
-    let kinds =
-        "persistentvolumeclaims,pods,statefulsets,services,configmaps,serviceaccounts,roles,rolebindings";
-    let list = ["get", kinds, "--selector=app.kubernetes.io/managed-by=etcd-warden", "--output=json"];
+    let kinds = "persistentvolumeclaims,pods,statefulsets,services,configmaps,serviceaccounts,roles,rolebindings";
+    let list =
+        ["get", kinds, "--selector=app.kubernetes.io/managed-by=etcd-warden", "--output=json"];
     let list: Value = serde_json::from_str(&shop.kubectl(&list).ok()).unwrap();
     let mut parts: Vec<String> = list["items"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|item| format!("{}/{} {}", item["kind"], item["metadata"]["name"], item["metadata"]["uid"]))
+        .map(|item| {
+            format!("{}/{} {}", item["kind"], item["metadata"]["name"], item["metadata"]["uid"])
+        })
         .collect();
     parts.sort_unstable();
     parts
 }
 
-/// One Etcd is protected, and another Etcd has joined the other one. Neither may be deleted, and so none of their
-/// objects may be.
+/// One Etcd is protected, and another Etcd has joined the other one. Neither may be deleted, and so
+/// none of their objects may be.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_deleted_namespace_keeps_whole_what_may_not_be_deleted() {
     let installed = Installed::with_controller();
     let [shop, outside] = [installed.namespace(), installed.namespace()];
-    let [kept, joined] = ["kept", "joined"].map(|name| Etcd::create(&shop, name, &spec(1, IMAGE_3_6)));
+    let [kept, joined] =
+        ["kept", "joined"].map(|name| Etcd::create(&shop, name, &spec(1, IMAGE_3_6)));
     kept.until_ready();
     joined.until_ready();
     shop.kubectl(&["annotate", "etcd", "kept", "etcd-warden.dev/deletion-protection=true"]).ok();
@@ -83,8 +88,14 @@ fn a_deleted_namespace_keeps_whole_what_may_not_be_deleted() {
     // Once both Etcds may be deleted, the namespace is deleted.
     other.delete();
     other.until_gone();
-    shop.kubectl(&["annotate", "--overwrite", "etcd", "kept", "etcd-warden.dev/deletion-protection=false"])
-        .ok();
+    shop.kubectl(&[
+        "annotate",
+        "--overwrite",
+        "etcd",
+        "kept",
+        "etcd-warden.dev/deletion-protection=false",
+    ])
+    .ok();
     until_gone(&shop);
 }
 
@@ -96,7 +107,8 @@ fn a_protected_secure_cluster_is_saved_from_its_namespace() {
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
     shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/deletion-protection=true"]).ok();
-    let secrets = || shop.kubectl(&["get", "secrets", "--output=jsonpath={.items[*].metadata.uid}"]).ok();
+    let secrets =
+        || shop.kubectl(&["get", "secrets", "--output=jsonpath={.items[*].metadata.uid}"]).ok();
     let before = secrets();
 
     delete(&shop);
@@ -106,14 +118,23 @@ fn a_protected_secure_cluster_is_saved_from_its_namespace() {
         let list = Output::run(&mut main.program(&["status", "--namespace", &shop.name]), "").ok();
         if list.contains("save the data") { Ok(()) } else { Err(list) }
     });
-    Shell::new(&shop, IMAGE_3_6).run("etcd-warden backup save main main.db -n shop; test -s main.db").ok();
-
-    shop.kubectl(&["annotate", "--overwrite", "etcd", "main", "etcd-warden.dev/deletion-protection=false"])
+    Shell::new(&shop, IMAGE_3_6)
+        .run("etcd-warden backup save main main.db -n shop; test -s main.db")
         .ok();
+
+    shop.kubectl(&[
+        "annotate",
+        "--overwrite",
+        "etcd",
+        "main",
+        "etcd-warden.dev/deletion-protection=false",
+    ])
+    .ok();
     until_gone(&shop);
 }
 
-/// Its members leave the cluster, which continues to serve, although no pod can be created in their namespace any more.
+/// Its members leave the cluster, which continues to serve, although no pod can be created in their
+/// namespace any more.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
@@ -128,7 +149,8 @@ fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
     assert_eq!(source.voters().len(), 5);
     delete(&new);
 
-    // The namespace controller backs off while the members leave, so its turn has a deadline of its own.
+    // The namespace controller backs off while the members leave, so its turn has a deadline of its
+    // own.
     c2.until_gone();
     until_gone(&new);
     assert_eq!(source.members(), before, "the source has its own members, and no other");
@@ -137,7 +159,8 @@ fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
     writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
 }
 
-/// Kubernetes deletes the source first, by its name. One joiner needs the source's vote, and three don't.
+/// Kubernetes deletes the source first, by its name. One joiner needs the source's vote, and three
+/// don't.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn namespace_with_source_and_joiner_is_deleted() {
@@ -145,7 +168,8 @@ fn namespace_with_source_and_joiner_is_deleted() {
         let shop = Installed::with_controller().namespace();
         let source = Etcd::create(&shop, "etcd", &spec(1, IMAGE_3_6));
         source.until_ready();
-        let joiner = Etcd::create(&shop, "etcd-new", &joining(joiners, IMAGE_3_6, &source.as_source()));
+        let joiner =
+            Etcd::create(&shop, "etcd-new", &joining(joiners, IMAGE_3_6, &source.as_source()));
         joiner.until_joined();
         eventually(SOON, "the source knows who has joined it", || {
             source.object()["status"]["otherVoters"][0].is_string()

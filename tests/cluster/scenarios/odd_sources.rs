@@ -35,14 +35,24 @@ fn source_of_3_4_with_a_password_and_dotted_names_moves() {
     load_3_4(installed);
     let shop = installed.namespace();
     let source = Source::on_machines(&shop, "cp", 3, IMAGE_3_4);
-    for words in ["put kept yes", "user add root:secret", "user grant-role root root", "auth enable"] {
+    for words in
+        ["put kept yes", "user add root:secret", "user grant-role root root", "auth enable"]
+    {
         source.etcdctl(0, &words.split(' ').collect::<Vec<_>>());
     }
-    shop.kubectl(&["create", "secret", "generic", "main-password", "--from-literal=password=secret"]).ok();
+    shop.kubectl(&[
+        "create",
+        "secret",
+        "generic",
+        "main-password",
+        "--from-literal=password=secret",
+    ])
+    .ok();
     let mut shell = Shell::new(&shop, IMAGE_3_5);
-    shell
-        .variables
-        .extend([("ETCDCTL_ENDPOINTS", source.endpoint()), ("ETCDCTL_USER", "root:secret".to_owned())]);
+    shell.variables.extend([
+        ("ETCDCTL_ENDPOINTS", source.endpoint()),
+        ("ETCDCTL_USER", "root:secret".to_owned()),
+    ]);
 
     shell.follow("Move any cluster", 0);
     let main = Etcd::named(&shop, "main");
@@ -59,7 +69,10 @@ fn source_of_3_4_with_a_password_and_dotted_names_moves() {
     main.until("MembersAgree", "True", "agreed at revision 3");
     source.end();
     main.until_ready();
-    assert_eq!(shop.exec("main-0", &["etcdctl", AS_ROOT, "member", "list"]).ok().lines().count(), 3);
+    assert_eq!(
+        shop.exec("main-0", &["etcdctl", AS_ROOT, "member", "list"]).ok().lines().count(),
+        3
+    );
     assert_eq!(shop.exec("main-2", &["etcdctl", AS_ROOT, "get", "kept"]).ok(), "kept\ntoo\n");
 }
 
@@ -82,12 +95,15 @@ fn diverged_source_stalls_and_moves_after_its_restore() {
 
     let page = include_str!("../../../docs/members-differ.md");
     let block = |words| {
-        page.split("```").find(|block| block.starts_with("sh") && block.contains(words)).unwrap()[2..].trim()
+        page.split("```").find(|block| block.starts_with("sh") && block.contains(words)).unwrap()
+            [2..]
+            .trim()
     };
     shell.run(block("kubectl delete etcd")).ok();
     shop.exec("old-0", &["sh", "-ec", block("snapshot save")]).ok();
-    let restore =
-        block("snapshot restore").replace("/var/lib/etcd", "/data").replace("old-0", "old-0.example.org");
+    let restore = block("snapshot restore")
+        .replace("/var/lib/etcd", "/data")
+        .replace("old-0", "old-0.example.org");
     source.while_stopped(0, &restore.replace("10.0.0.1", &format!("old-0.old.{}.svc", shop.name)));
     source.etcdctl(0, &["get", "kept"]);
 
@@ -113,7 +129,8 @@ fn complete_join_of(commit: &str) {
     let installed = install_release(commit);
     let shop = installed.namespace();
     let source = Source::serving(&shop, "old", 3, IMAGE_3_6);
-    let writer = Writer::start(&shop, &format!("{},http://main-client:2379", source.endpoint()), None);
+    let writer =
+        Writer::start(&shop, &format!("{},http://main-client:2379", source.endpoint()), None);
     // The third new pod has to wait.
     shop.kubectl(&["create", "quota", "two", "--hard=persistentvolumeclaims=2"]).ok();
     let main = Etcd::create(&shop, "main", &joining(3, IMAGE_3_6, &source.bootstrap()));
@@ -145,7 +162,8 @@ fn join_machines<'a>(shop: &'a Namespace<'a>) -> (Source<'a>, Etcd<'a>) {
 }
 
 fn drop_last_source(main: &Etcd<'_>) {
-    let patch = r#"--patch=[{"op":"remove","path":"/spec/etcd/bootstrapWithExistingCluster/members/2"}]"#;
+    let patch =
+        r#"--patch=[{"op":"remove","path":"/spec/etcd/bootstrapWithExistingCluster/members/2"}]"#;
     main.shop.kubectl(&["patch", "etcd/main", "--type=json", patch]).ok();
 }
 
@@ -166,7 +184,12 @@ fn dropped_source_with_other_data_stays_until_it_is_named() {
         assert_eq!(source.voters().len(), 4);
         std::thread::sleep(Duration::from_secs(3));
     }
-    shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/allow-source-removal=old-2.example.org"]).ok();
+    shop.kubectl(&[
+        "annotate",
+        "etcd/main",
+        "etcd-warden.dev/allow-source-removal=old-2.example.org",
+    ])
+    .ok();
     main.until("MembersAgree", "True", "3 members agreed");
 }
 
@@ -176,7 +199,8 @@ fn dropped_source_that_is_down_stays_for_five_minutes() {
     let shop = Installed::with_controller().namespace();
     let (source, main) = join_machines(&shop);
     shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/compare=allow-pause"]).ok();
-    let reason = r#"--for=jsonpath={.status.conditions[?(@.type=="MembersAgree")].reason}=EqualOnRequest"#;
+    let reason =
+        r#"--for=jsonpath={.status.conditions[?(@.type=="MembersAgree")].reason}=EqualOnRequest"#;
     shop.kubectl(&["wait", "etcd/main", reason, "--timeout=2m"]).ok();
     shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/compare-"]).ok();
     let stopped = Instant::now();
@@ -201,18 +225,25 @@ fn comparison_outlasts_a_pause_of_its_member() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_joined();
     main.until_ready();
-    main.script(0, "for key in $(seq 60); do head -c 1000000 /dev/zero | etcdctl put $key || exit; done")
-        .ok();
-    let request_of =
-        |ordinal| main.pod(ordinal)["metadata"]["annotations"][TASK_REQUEST].as_str().map(str::to_owned);
+    main.script(
+        0,
+        "for key in $(seq 60); do head -c 1000000 /dev/zero | etcdctl put $key || exit; done",
+    )
+    .ok();
+    let request_of = |ordinal| {
+        main.pod(ordinal)["metadata"]["annotations"][TASK_REQUEST].as_str().map(str::to_owned)
+    };
 
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
-    let (ordinal, request) = eventually(Duration::from_mins(3), "a comparison is requested", || {
-        let mut requests = (0..3).filter_map(|ordinal| Some((ordinal, request_of(ordinal)?)));
-        requests.find(|(_, request)| request.contains("compareMembers"))
-    });
+    let (ordinal, request) =
+        eventually(Duration::from_mins(3), "a comparison is requested", || {
+            let mut requests = (0..3).filter_map(|ordinal| Some((ordinal, request_of(ordinal)?)));
+            requests.find(|(_, request)| request.contains("compareMembers"))
+        });
     eventually(Duration::from_mins(1), "the comparison has begun", || {
-        main.pod(ordinal)["metadata"]["annotations"][MEMBER_REPORT].to_string().contains("comparing")
+        main.pod(ordinal)["metadata"]["annotations"][MEMBER_REPORT]
+            .to_string()
+            .contains("comparing")
     });
 
     main.script(ordinal, "kill -STOP $(pidof etcd)").ok();
@@ -228,7 +259,10 @@ fn comparison_outlasts_a_pause_of_its_member() {
         let is_requested = request_of(ordinal).as_ref() == Some(&request);
         let has_left = main.voters(ordinal).len() == 3;
         let agreement = main.condition("MembersAgree");
-        assert!(is_requested || has_left || agreement.0 == "True", "the request is revoked: {agreement:?}");
+        assert!(
+            is_requested || has_left || agreement.0 == "True",
+            "the request is revoked: {agreement:?}"
+        );
         has_left
     });
     main.until("MembersAgree", "True", "4 members agreed");

@@ -24,7 +24,9 @@ i=0; while etcdctl put fill/$i $v >/dev/null; do i=$((i + 1)); done";
 
 fn task(name: &str, config: &Value) -> String {
     let task = json!({
-        "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "EtcdOpsTask", "metadata": {"name": name},
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "EtcdOpsTask",
+        "metadata": {"name": name},
         "spec": {"etcdName": "main", "config": config, "ttlSecondsAfterFinished": 86_400},
     });
     task.to_string()
@@ -33,14 +35,16 @@ fn task(name: &str, config: &Value) -> String {
 /// Returns the statuses of all tasks.
 fn tasks(shop: &Namespace<'_>) -> Vec<Value> {
     let list: Value =
-        serde_json::from_str(&shop.kubectl(&["get", "etcdopstasks", "--output=json"]).ok()).unwrap();
+        serde_json::from_str(&shop.kubectl(&["get", "etcdopstasks", "--output=json"]).ok())
+            .unwrap();
     list["items"].as_array().unwrap().iter().map(|task| task["status"].clone()).collect()
 }
 
 fn until_at_most_active(shop: &Namespace<'_>, count: usize) {
     eventually(IN_THE_END, "an operation ends", || {
-        let has_ended =
-            |task: &Value| ["Succeeded", "Failed", "Rejected"].iter().any(|state| task["state"] == *state);
+        let has_ended = |task: &Value| {
+            ["Succeeded", "Failed", "Rejected"].iter().any(|state| task["state"] == *state)
+        };
         let active: Vec<Value> = tasks(shop).into_iter().filter(|task| !has_ended(task)).collect();
         if active.len() <= count { Ok(()) } else { Err(json!(active).to_string()) }
     });
@@ -48,7 +52,8 @@ fn until_at_most_active(shop: &Namespace<'_>, count: usize) {
 
 /// Runs a subcommand that must fail, and returns its error.
 pub(super) fn refused(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
-    Output::run(&mut etcd.program(&[arguments, &["--namespace", &etcd.shop.name]].concat()), "").rejected()
+    Output::run(&mut etcd.program(&[arguments, &["--namespace", &etcd.shop.name]].concat()), "")
+        .rejected()
 }
 
 /// `OPERATIONS=50` sets their number. The long form spreads them over four clusters.
@@ -58,14 +63,16 @@ fn operations_in_random_order_outlive_kills_and_lose_nothing() {
     // The kills would delay other scenarios.
     let installed = &Installed::start_with_controller();
     let (usual, clusters) = if is_long() { (200, 4) } else { (5, 1) };
-    let (count, seed) = (std::env::var("OPERATIONS").map_or(usual, |text| text.parse().unwrap()), seed());
+    let (count, seed) =
+        (std::env::var("OPERATIONS").map_or(usual, |text| text.parse().unwrap()), seed());
 
     std::thread::scope(|threads| {
         for number in 0..clusters {
             // Each of them kills the controllers, too.
             let respite = [15_000, 45_000].map(|milliseconds| milliseconds * clusters.min(2));
-            threads
-                .spawn(move || operate_at_random(installed, count / clusters, seed + number as u64, respite));
+            threads.spawn(move || {
+                operate_at_random(installed, count / clusters, seed + number as u64, respite)
+            });
         }
     });
 }
@@ -79,7 +86,8 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
     while_killing(installed, &main, seed, respite, || {
         for number in 0..count {
             if kinds.is_empty() {
-                let mut member = || json!({"member": main.pod_name(u32::try_from(dice.below(3)).unwrap())});
+                let mut member =
+                    || json!({"member": main.pod_name(u32::try_from(dice.below(3)).unwrap())});
                 kinds = vec![
                     json!({"restart": {}}),
                     json!({"defragment": {}}),
@@ -101,7 +109,8 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
     });
 
     // A member that is killed in the middle of its task may fail it.
-    let failed: Vec<Value> = tasks(&shop).into_iter().filter(|task| task["state"] != "Succeeded").collect();
+    let failed: Vec<Value> =
+        tasks(&shop).into_iter().filter(|task| task["state"] != "Succeeded").collect();
     assert!(
         failed.iter().all(|task| task["lastErrors"][0]["code"] == "ERR_MEMBER_FAILED"),
         "seed {seed}: {failed:?}"
@@ -113,7 +122,8 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
     let (pause, time) = (writer.longest_pause(), began.elapsed());
     let (acknowledged, _) = writer.nothing_is_lost_by(&main, 0);
     println!(
-        "{count} operations in {time:.0?}, {acknowledged} writes, longest pause {pause:.1?}; failed: {failed:?}"
+        "{count} operations in {time:.0?}, {acknowledged} writes, longest pause {pause:.1?}; \
+         failed: {failed:?}"
     );
 }
 
@@ -125,8 +135,9 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     let evict = |ordinal: u32| main.may_evict(ordinal);
-    let request =
-        |ordinal| main.pod(ordinal)["metadata"]["annotations"]["etcd-warden.dev/task-request"].clone();
+    let request = |ordinal| {
+        main.pod(ordinal)["metadata"]["annotations"]["etcd-warden.dev/task-request"].clone()
+    };
     eventually(SOON, "a pod can be evicted", || evict(0));
     assert!(asked(&main, &["defragment", "main", "--dry-run"]).contains("nothing was changed"));
     assert_eq!(tasks(&shop), [Value::Null; 0]);
@@ -144,12 +155,14 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
 
     // A member without its volume waits for a person, and so does what is queued behind it.
     let (_, before) = main.members(0);
-    let error = refused(&main, &["replace-member", "main", "main-1", "--new-volume", "--timeout", "1s"]);
+    let error =
+        refused(&main, &["replace-member", "main", "main-1", "--new-volume", "--timeout", "1s"]);
     assert!(error.contains("the operation goes on"), "{error}");
     let advice = eventually(SOON, "status says what to delete", || {
         let shown = main.shown();
-        let advice =
-            shown.split_once("a new volume: kubectl ").and_then(|(_, rest)| rest.split(" -n ").next());
+        let advice = shown
+            .split_once("a new volume: kubectl ")
+            .and_then(|(_, rest)| rest.split(" -n ").next());
         advice.map(str::to_owned).ok_or_else(|| shown.clone())
     });
     assert!(refused(&main, &["cancel", "main"]).contains("has to join again"));
@@ -158,7 +171,9 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
     asked(&main, &["compact", "main", "--no-wait"]);
     assert!(asked(&main, &["cancel", "main", "compact"]).contains("is cancelled"));
     asked(&main, &["restart", "main", "--no-wait"]);
-    eventually(SOON, "the restart waits", || main.shown().contains("waits: main-1 is being replaced"));
+    eventually(SOON, "the restart waits", || {
+        main.shown().contains("waits: main-1 is being replaced")
+    });
     assert!(asked(&main, &["cancel", "main", "restart"]).contains("is cancelled"));
     shop.kubectl(&advice.split(' ').collect::<Vec<_>>()).ok();
     until_at_most_active(&shop, 0);
@@ -206,7 +221,8 @@ fn a_task_needs_the_permission_to_change_its_etcd() {
         shop.kubectl(&["create", "rolebinding", &role, "--role", &role, "--user", user]).ok();
     };
     let create = |name: &str, config: Value| {
-        shop.kubectl_with(&["create", "--as=alice", "--filename", "-"], &task(name, &config)).attempt()
+        shop.kubectl_with(&["create", "--as=alice", "--filename", "-"], &task(name, &config))
+            .attempt()
     };
     allow("alice", "--verb=create", "etcdopstasks");
     eventually(SOON, "she can request a snapshot", || {
@@ -215,7 +231,9 @@ fn a_task_needs_the_permission_to_change_its_etcd() {
     let error = create("restart", json!({"restart": {}})).unwrap_err();
     assert!(error.contains("ask for the verb patch on that Etcd"), "{error}");
     allow("alice", "--verb=patch", "etcds");
-    eventually(SOON, "she can request any task", || create("lead", json!({"lead": {"member": "main-7"}})));
+    eventually(SOON, "she can request any task", || {
+        create("lead", json!({"lead": {"member": "main-7"}}))
+    });
     until_at_most_active(&shop, 0);
     assert!(tasks(&shop).iter().all(|task| task["state"] == "Rejected"), "{:?}", tasks(&shop));
 
@@ -224,10 +242,14 @@ fn a_task_needs_the_permission_to_change_its_etcd() {
     main.until_ready();
     let kubeconfig = tempfile::NamedTempFile::new().unwrap();
     let mut config: Value =
-        serde_json::from_str(&shop.kubectl(&["config", "view", "--flatten", "--output=json"]).ok()).unwrap();
+        serde_json::from_str(&shop.kubectl(&["config", "view", "--flatten", "--output=json"]).ok())
+            .unwrap();
     config["users"][0]["user"]["as"] = json!("bob");
     std::fs::write(kubeconfig.path(), config.to_string()).unwrap();
-    let said = asked(&main, &["lead", "main", "main-0", "--kubeconfig", kubeconfig.path().to_str().unwrap()]);
+    let said = asked(
+        &main,
+        &["lead", "main", "main-0", "--kubeconfig", kubeconfig.path().to_str().unwrap()],
+    );
     assert!(said.starts_with("annotation etcd-warden.dev/lead"), "{said}");
     assert!(said.contains("main-0: leads already"), "{said}");
 }

@@ -1,4 +1,5 @@
-//! What happens without a server: what the API server rejects, what continues to work, and the way out.
+//! What happens without a server: what the API server rejects, what continues to work, and the way
+//! out.
 
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ const SOON: Duration = Duration::from_secs(30);
 
 const REGISTRATION: &str = "validatingwebhookconfiguration";
 
-/// The rule by which the structural definition rejects a change. The message is the definition's own.
+/// The rule by which the structural definition rejects a change. The message is the definition's
+/// own.
 const STORAGE_CLASS: &str = "[storage-class-immutable]";
 
 #[test]
@@ -47,7 +49,15 @@ fn etcds(shop: &Namespace<'_>) {
 
 fn status(shop: &Namespace<'_>, etcd: &str, status: &Value) -> Output {
     let patch = json!({"status": status}).to_string();
-    shop.kubectl(&["patch", "etcd", etcd, "--subresource=status", "--type=merge", "--patch", &patch])
+    shop.kubectl(&[
+        "patch",
+        "etcd",
+        etcd,
+        "--subresource=status",
+        "--type=merge",
+        "--patch",
+        &patch,
+    ])
 }
 
 fn spec(shop: &Namespace<'_>, etcd: &str, spec: &Value) -> Output {
@@ -55,15 +65,16 @@ fn spec(shop: &Namespace<'_>, etcd: &str, spec: &Value) -> Output {
     shop.kubectl(&["patch", "etcd", etcd, "--type=merge", "--patch", &patch])
 }
 
-/// SIGKILL also closes the connections, and the API server doesn't repeat a review. The error of a failed write must
-/// name the webhook, and no write may pass without validation.
+/// SIGKILL also closes the connections, and the API server doesn't repeat a review. The error of a
+/// failed write must name the webhook, and no write may pass without validation.
 fn crashes_in_the_middle_of_reviews(installed: &Installed) {
     let loaded = installed.namespace();
     let load = Load::on(&loaded);
     for pod in &installed.pods() {
         let kill = ["task", "kill", "--signal", "SIGKILL", &installed.container(pod)];
         installed.bed.containerd(&kill).ok();
-        let status = "--output=jsonpath={.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}";
+        let status = "--output=jsonpath={.status.containerStatuses[0].restartCount} \
+                      {.status.containerStatuses[0].ready}";
         eventually(SOON, "the container was started again", || {
             let state = installed.kubectl(&["get", "pod", pod, status]).ok();
             if state == "1 true" { Ok(()) } else { Err(state) }
@@ -79,14 +90,17 @@ fn crashes_in_the_middle_of_reviews(installed: &Installed) {
     assert!(report.failed.len() * 4 < report.created, "{report}");
 }
 
-/// Checks that the API server called the webhook in vain, and that the error names the Service and the reason.
+/// Checks that the API server called the webhook in vain, and that the error names the Service and
+/// the reason.
 #[track_caller]
 fn asked_in_vain(output: Output) {
     let command = output.command.clone();
     let stderr = output.rejected();
-    for part in
-        ["failed calling webhook \"validate.etcd-warden.dev\"", "etcd-warden.etcd-warden.svc", "refused"]
-    {
+    for part in [
+        "failed calling webhook \"validate.etcd-warden.dev\"",
+        "etcd-warden.etcd-warden.svc",
+        "refused",
+    ] {
         assert!(stderr.contains(part), "{command}: {stderr}");
     }
 }
@@ -113,11 +127,18 @@ fn what_needs_no_validate_passes(shop: &Namespace<'_>) {
     // etcd-druid writes such a status every 15 s.
     for round in 0..3 {
         let condition = json!({
-            "type": "Ready", "status": "True", "reason": "Quorate", "message": format!("round {round}"),
+            "type": "Ready",
+            "status": "True",
+            "reason": "Quorate",
+            "message": format!("round {round}"),
             "lastTransitionTime": "2026-01-01T00:00:00Z", "lastUpdateTime": "2026-01-01T00:00:00Z",
         });
-        status(shop, "alone", &json!({"conditions": [condition], "currentReplicas": 1, "readyReplicas": 1}))
-            .ok();
+        status(
+            shop,
+            "alone",
+            &json!({"conditions": [condition], "currentReplicas": 1, "readyReplicas": 1}),
+        )
+        .ok();
     }
     for etcd in ["alone", "joined"] {
         shop.kubectl(&["label", "etcd", etcd, "team=storage"]).ok();
@@ -154,12 +175,20 @@ fn the_rest_of_the_cluster_goes_on(installed: &Installed, shop: &Namespace<'_>) 
 fn the_way_out(installed: &Installed, shop: &Namespace<'_>) {
     let bed = &installed.bed;
     let patch = |patch: &Value| {
-        bed.kubectl(&["patch", REGISTRATION, "etcd-warden", "--type=json", "--patch", &patch.to_string()])
-            .ok();
+        bed.kubectl(&[
+            "patch",
+            REGISTRATION,
+            "etcd-warden",
+            "--type=json",
+            "--patch",
+            &patch.to_string(),
+        ])
+        .ok();
     };
     let passes = |what: &str, note: &str| {
         eventually(SOON, what, || {
-            shop.kubectl(&["annotate", "--overwrite", "etcd", "alone", &format!("note={note}")]).attempt()
+            shop.kubectl(&["annotate", "--overwrite", "etcd", "alone", &format!("note={note}")])
+                .attempt()
         });
     };
     let selector = json!({"matchExpressions":
@@ -178,7 +207,8 @@ fn the_way_out(installed: &Installed, shop: &Namespace<'_>) {
     // The resource definition itself protects immutable fields, whatever webhooks are called.
     let stderr = spec(shop, "alone", &json!({"storageClass": "slow"})).rejected();
     assert!(stderr.contains(STORAGE_CLASS), "{stderr}");
-    let stderr = spec(shop, "joined", &json!({"etcd": {"bootstrapWithExistingCluster": null}})).rejected();
+    let stderr =
+        spec(shop, "joined", &json!({"etcd": {"bootstrapWithExistingCluster": null}})).rejected();
     assert!(stderr.contains("[bootstrap-no-removal]"), "{stderr}");
     let stderr = status(shop, "joined", &json!({"bootstrapWithExistingCluster": null})).rejected();
     assert!(stderr.contains("[status-snapshot-write-once]"), "{stderr}");

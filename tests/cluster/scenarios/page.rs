@@ -7,7 +7,9 @@ use json_patch::merge;
 use serde_json::json;
 
 use super::backups::{backed_up, without_proxy};
-use crate::harness::{Etcd, Follow, IMAGE_3_6, Installed, Output, Source, Writer, eventually, joining, part};
+use crate::harness::{
+    Etcd, Follow, IMAGE_3_6, Installed, Output, Source, Writer, eventually, joining, part,
+};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -21,7 +23,8 @@ fn the_page_follows_a_join_and_finds_a_mistake() {
     merge(&mut wanted, &json!({"backup": backed_up(&shop)["backup"]}));
     let main = Etcd::named(&shop, "main");
     let ui = Follow::program(&mut without_proxy(main.program(&["ui", "--namespace", &shop.name])));
-    let url = eventually(SOON, "it listens", || ui.said().split_whitespace().nth(1).map(str::to_owned));
+    let url =
+        eventually(SOON, "it listens", || ui.said().split_whitespace().nth(1).map(str::to_owned));
     let node = |stage: &str| {
         let mut command = Command::new("node");
         command
@@ -42,7 +45,8 @@ fn the_page_follows_a_join_and_finds_a_mistake() {
     main.etcdctl(0, &["del", "--prefix", "/orders/"]).ok();
     writer.until_more_than(writer.count() + 100);
     let copied = node("mistake");
-    let mut undo = without_proxy(main.program(&copied.split_whitespace().skip(1).collect::<Vec<_>>()));
+    let mut undo =
+        without_proxy(main.program(&copied.split_whitespace().skip(1).collect::<Vec<_>>()));
     let parts = ["etcd-3.6", "kubernetes-1.36"].map(part);
     undo.env("PATH", std::env::join_paths(parts).unwrap()).args([
         "--yes",

@@ -7,7 +7,9 @@ use serde_json::json;
 use super::backups::{backed_up, without_proxy};
 use super::security::{etcdctl, set_value, until_password_is, value};
 use super::upkeep::asked;
-use crate::harness::{Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Output, Source, Writer, eventually, joining};
+use crate::harness::{
+    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Output, Source, Writer, eventually, joining,
+};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -18,11 +20,20 @@ fn a_source_with_a_password_and_automatic_tls_is_joined_and_left() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::with_auto_tls(&shop, "src", 1, IMAGE_3_5);
-    for command in [&["put", "color", "blue"][..], &["user", "add", "root:secret"], &["auth", "enable"]] {
+    for command in
+        [&["put", "color", "blue"][..], &["user", "add", "root:secret"], &["auth", "enable"]]
+    {
         source.etcdctl(0, command);
     }
 
-    shop.kubectl(&["create", "secret", "generic", "src", "--from-literal=etcd-root-password=mistyped"]).ok();
+    shop.kubectl(&[
+        "create",
+        "secret",
+        "generic",
+        "src",
+        "--from-literal=etcd-root-password=mistyped",
+    ])
+    .ok();
     let mut wanted = joining(3, IMAGE_3_6, &source.bootstrap());
     wanted["etcd"]["authSecretRef"] = json!({"name": "src"});
     wanted["security"] =
@@ -60,7 +71,9 @@ fn authentication_by_hand_is_named_adopted_and_restored_with_the_present_passwor
     main.until("AuthenticationReady", "False", "enabled by hand");
     println!("named after {:.0?}", enabled.elapsed());
 
-    main.change(&json!({"etcd": {"authSecretRef": {"name": "root"}}, "security": {"clientAutoTLS": true}}));
+    main.change(
+        &json!({"etcd": {"authSecretRef": {"name": "root"}}, "security": {"clientAutoTLS": true}}),
+    );
     main.until("AuthenticationReady", "False", "the Secret root doesn't exist");
     shop.kubectl(&["create", "secret", "generic", "root", "--from-literal=password=first"]).ok();
     main.until_ready();
@@ -71,8 +84,11 @@ fn authentication_by_hand_is_named_adopted_and_restored_with_the_present_passwor
     until_password_is(&main, "second");
     asked(&main, &["defragment", "main"]);
     let run = |arguments: &[&str]| {
-        Output::run(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
-            .ok()
+        Output::run(
+            &mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())),
+            "",
+        )
+        .ok()
     };
     run(&["backup", "now", "main"]);
     run(&["restore", "main", "--yes", "--revision", revision]);
@@ -82,7 +98,9 @@ fn authentication_by_hand_is_named_adopted_and_restored_with_the_present_passwor
     assert_eq!(value(&shop, "root", "password"), "second");
 
     main.change(&json!({"etcd": {"authSecretRef": null}}));
-    eventually(SOON, "the condition is gone", || main.condition("AuthenticationReady").0.is_empty());
+    eventually(SOON, "the condition is gone", || {
+        main.condition("AuthenticationReady").0.is_empty()
+    });
     main.until_ready();
     assert!(etcdctl(&main, &["auth", "status"]).ok().contains("false"));
 }

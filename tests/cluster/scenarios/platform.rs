@@ -15,8 +15,11 @@ const SOON: Duration = Duration::from_mins(3);
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
     let installed = Installed::start_with_controller();
-    let settings = ["ETCD_WARDEN_MEMBER_USER=assigned", "ETCD_WARDEN_SERVICE_ACCOUNTS=*/main,other"];
-    installed.kubectl(&[&["set", "env", "deployment/etcd-warden-controller"], &settings[..]].concat()).ok();
+    let settings =
+        ["ETCD_WARDEN_MEMBER_USER=assigned", "ETCD_WARDEN_SERVICE_ACCOUNTS=*/main,other"];
+    installed
+        .kubectl(&[&["set", "env", "deployment/etcd-warden-controller"], &settings[..]].concat())
+        .ok();
     installed.kubectl(&["rollout", "status", "deployment/etcd-warden-controller"]).ok();
     installed.set(&settings[1..]);
     let (outside, shop) = (installed.namespace(), installed.namespace());
@@ -26,28 +29,58 @@ fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
         &["label", "namespace", &shop.name, "pod-security.kubernetes.io/enforce=restricted"][..],
         &["taint", "node", "node-1", "dedicated=etcd:NoSchedule"],
         &["label", "node", "node-1", "dedicated=etcd"],
-        &["create", "secret", "generic", "backups", "--from-literal=region=eu-central-1", &endpoint],
+        &[
+            "create",
+            "secret",
+            "generic",
+            "backups",
+            "--from-literal=region=eu-central-1",
+            &endpoint,
+        ],
         &["create", "secret", "generic", "keys", "--from-literal=secret=hidden-key"],
     ] {
         shop.kubectl(command).ok();
     }
-    let resources =
-        json!({"requests": {"cpu": "1m", "memory": "16Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}});
+    let resources = json!({
+        "requests": {"cpu": "1m", "memory": "16Mi"},
+        "limits": {"cpu": "1", "memory": "1Gi"}
+    });
     let mut wanted = secure(3, IMAGE_3_6);
     let further = json!({
         "runAsRoot": null, "serviceAccountName": "main", "imagePullSecrets": [{"name": "registry"}],
-        "schedulingConstraints": {"nodeSelector": {"dedicated": "etcd"}, "tolerations": [{"key": "dedicated", "operator": "Exists"}]},
-        "volumes": [{"name": "keys", "secret": {"secretName": "keys"}}, {"name": "node", "hostPath": {"path": "/"}}],
+        "schedulingConstraints": {
+            "nodeSelector": {"dedicated": "etcd"},
+            "tolerations": [{"key": "dedicated", "operator": "Exists"}]
+        },
+        "volumes": [
+            {"name": "keys", "secret": {"secretName": "keys"}},
+            {"name": "node", "hostPath": {"path": "/"}}
+        ],
         "etcd": {
-            "resources": resources, "env": [{"name": "PATH", "value": "/keys"}, {"name": "GOGC", "value": ""}],
-            "volumeMounts": [{"name": "keys", "mountPath": "/keys", "readOnly": false}, {"name": "node", "mountPath": "/node"}],
+            "resources": resources,
+            "env": [{"name": "PATH", "value": "/keys"}, {"name": "GOGC", "value": ""}],
+            "volumeMounts": [
+                {"name": "keys", "mountPath": "/keys", "readOnly": false},
+                {"name": "node", "mountPath": "/node"}
+            ],
         },
         "backup": {
-            "resources": resources, "deltaSnapshotPeriod": "5s", "verificationSchedule": "* * * * *",
-            "store": {"provider": "aws", "container": "backups", "prefix": "main", "secretRef": {"name": "backups"}},
+            "resources": resources,
+            "deltaSnapshotPeriod": "5s",
+            "verificationSchedule": "* * * * *",
+            "store": {
+                "provider": "aws",
+                "container": "backups",
+                "prefix": "main",
+                "secretRef": {"name": "backups"}
+            },
             "env": [
-                {"name": "AWS_ACCESS_KEY_ID", "value": "me"}, {"name": "AWS_METADATA_ENDPOINT", "value": "http://127.0.0.1:9"},
-                {"name": "AWS_SECRET_ACCESS_KEY", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "secret"}}},
+                {"name": "AWS_ACCESS_KEY_ID", "value": "me"},
+                {"name": "AWS_METADATA_ENDPOINT", "value": "http://127.0.0.1:9"},
+                {
+                    "name": "AWS_SECRET_ACCESS_KEY",
+                    "valueFrom": {"secretKeyRef": {"name": "keys", "key": "secret"}}
+                },
             ],
         },
     });
@@ -79,12 +112,16 @@ fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
     main.change(&json!({"serviceAccountName": "other"}));
     main.until_ready();
     eventually(SOON, "only the new account has the Role", || {
-        shop.kubectl(&["get", "rolebindings", "--output=jsonpath={.items[*].subjects[*].name}"]).ok()
+        shop.kubectl(&["get", "rolebindings", "--output=jsonpath={.items[*].subjects[*].name}"])
+            .ok()
             == "other"
     });
     main.until("BackupVerified", "True", "");
     let cluster = format!("{:x}", main.members(0).0);
-    asked(&main, &["restore", "main", "--yes", "--unchecked", "--revision", revision, "--cluster", &cluster]);
+    asked(
+        &main,
+        &["restore", "main", "--yes", "--unchecked", "--revision", revision, "--cluster", &cluster],
+    );
     main.until_ready();
     assert!(etcdctl(&main, &["get", "color"]).ok().contains("blue"));
 }

@@ -22,11 +22,13 @@ fn apply_example<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
     let small = backed_up(shop);
     let text = include_str!("../../../examples/production.yaml");
     let text = text.replace("namespace: shop", &format!("namespace: {}", shop.name));
-    let checked = shop.kubectl_with(&["create", "--dry-run=server", "--output=json", "--filename=-"], &text);
+    let checked =
+        shop.kubectl_with(&["create", "--dry-run=server", "--output=json", "--filename=-"], &text);
     assert_eq!(checked.stderr, "", "it gets no warning");
 
     let mut example: Value = serde_json::from_str(&checked.ok()).unwrap();
-    for field in ["/runAsRoot", "/storageCapacity", "/etcd/image", "/etcd/quota", "/etcd/resources"] {
+    for field in ["/runAsRoot", "/storageCapacity", "/etcd/image", "/etcd/quota", "/etcd/resources"]
+    {
         *example["spec"].pointer_mut(field).unwrap() = small.pointer(field).unwrap().clone();
     }
     Etcd::create(shop, "main", &example["spec"])
@@ -35,7 +37,8 @@ fn apply_example<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
 /// Copies the Secret for applications as a kubelet does: all files change at once.
 fn mount(shop: &Namespace<'_>, folder: &Path) {
     let version = tempfile::tempdir_in(folder).unwrap().keep();
-    let files = "--output=go-template={{range $name, $_ := .data}}{{$name}}={{base64decode .}}|{{end}}";
+    let files =
+        "--output=go-template={{range $name, $_ := .data}}{{$name}}={{base64decode .}}|{{end}}";
     for file in shop.kubectl(&["get", "secret", "main-binding", files]).ok().split_terminator('|') {
         let (name, content) = file.split_once('=').unwrap();
         fs::write(version.join(name), content).unwrap();
@@ -65,8 +68,9 @@ impl ApiServer {
 
         let flags = format!(
             "{etcd} --bind-address=127.0.0.1 --secure-port={port} --cert-dir=. \
-             --advertise-address=192.0.2.1 --endpoint-reconciler-type=none --token-auth-file=tokens.csv \
-             --service-account-issuer=test --service-account-key-file=accounts.key \
+             --advertise-address=192.0.2.1 --endpoint-reconciler-type=none \
+             --token-auth-file=tokens.csv --service-account-issuer=test \
+             --service-account-key-file=accounts.key \
              --service-account-signing-key-file=accounts.key"
         );
 
@@ -82,8 +86,14 @@ impl ApiServer {
         });
 
         let config = json!({
-            "apiVersion": "v1", "kind": "Config", "current-context": "it", "users": [{"name": "it", "user": {"token": "secret"}}],
-            "clusters": [{"name": "it", "cluster": {"server": server.url, "insecure-skip-tls-verify": true}}],
+            "apiVersion": "v1",
+            "kind": "Config",
+            "current-context": "it",
+            "users": [{"name": "it", "user": {"token": "secret"}}],
+            "clusters": [{
+                "name": "it",
+                "cluster": {"server": server.url, "insecure-skip-tls-verify": true}
+            }],
             "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
         });
         fs::write(folder.join("kubeconfig"), config.to_string()).unwrap();
@@ -92,7 +102,15 @@ impl ApiServer {
 
     pub(super) fn request(&self, path: &str, more: &[&str]) -> Result<String, String> {
         let mut curl = Command::new("curl");
-        curl.args(["--silent", "--fail-with-body", "--insecure", "--noproxy", "*", "--max-time", "60"]);
+        curl.args([
+            "--silent",
+            "--fail-with-body",
+            "--insecure",
+            "--noproxy",
+            "*",
+            "--max-time",
+            "60",
+        ]);
         curl.args(["--oauth2-bearer", "secret", &format!("{}{path}", self.url)]).args(more);
         let output = Output::run(&mut curl, "");
         if output.status.success() { Ok(output.stdout) } else { Err(output.stdout) }
@@ -102,18 +120,21 @@ impl ApiServer {
 /// Prepares an Etcd `main` for an API server that runs in a folder. Returns that server's flags.
 pub(super) fn as_store(main: &Etcd<'_>, folder: &Path) -> String {
     let shop = main.shop;
-    let address =
-        shop.kubectl(&["get", "service", "main-client", "--output=jsonpath={.spec.clusterIP}"]).ok();
+    let address = shop
+        .kubectl(&["get", "service", "main-client", "--output=jsonpath={.spec.clusterIP}"])
+        .ok();
     let before = value(shop, "main-server-tls", "tls.crt");
     main.change(&json!({"security": {"tls": {"extraNames": [address]}}}));
     eventually(SOON, "the certificate has the address", || {
         value(shop, "main-server-tls", "tls.crt") != before
     });
     etcdctl(main, &["user", "grant-role", "etcd-warden-app", "root"]).ok();
-    shop.kubectl(&["annotate", "pods", "--selector=app.kubernetes.io/part-of=main", "secret=new"]).ok();
+    shop.kubectl(&["annotate", "pods", "--selector=app.kubernetes.io/part-of=main", "secret=new"])
+        .ok();
     mount(shop, folder);
     format!(
-        "--etcd-servers=https://{address}:2379 --etcd-cafile=etcd/ca.crt --etcd-certfile=etcd/tls.crt --etcd-keyfile=etcd/tls.key"
+        "--etcd-servers=https://{address}:2379 --etcd-cafile=etcd/ca.crt \
+         --etcd-certfile=etcd/tls.crt --etcd-keyfile=etcd/tls.key"
     )
 }
 
@@ -141,7 +162,9 @@ fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
             while ended.recv_timeout(Duration::from_millis(500)) == Err(RecvTimeoutError::Timeout) {
                 mount(shop, folder);
                 let name = format!("map-{}", written.len() + failed.len());
-                match server.request(MAPS, &["--json", &json!({"metadata": {"name": name}}).to_string()]) {
+                match server
+                    .request(MAPS, &["--json", &json!({"metadata": {"name": name}}).to_string()])
+                {
                     Ok(_) => written.push(name),
                     Err(error) => failed.push(error),
                 }
@@ -155,10 +178,14 @@ fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
         drop(end);
         writer.join().unwrap()
     });
-    assert!(!value(&shop, "main-binding", "ca.crt").contains(authority.trim_end()), "the former CA is gone");
+    assert!(
+        !value(&shop, "main-binding", "ca.crt").contains(authority.trim_end()),
+        "the former CA is gone"
+    );
     println!("{} writes, and these failed: {failed:?}", written.len());
-    // An etcd with TLS cuts off the requests that are in flight when it stops, and each member stops twice.
-    // gRPC has one message for an answer that ends before its headers, and one for an answer that ends after them.
+    // An etcd with TLS cuts off the requests that are in flight when it stops, and each member
+    // stops twice. gRPC has one message for an answer that ends before its headers, and one for an
+    // answer that ends after them.
     let cuts = ["missing HTTP content-type", "server closed the stream without sending trailers"];
     let is_cut_off = |error: &String| cuts.iter().any(|cut| error.contains(cut));
     assert!(written.len() > 20, "{failed:?}");

@@ -1,11 +1,14 @@
-//! The policies about the deletion of PVCs and Secrets. Only an API server runs, so the tests write the status.
+//! The policies about the deletion of PVCs and Secrets. Only an API server runs, so the tests write
+//! the status.
 
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::harness::chart::{kustomized, objects};
-use crate::harness::{Bed, Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, eventually, secure};
+use crate::harness::{
+    Bed, Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, eventually, secure,
+};
 
 /// The API server looks for the CRD of a policy's parameters every 30 s.
 const SOON: Duration = Duration::from_mins(2);
@@ -43,7 +46,8 @@ fn expect(shop: &Namespace<'_>, arguments: &str, expected: Verdict) {
 
 #[track_caller]
 fn expect_of(shop: &Namespace<'_>, verb: &str, arguments: &str, expected: Verdict) {
-    let command: Vec<&str> = [verb, "--dry-run=server"].into_iter().chain(arguments.split(' ')).collect();
+    let command: Vec<&str> =
+        [verb, "--dry-run=server"].into_iter().chain(arguments.split(' ')).collect();
     eventually(SOON, &format!("{arguments} is {expected:?}"), || {
         let output = shop.kubectl(&command);
         let verdict = match (output.status.success(), output.stderr.contains("Warning: ")) {
@@ -57,40 +61,73 @@ fn expect_of(shop: &Namespace<'_>, verb: &str, arguments: &str, expected: Verdic
 }
 
 fn protect(shop: &Namespace<'_>, value: &str) {
-    shop.kubectl(&["annotate", "--overwrite", "etcd", "main", &format!("{PROTECTION}={value}")]).ok();
+    shop.kubectl(&["annotate", "--overwrite", "etcd", "main", &format!("{PROTECTION}={value}")])
+        .ok();
 }
 
 /// Writes a status from the reason of each member, and that of `DataVolumesReady`.
 fn report(shop: &Namespace<'_>, reasons: &[&str], has_quorum: bool, volumes: &str) {
     let member = |(ordinal, reason): (usize, &&str)| {
         let status = if *reason == "Votes" { "Ready" } else { "NotReady" };
-        json!({"name": format!("p-main-{ordinal}"), "status": status, "reason": reason, "lastTransitionTime": TIME})
+        json!({
+            "name": format!("p-main-{ordinal}"),
+            "status": status,
+            "reason": reason,
+            "lastTransitionTime": TIME
+        })
     };
     let condition = |kind: &str, holds: bool, reason: &str| {
         let status = if holds { "True" } else { "False" };
-        json!({"type": kind, "status": status, "reason": reason, "message": "", "lastTransitionTime": TIME, "lastUpdateTime": TIME})
+        json!({
+            "type": kind,
+            "status": status,
+            "reason": reason,
+            "message": "",
+            "lastTransitionTime": TIME,
+            "lastUpdateTime": TIME
+        })
     };
 
     let members: Vec<Value> = reasons.iter().enumerate().map(member).collect();
-    let conditions = [condition("Ready", has_quorum, "Any"), condition("DataVolumesReady", false, volumes)];
+    let conditions =
+        [condition("Ready", has_quorum, "Any"), condition("DataVolumesReady", false, volumes)];
     let patch = json!({"status": {"members": members, "conditions": conditions}}).to_string();
-    shop.kubectl(&["patch", "etcd", "main", "--subresource=status", "--type=merge", "--patch", &patch]).ok();
+    shop.kubectl(&[
+        "patch",
+        "etcd",
+        "main",
+        "--subresource=status",
+        "--type=merge",
+        "--patch",
+        &patch,
+    ])
+    .ok();
 }
 
 /// Creates a PVC without labels, as a person does for a restored volume.
 fn create_claim(shop: &Namespace<'_>, name: &str, is_bound: bool) {
     let spec = json!({
-        "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "volumeName": is_bound.then_some(name),
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": "1Gi"}},
+        "volumeName": is_bound.then_some(name),
     });
-    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec});
+    let claim = json!({
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": name},
+        "spec": spec
+    });
     shop.apply(&claim.to_string());
 }
 
 /// Creates a Secret. With an Etcd, it has the labels of the controller.
 fn create_secret(shop: &Namespace<'_>, name: &str, etcd: Option<&str>) {
-    let labels = etcd.map(
-        |etcd| json!({"app.kubernetes.io/managed-by": "etcd-warden", "app.kubernetes.io/part-of": etcd}),
-    );
+    let labels = etcd.map(|etcd| {
+        json!({
+            "app.kubernetes.io/managed-by": "etcd-warden",
+            "app.kubernetes.io/part-of": etcd
+        })
+    });
     shop.apply(
         &json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "labels": labels}})
             .to_string(),
@@ -111,9 +148,22 @@ fn policies_guard_the_data_and_nothing_else() {
         let named = |name: &str| json!({"name": name});
         let spec = json!({
             "replicas": 3, "memberNamePrefix": "p", "volumeClaimTemplate": "data",
-            "security": {"tls": {"caSecretName": "old-ca"}, "authentication": {"users": [{"name": "orders", "read": ["/"]}]}},
-            "etcd": {"authSecretRef": named("old-root"), "peerUrlTls": {"tlsCASecretRef": named("ca"), "serverTLSSecretRef": named("peers")}},
-            "backup": {"store": {"provider": "aws", "container": "backups", "prefix": "main", "secretRef": named("store")}},
+            "security": {
+                "tls": {"caSecretName": "old-ca"},
+                "authentication": {"users": [{"name": "orders", "read": ["/"]}]}
+            },
+            "etcd": {
+                "authSecretRef": named("old-root"),
+                "peerUrlTls": {"tlsCASecretRef": named("ca"), "serverTLSSecretRef": named("peers")}
+            },
+            "backup": {
+                "store": {
+                    "provider": "aws",
+                    "container": "backups",
+                    "prefix": "main",
+                    "secretRef": named("store")
+                }
+            },
         });
 
         Etcd::create(&shop, "main", &spec);
@@ -129,8 +179,16 @@ fn policies_guard_the_data_and_nothing_else() {
 
 fn create_stateful_set(shop: &Namespace<'_>, name: &str, manager: &str) {
     let labels = json!({"app.kubernetes.io/managed-by": manager});
-    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "etcd", "image": IMAGE_3_6}]}});
-    let spec = json!({"replicas": 3, "selector": {"matchLabels": labels}, "updateStrategy": {"type": "OnDelete"}, "template": template});
+    let template = json!({
+        "metadata": {"labels": labels},
+        "spec": {"containers": [{"name": "etcd", "image": IMAGE_3_6}]}
+    });
+    let spec = json!({
+        "replicas": 3,
+        "selector": {"matchLabels": labels},
+        "updateStrategy": {"type": "OnDelete"},
+        "template": template
+    });
     let metadata = json!({"name": name, "labels": labels});
 
     shop.apply(
@@ -142,21 +200,30 @@ fn create_stateful_set(shop: &Namespace<'_>, name: &str, manager: &str) {
 /// etcd-druid's Service has the annotations only after a hand-back, and they don't count then.
 fn peer_service_protects_unlabelled_data(shop: &Namespace<'_>, manager: &str) {
     let labels = json!({
-        "app.kubernetes.io/managed-by": manager, "app.kubernetes.io/part-of": "main", "app.kubernetes.io/component": "etcd-peer-service",
+        "app.kubernetes.io/managed-by": manager,
+        "app.kubernetes.io/part-of": "main",
+        "app.kubernetes.io/component": "etcd-peer-service",
     });
-    let annotations = json!({PROTECTION: "true", "etcd-warden.dev/needs": "pvc/data-main-0,secret/store"});
+    let annotations =
+        json!({PROTECTION: "true", "etcd-warden.dev/needs": "pvc/data-main-0,secret/store"});
     let metadata = json!({"name": "main-peer", "labels": labels, "annotations": annotations});
     shop.apply(
-        &json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"clusterIP": "None"}})
-            .to_string(),
+        &json!({
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": metadata,
+            "spec": {"clusterIP": "None"}
+        })
+        .to_string(),
     );
     create_stateful_set(shop, "main", manager);
     for (claim, secret) in [("data-main-0", "store"), ("other-0", "other")] {
         create_claim(shop, claim, true);
         create_secret(shop, secret, None);
     }
-    let annotate =
-        |annotation: &str| shop.kubectl(&["annotate", "--overwrite", "service/main-peer", annotation]).ok();
+    let annotate = |annotation: &str| {
+        shop.kubectl(&["annotate", "--overwrite", "service/main-peer", annotation]).ok()
+    };
     let is_ours = manager == "etcd-warden";
     let if_listed = if is_ours { Rejected } else { Allowed };
 
@@ -218,7 +285,13 @@ fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
         json!({"updateStrategy": {"type": "RollingUpdate"}}),
     ] {
         let patch = |name| {
-            shop.kubectl(&["patch", "statefulset", name, "--patch", &json!({"spec": spec}).to_string()])
+            shop.kubectl(&[
+                "patch",
+                "statefulset",
+                name,
+                "--patch",
+                &json!({"spec": spec}).to_string(),
+            ])
         };
         assert!(patch("main").rejected().contains("of an Etcd"));
         patch("other").ok();
@@ -245,13 +318,22 @@ fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
 
 fn members_keep_the_labels_that_select_them(shop: &Namespace<'_>) {
     shop.kubectl(&["create", "serviceaccount", "a-b"]).ok();
-    let metadata = json!({"name": "a-b-10", "labels": {"app.kubernetes.io/managed-by": "etcd-warden"}});
-    let spec = json!({"serviceAccountName": "a-b", "containers": [{"name": "etcd", "image": IMAGE_3_6}]});
-    shop.apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}).to_string());
+    let metadata =
+        json!({"name": "a-b-10", "labels": {"app.kubernetes.io/managed-by": "etcd-warden"}});
+    let spec =
+        json!({"serviceAccountName": "a-b", "containers": [{"name": "etcd", "image": IMAGE_3_6}]});
+    shop.apply(
+        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}).to_string(),
+    );
 
     for (key, right) in [("part-of", "a-b"), ("component", "etcd-statefulset")] {
         let label = |change: &str| {
-            shop.kubectl(&["label", "--overwrite", "pod/a-b-10", &format!("app.kubernetes.io/{key}{change}")])
+            shop.kubectl(&[
+                "label",
+                "--overwrite",
+                "pod/a-b-10",
+                &format!("app.kubernetes.io/{key}{change}"),
+            ])
         };
         label("=wrong").ok();
         label(&format!("={right}")).ok();
@@ -265,7 +347,8 @@ fn members_keep_the_labels_that_select_them(shop: &Namespace<'_>) {
 }
 
 fn deleted_claim_keeps_its_pod_and_finalizer(shop: &Namespace<'_>) {
-    let drop_finalizer = |name: &str| format!(r#"pvc/{name} --patch={{"metadata":{{"finalizers":null}}}}"#);
+    let drop_finalizer =
+        |name: &str| format!(r#"pvc/{name} --patch={{"metadata":{{"finalizers":null}}}}"#);
     protect(shop, "false");
     report(shop, &READY, true, "ClaimDeleted");
     expect_of(shop, "scale", "statefulset/main --replicas=0", Rejected);
@@ -290,8 +373,12 @@ fn leftovers_need_the_manuals_step_without_the_crd(shop: &Namespace<'_>) {
     create_claim(shop, "other-0", true);
     create_secret(shop, "other", None);
     eventually(SOON, "the policies are heeded", || {
-        let create = "create secret generic probe --dry-run=server --as=system:serviceaccount:etcd-warden:etcd-warden-controller --as-group=system:masters";
-        shop.kubectl(&create.split(' ').collect::<Vec<_>>()).stderr.contains("ValidatingAdmissionPolicy")
+        let create = "create secret generic probe --dry-run=server \
+                      --as=system:serviceaccount:etcd-warden:etcd-warden-controller \
+                      --as-group=system:masters";
+        shop.kubectl(&create.split(' ').collect::<Vec<_>>())
+            .stderr
+            .contains("ValidatingAdmissionPolicy")
     });
     create_claim(shop, "leftover-0", true);
     create_secret(shop, "leftover", Some("gone"));
@@ -317,7 +404,8 @@ fn leftovers_need_the_manuals_step_without_the_crd(shop: &Namespace<'_>) {
 }
 
 fn claims_go_only_with_a_quorum_of_others(shop: &Namespace<'_>) {
-    for name in ["data-main-0", "data-main-1", "data-main-2", "data-main-3", "data-main-0-scratch"] {
+    for name in ["data-main-0", "data-main-1", "data-main-2", "data-main-3", "data-main-0-scratch"]
+    {
         create_claim(shop, name, true);
     }
     create_claim(shop, "data-main-4", false);
@@ -332,11 +420,26 @@ fn claims_go_only_with_a_quorum_of_others(shop: &Namespace<'_>) {
     let rows: [Row<'_>; 9] = [
         (&READY, true, "Any", &[(3, Allowed), (0, Rejected), (1, Rejected), (2, Rejected)]),
         (&["Hibernated"; 3], false, "Any", &[(3, Rejected), (0, Rejected)]),
-        (&["Votes", "Votes", "DataLost"], true, "Any", &[(2, Allowed), (0, Rejected), (1, Rejected)]),
+        (
+            &["Votes", "Votes", "DataLost"],
+            true,
+            "Any",
+            &[(2, Allowed), (0, Rejected), (1, Rejected)],
+        ),
         (&["Votes", "Votes", "DataLost"], true, "ClaimDeleted", &[(2, Rejected)]),
-        (&["Votes", "Removed", "Removed"], true, "Any", &[(2, Allowed), (1, Allowed), (0, Rejected)]),
+        (
+            &["Votes", "Removed", "Removed"],
+            true,
+            "Any",
+            &[(2, Allowed), (1, Allowed), (0, Rejected)],
+        ),
         (&["Votes", "NoPod", "DataLost"], true, "Any", &[(2, Rejected), (1, Rejected)]),
-        (&["Votes", "Votes", "NoPod", "NoPod", "Votes"], true, "Any", &[(2, Allowed), (3, Allowed)]),
+        (
+            &["Votes", "Votes", "NoPod", "NoPod", "Votes"],
+            true,
+            "Any",
+            &[(2, Allowed), (3, Allowed)],
+        ),
         (&["Votes", "Votes", "DataLost"], false, "Any", &[(2, Rejected)]),
         (&["Votes"], true, "Any", &[(1, Allowed), (0, Rejected)]),
     ];
@@ -381,11 +484,13 @@ fn needed_secrets_stay(shop: &Namespace<'_>) {
 }
 
 fn components_decide_who_is_protected(shop: &Namespace<'_>) {
-    let both = |verdict| ["pvc/data-main-0", "secret/store"].map(|object| expect(shop, object, verdict));
+    let both =
+        |verdict| ["pvc/data-main-0", "secret/store"].map(|object| expect(shop, object, verdict));
     install(shop.bed, &["warn-only"]);
     both(Warned);
     eventually(SOON, "the CRD's deletion only warns", || {
-        let output = shop.bed.kubectl(&["delete", "crd/etcds.druid.gardener.cloud", "--dry-run=server"]);
+        let output =
+            shop.bed.kubectl(&["delete", "crd/etcds.druid.gardener.cloud", "--dry-run=server"]);
         output.status.success() && output.stderr.contains("delete every Etcd")
     });
     install(shop.bed, &[]);

@@ -39,8 +39,8 @@ fn mask_id_or_time(word: &str) -> &str {
     }
 }
 
-/// Runs the commands of a page with these programs, and compares what they print with what it shows.
-/// Returns the output of each block.
+/// Runs the commands of a page with these programs, and compares what they print with what it
+/// shows. Returns the output of each block.
 fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
     let program = Path::new(env!("CARGO_BIN_EXE_etcd-warden")).parent().unwrap();
     let path = format!("{FOLDER}/{}:{}:{programs}", bed.number, program.display());
@@ -58,8 +58,10 @@ fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
         let mut shell = Command::new("timeout");
         shell.args(["6m", "bash", "-ec", commands]).current_dir(env!("CARGO_MANIFEST_DIR"));
         shell.env("PATH", &path).env("KUBECONFIG", bed.kubeconfig()).env("TMPDIR", scratch.path());
-        let output = Output::run(shell.env("KUBECACHEDIR", bed.kubeconfig().with_extension("cache")), "");
-        let shown = after.trim_start().strip_prefix("```text\n").and_then(|rest| rest.split("```").next());
+        let output =
+            Output::run(shell.env("KUBECACHEDIR", bed.kubeconfig().with_extension("cache")), "");
+        let shown =
+            after.trim_start().strip_prefix("```text\n").and_then(|rest| rest.split("```").next());
         let shown = shown.unwrap_or_default();
         let printed = format!("{}{}", output.stderr, output.stdout);
         println!("{commands}{printed}");
@@ -116,7 +118,9 @@ fn demo_shows_a_join_and_leaves_nothing() {
     demo.env("KUBECONFIG", &own_kubeconfig).env("ETCD_WARDEN_KUBECONFIG", &own_kubeconfig);
 
     let printed = Output::run(&mut demo, "").ok();
-    for part in ["BootstrappedWithExistingCluster True", "started, main-2", "The cluster is deleted."] {
+    for part in
+        ["BootstrappedWithExistingCluster True", "started, main-2", "The cluster is deleted."]
+    {
         assert!(printed.contains(part), "{printed}");
     }
 

@@ -17,38 +17,64 @@ pub(super) const WILDCARD: [&str; 2] = ["*.main-peer", "main-client"];
 const PODS: [&str; 3] = ["main-0.main-peer", "main-1.main-peer", "main-2.main-peer"];
 
 /// Issues a certificate for hosts in the namespace, and names it in the spec.
-pub(super) fn name_peer_certificate(main: &Etcd<'_>, authority: &Authority, secret: &str, hosts: &[&str]) {
-    let pair = authority
-        .sign_hosts(&hosts.iter().map(|host| format!("{host}.{}.svc", main.shop.name)).collect::<Vec<_>>());
+pub(super) fn name_peer_certificate(
+    main: &Etcd<'_>,
+    authority: &Authority,
+    secret: &str,
+    hosts: &[&str],
+) {
+    let pair = authority.sign_hosts(
+        &hosts.iter().map(|host| format!("{host}.{}.svc", main.shop.name)).collect::<Vec<_>>(),
+    );
     let (name, data) = (
         json!({"name": secret}),
         json!({"ca.crt": authority.pem, "tls.crt": pair.chain, "tls.key": pair.key}),
     );
 
     main.shop.apply(
-        &json!({"apiVersion": "v1", "kind": "Secret", "metadata": name, "stringData": data}).to_string(),
+        &json!({"apiVersion": "v1", "kind": "Secret", "metadata": name, "stringData": data})
+            .to_string(),
     );
-    main.change(&json!({"etcd": {"peerUrlTls": {"tlsCASecretRef": name, "serverTLSSecretRef": name}}}));
+    main.change(
+        &json!({"etcd": {"peerUrlTls": {"tlsCASecretRef": name, "serverTLSSecretRef": name}}}),
+    );
 }
 
 /// Lets one member join a StatefulSet of one, which the controller may scale down.
 pub(super) fn join_a_chart_of_one<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
     let url = |port: u16| format!("http://src-0.src.{}.svc:{port}", shop.name);
     let command = format!(
-        "etcd --name=src-0 --data-dir=/data --listen-client-urls=http://0.0.0.0:2379 --listen-peer-urls=http://0.0.0.0:2380 \
-         --advertise-client-urls={} --initial-advertise-peer-urls={peer} --initial-cluster=src-0={peer}",
+        "etcd --name=src-0 --data-dir=/data --listen-client-urls=http://0.0.0.0:2379 \
+         --listen-peer-urls=http://0.0.0.0:2380 --advertise-client-urls={} \
+         --initial-advertise-peer-urls={peer} --initial-cluster=src-0={peer}",
         url(2379),
         peer = url(2380)
     );
 
-    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}});
+    let claim =
+        json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}});
     let mounts = json!([{"name": "data", "mountPath": "/data"}]);
-    let container = json!({"name": "etcd", "volumeMounts": mounts, "image": IMAGE_3_6, "command": command.split(' ').collect::<Vec<_>>()});
-    let (labels, owner) =
-        (json!({"app": "src"}), json!({"etcd-warden.dev/replaced-by": format!("{}/main", shop.name)}));
+    let container = json!({
+        "name": "etcd",
+        "volumeMounts": mounts,
+        "image": IMAGE_3_6,
+        "command": command.split(' ').collect::<Vec<_>>()
+    });
+    let (labels, owner) = (
+        json!({"app": "src"}),
+        json!({"etcd-warden.dev/replaced-by": format!("{}/main", shop.name)}),
+    );
     let items = json!([
-        {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "src"}, "spec": {"clusterIP": "None", "selector": labels}},
-        {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "src", "annotations": owner}, "spec": {
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": "src"},
+            "spec": {"clusterIP": "None", "selector": labels}
+        },
+        {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {
+            "name": "src",
+            "annotations": owner
+        }, "spec": {
             "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
             "serviceName": "src", "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}}}},
@@ -56,8 +82,10 @@ pub(super) fn join_a_chart_of_one<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
 
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
     shop.rolled_out("statefulset/src");
-    let source =
-        json!({"members": [{"name": "src-0", "peerUrls": [url(2380)]}], "clientEndpoints": [url(2379)]});
+    let source = json!({
+        "members": [{"name": "src-0", "peerUrls": [url(2380)]}],
+        "clientEndpoints": [url(2379)]
+    });
     let main = Etcd::create(shop, "main", &joining(1, IMAGE_3_6, &source));
     main.until_joined();
     main
@@ -90,7 +118,8 @@ fn a_wildcard_that_peers_would_reject_reaches_no_member() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
-    let (writer, authority, pod) = (Writer::for_etcd(&main, 1), Authority::new("CA"), main.pod_uid(2));
+    let (writer, authority, pod) =
+        (Writer::for_etcd(&main, 1), Authority::new("CA"), main.pod_uid(2));
     name_peer_certificate(&main, &authority, "peer", &WILDCARD[..1]);
     main.until("TLSReady", "False", "add the name of each pod");
     writer.until_more_than(writer.count() + 10);
@@ -109,16 +138,32 @@ fn a_policy_that_rejects_services_blocks_no_recovery() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
-    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["services"]});
+    let rule = json!({
+        "apiGroups": [""],
+        "apiVersions": ["v1"],
+        "operations": ["UPDATE"],
+        "resources": ["services"]
+    });
     let here = json!({"matchLabels": {"kubernetes.io/metadata.name": shop.name}});
     for (kind, spec) in [
         (
             "ValidatingAdmissionPolicy",
-            json!({"matchConstraints": {"resourceRules": [rule], "namespaceSelector": here}, "validations": [{"expression": "false"}]}),
+            json!({
+                "matchConstraints": {"resourceRules": [rule], "namespaceSelector": here},
+                "validations": [{"expression": "false"}]
+            }),
         ),
-        ("ValidatingAdmissionPolicyBinding", json!({"policyName": shop.name, "validationActions": ["Deny"]})),
+        (
+            "ValidatingAdmissionPolicyBinding",
+            json!({"policyName": shop.name, "validationActions": ["Deny"]}),
+        ),
     ] {
-        let object = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": {"name": shop.name}, "spec": spec});
+        let object = json!({
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": kind,
+            "metadata": {"name": shop.name},
+            "spec": spec
+        });
         installed.bed.apply(&object.to_string());
     }
     eventually(SOON, "the policy applies", || {

@@ -9,8 +9,14 @@ use crate::support::process;
 
 fn etcd(name: &str, change: &Value) -> String {
     let mut etcd = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
-        "metadata": {"name": name, "annotations": {"etcd-warden.dev/deletion-protection": "true"}},
-        "spec": {"replicas": 7, "labels": {"app": "main"}, "storageClass": "fast", "etcd": {}, "backup": {}}});
+    "metadata": {"name": name, "annotations": {"etcd-warden.dev/deletion-protection": "true"}},
+    "spec": {
+        "replicas": 7,
+        "labels": {"app": "main"},
+        "storageClass": "fast",
+        "etcd": {},
+        "backup": {}
+    }});
     json_patch::merge(&mut etcd, change);
     etcd.to_string()
 }
@@ -45,9 +51,10 @@ fn fifty_rejected_requests_give_fifty_records() {
             json!({"metadata": {"annotations": {"etcd-warden.dev/restor": "latest"}}}).to_string();
         let quota = json!([{"op": "add", "path": "/spec/etcd/quota", "value": number}]).to_string();
 
-        let record =
-            json!({"status": {"bootstrapWithExistingCluster": {"joinedAt": "2026-12-01T00:00:00Z"}}})
-                .to_string();
+        let record = json!({
+            "status": {"bootstrapWithExistingCluster": {"joinedAt": "2026-12-01T00:00:00Z"}}
+        })
+        .to_string();
         for (arguments, input) in [
             (&["create", "--filename=-"][..], etcd(&format!("new-{number}"), &port)),
             (
@@ -56,14 +63,28 @@ fn fifty_rejected_requests_give_fifty_records() {
             ),
             (&["apply", "--filename=-"], etcd(name, &class)),
             (
-                &["apply", "--filename=-", "--server-side", "--force-conflicts", "--field-manager=flux"],
+                &[
+                    "apply",
+                    "--filename=-",
+                    "--server-side",
+                    "--force-conflicts",
+                    "--field-manager=flux",
+                ],
                 etcd(name, &port),
             ),
             (&["replace", "--filename=-", "--dry-run=server"], etcd(name, &class)),
             (&["patch", "etcd", name, "--type=merge", "--patch", &annotation], String::new()),
             (&["patch", "etcd", name, "--type=json", "--patch", &quota], String::new()),
             (
-                &["patch", "etcd", name, "--subresource=status", "--type=merge", "--patch", &record],
+                &[
+                    "patch",
+                    "etcd",
+                    name,
+                    "--subresource=status",
+                    "--type=merge",
+                    "--patch",
+                    &record,
+                ],
                 String::new(),
             ),
             (&["scale", "etcd", name, &format!("--replicas={number}")], String::new()),
@@ -83,7 +104,10 @@ fn fifty_rejected_requests_give_fifty_records() {
     });
 
     println!("{}", summary["decisions"]);
-    assert!(summary["decisions"]["rejected"].as_u64() < Some(50), "the CRD rejects some: {summary}");
+    assert!(
+        summary["decisions"]["rejected"].as_u64() < Some(50),
+        "the CRD rejects some: {summary}"
+    );
     let free = json!({"metadata": {"annotations": {"etcd-warden.dev/deletion-protection": "false",
         "etcd-warden.dev/allow-quorum-loss": "true"}}});
 

@@ -12,14 +12,15 @@ use super::upkeep::asked;
 use super::users::{Application, CERTIFICATE, PASSWORD, until_orders_can_write, with_orders};
 use crate::harness::installed::with_image;
 use crate::harness::{
-    Bed, Bystander, Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Writer, eventually, secure, spec,
+    Bed, Bystander, Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Writer, eventually,
+    secure, spec,
 };
 use crate::support::pem::Authority;
 
 const SOON: Duration = Duration::from_mins(3);
 
-/// The release that `tests/cluster/later-image` builds. Everything that it stores and sends has a field that this
-/// release doesn't know.
+/// The release that `tests/cluster/later-image` builds. Everything that it stores and sends has a
+/// field that this release doesn't know.
 const LATER: &str = "0.99.0";
 
 #[test]
@@ -31,8 +32,8 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
 
     installed.bed.load(&image);
     let shop = installed.namespace();
-    let etcds =
-        [("alone", 1), ("main", 3)].map(|(name, size)| Etcd::create(&shop, name, &spec(size, IMAGE_3_6)));
+    let etcds = [("alone", 1), ("main", 3)]
+        .map(|(name, size)| Etcd::create(&shop, name, &spec(size, IMAGE_3_6)));
     for etcd in &etcds {
         etcd.until_ready();
         etcd.etcdctl(0, &["put", "kept", "yes"]).ok();
@@ -49,7 +50,8 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
             });
             etcd.until_ready();
 
-            let report = etcd.pod(0)["metadata"]["annotations"]["etcd-warden.dev/member-report"].to_string();
+            let report =
+                etcd.pod(0)["metadata"]["annotations"]["etcd-warden.dev/member-report"].to_string();
             assert_eq!(report.contains("added_later"), is_later, "{report}");
             assert_eq!(etcd.get(0, "kept"), "yes");
         }
@@ -80,14 +82,22 @@ pub(super) fn install_release(commit: &str) -> Installed {
     installed
 }
 
-/// Runs clusters with the release of a commit, and upgrades as the manual says while a client writes. Then limits the controller.
+/// Runs clusters with the release of a commit, and upgrades as the manual says while a client
+/// writes. Then limits the controller.
 fn upgrade_from(commit: &str) {
     let installed = install_release(commit);
     let shop = installed.namespace();
     let etcds = [("alone", 1), ("main", 3)]
         .map(|(name, size)| (Etcd::create(&shop, name, &spec(size, IMAGE_3_6)), size));
     let before = etcds.each_ref().map(|(etcd, size)| {
-        shop.kubectl(&["wait", "etcd", &etcd.name, "--for=condition=AllMembersReady", "--timeout=180s"]).ok();
+        shop.kubectl(&[
+            "wait",
+            "etcd",
+            &etcd.name,
+            "--for=condition=AllMembersReady",
+            "--timeout=180s",
+        ])
+        .ok();
         has_agents_of(etcd, *size, &format!("etcd-warden:{commit}")).unwrap();
         etcd.etcdctl(0, &["put", "kept", "yes"]).ok();
         etcd.members(0)
@@ -105,12 +115,17 @@ fn upgrade_from(commit: &str) {
         etcd.until_ready();
 
         assert_eq!((etcd.members(0), etcd.get(0, "kept").as_str()), (members, "yes"));
-        let map = shop.kubectl(&["get", "configmap", &format!("{}-config", etcd.name), "--output=json"]).ok();
+        let map = shop
+            .kubectl(&["get", "configmap", &format!("{}-config", etcd.name), "--output=json"])
+            .ok();
         assert!(map.contains("etcd-warden.dev/status-record"), "{map}");
     }
     let (alone, main) = (&etcds[0].0, &etcds[1].0);
-    let containers =
-        || [0, 1, 2].map(|ordinal| main.pod(ordinal)["status"]["containerStatuses"][0]["containerID"].take());
+    let containers = || {
+        [0, 1, 2].map(|ordinal| {
+            main.pod(ordinal)["status"]["containerStatuses"][0]["containerID"].take()
+        })
+    };
     let upgraded = containers();
     installed.limit_to(&[&shop.name]);
     alone.change(&json!({"replicas": 2}));
@@ -203,7 +218,8 @@ fn upgrade_keeps_secrets(installed: &Installed, main: &Etcd<'_>, commit: &str) {
     until_password_is(main, &password);
     let read_secrets = || {
         ["ca", "peer-tls", "server-tls", "agent-tls", "root", "token-key", "binding"].map(|name| {
-            let secret = shop.kubectl(&["get", "secret", &format!("main-{name}"), "--output=json"]).ok();
+            let secret =
+                shop.kubectl(&["get", "secret", &format!("main-{name}"), "--output=json"]).ok();
             (name, serde_json::from_str::<Value>(&secret).unwrap()["data"].take())
         })
     };
@@ -232,9 +248,12 @@ fn upgrade_from_b04934c_completes_a_rollout_and_an_operation() {
     let shops = [installed.namespace(), installed.namespace()];
     let etcds = shops.each_ref().map(|shop| Etcd::create(shop, "main", &spec(3, IMAGE_3_5)));
     etcds.iter().for_each(Etcd::until_ready);
-    let (writers, [rolling, operating]) = (etcds.each_ref().map(|etcd| Writer::for_etcd(etcd, 1)), &etcds);
+    let (writers, [rolling, operating]) =
+        (etcds.each_ref().map(|etcd| Writer::for_etcd(etcd, 1)), &etcds);
     let updated = || {
-        (0..3).filter(|ordinal| rolling.pod(*ordinal)["spec"]["containers"][0]["image"] == IMAGE_3_6).count()
+        (0..3)
+            .filter(|ordinal| rolling.pod(*ordinal)["spec"]["containers"][0]["image"] == IMAGE_3_6)
+            .count()
     };
     let operation = || operating.object()["status"]["operations"][0].clone();
     rolling.change(&json!({"etcd": {"image": IMAGE_3_6}}));
@@ -268,8 +287,8 @@ fn until_upgraded(etcd: &Etcd<'_>, size: u32, writer: &Writer<'_>) {
 fn clusters_that_b04934c_has_broken_come_back() {
     let installed = install_release("b04934c");
     let shops = [(); 4].map(|()| installed.namespace());
-    let split =
-        [(0, IMAGE_3_5), (1, IMAGE_3_6)].map(|(at, image)| Etcd::create(&shops[at], "main", &spec(3, image)));
+    let split = [(0, IMAGE_3_5), (1, IMAGE_3_6)]
+        .map(|(at, image)| Etcd::create(&shops[at], "main", &spec(3, image)));
     limit_memory(&shops[2]);
     let (limited, moved) =
         (Etcd::create(&shops[2], "main", &spec(1, IMAGE_3_6)), join_a_chart_of_one(&shops[3]));
@@ -312,7 +331,13 @@ fn run(installed: &Installed, image: &str) {
     installed.kubectl(&["set", "env", "deployment/etcd-warden-controller", &agents]).ok();
     let all = format!("*={image}");
     installed
-        .kubectl(&["set", "image", "deployment/etcd-warden-controller", "deployment/etcd-warden", &all])
+        .kubectl(&[
+            "set",
+            "image",
+            "deployment/etcd-warden-controller",
+            "deployment/etcd-warden",
+            &all,
+        ])
         .ok();
     installed.rolled_out();
 }

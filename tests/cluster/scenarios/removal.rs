@@ -31,13 +31,22 @@ fn a_cluster_outlives_its_definition_until_that_is_confirmed_and_comes_back_with
         !main.object()["metadata"]["deletionTimestamp"].is_null()
     });
     installed.apply_again();
-    main.until("Left", "False", "the custom resource definition etcds.druid.gardener.cloud is being deleted");
+    main.until(
+        "Left",
+        "False",
+        "the custom resource definition etcds.druid.gardener.cloud is being deleted",
+    );
     assert_eq!([0, 1, 2].map(|ordinal| main.pod_uid(ordinal)), pods, "its members run on");
     assert_eq!(main.get(1, "kept"), "yes");
 
     installed
         .bed
-        .kubectl(&["annotate", "customresourcedefinition", DEFINITION, "etcd-warden.dev/allow-deletion=true"])
+        .kubectl(&[
+            "annotate",
+            "customresourcedefinition",
+            DEFINITION,
+            "etcd-warden.dev/allow-deletion=true",
+        ])
         .ok();
     eventually(SOON, "the definition is gone", || {
         let found = installed.bed.kubectl(&["get", "customresourcedefinition", DEFINITION]);

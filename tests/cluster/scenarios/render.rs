@@ -11,12 +11,13 @@ use crate::support::process;
 
 const SOON: std::time::Duration = std::time::Duration::from_mins(3);
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
-const KINDS: &str =
-    "etcds,pods,pvc,statefulsets,configmaps,secrets,services,serviceaccounts,roles,rolebindings,pdb";
+const KINDS: &str = "etcds,pods,pvc,statefulsets,configmaps,secrets,services,serviceaccounts,roles,rolebindings,pdb";
 
 fn render(input: &Value) -> Value {
-    let flags = ["render", "-", "--output=json", "--member-drain-time=1s", "--client-reconnect-time=0s"];
-    serde_json::from_str(&Output::run(process::program().args(flags), &input.to_string()).ok()).unwrap()
+    let flags =
+        ["render", "-", "--output=json", "--member-drain-time=1s", "--client-reconnect-time=0s"];
+    serde_json::from_str(&Output::run(process::program().args(flags), &input.to_string()).ok())
+        .unwrap()
 }
 
 fn observe(shop: &Namespace<'_>) -> Value {
@@ -25,11 +26,18 @@ fn observe(shop: &Namespace<'_>) -> Value {
 
 fn find<'l>(list: &'l Value, kind: &str, name: &str) -> &'l Value {
     let mut items = list["items"].as_array().unwrap().iter();
-    items.find(|item| item["kind"] == kind && item["metadata"]["name"] == name).unwrap_or(&Value::Null)
+    items
+        .find(|item| item["kind"] == kind && item["metadata"]["name"] == name)
+        .unwrap_or(&Value::Null)
 }
 
 fn create(shop: &Namespace<'_>, spec: &Value) -> Value {
-    let etcd = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "main"}, "spec": spec});
+    let etcd = json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "Etcd",
+        "metadata": {"name": "main"},
+        "spec": spec
+    });
     serde_json::from_str(
         &shop.kubectl_with(&["create", "--filename=-", "--output=json"], &etcd.to_string()).ok(),
     )
@@ -38,15 +46,19 @@ fn create(shop: &Namespace<'_>, spec: &Value) -> Value {
 
 fn summarize(etcd: &Value) -> Value {
     let conditions = etcd["status"]["conditions"].as_array().into_iter().flatten();
-    let conditions: Value = conditions.map(|it| json!([it["type"], it["status"], it["reason"]])).collect();
+    let conditions: Value =
+        conditions.map(|it| json!([it["type"], it["status"], it["reason"]])).collect();
     json!([etcd["status"]["phase"], conditions])
 }
 
 /// Returns what differs. The annotation `applied` is a hash of the whole object.
 fn compare(rendered: &Value, live: &Value) -> Result<(), String> {
     for object in rendered["objects"].as_array().unwrap() {
-        let found =
-            find(live, object["kind"].as_str().unwrap(), object["metadata"]["name"].as_str().unwrap());
+        let found = find(
+            live,
+            object["kind"].as_str().unwrap(),
+            object["metadata"]["name"].as_str().unwrap(),
+        );
         let hash = "/metadata/annotations/etcd-warden.dev~1applied";
 
         // Such an object is compared later, with the controller's own Secrets.
@@ -65,7 +77,9 @@ fn assert_same_as_controller(shop: &Namespace<'_>, spec: &Value) {
     shop.kubectl(&["create", "quota", "none", "--hard=pods=0"]).ok();
     let rendered = render(&create(shop, spec));
     assert!(rendered["objects"].as_array().unwrap().len() >= 9, "{rendered}");
-    eventually(SOON, "the new objects are the rendered ones", || compare(&rendered, &observe(shop)));
+    eventually(SOON, "the new objects are the rendered ones", || {
+        compare(&rendered, &observe(shop))
+    });
 
     shop.kubectl(&["delete", "quota", "none"]).ok();
     shop.kubectl(&["annotate", "statefulset", "main", "try=again"]).ok();
@@ -73,7 +87,10 @@ fn assert_same_as_controller(shop: &Namespace<'_>, spec: &Value) {
     eventually(SOON, "render derives the controller's status, and changes no object", || {
         let mut live = observe(shop);
         let status = live["items"][0]["status"].clone();
-        json_patch::merge(&mut live["items"][0]["status"], &json!({"ready": false, "readyReplicas": 0}));
+        json_patch::merge(
+            &mut live["items"][0]["status"],
+            &json!({"ready": false, "readyReplicas": 0}),
+        );
         let next = render(&live);
         let is_same = next["etcd"]["status"] == status && next["objects"] == json!([]);
         if is_same { Ok(()) } else { Err(format!("rendered {next}\nfound {status}")) }
@@ -100,7 +117,8 @@ fn joining_etcd_is_rendered_as_the_controller_does() {
     assert_same_as_controller(&shop, &joining(2, IMAGE_3_6, &source.bootstrap()));
 }
 
-/// Checks the condition of the join in a state. With `BLESS`, it also saves that state as a fixture.
+/// Checks the condition of the join in a state. With `BLESS`, it also saves that state as a
+/// fixture.
 fn record(name: &str, observed: &Value, condition: &str) {
     let now = format!("{:.0}", jiff::Timestamp::now());
     let mut text = format!(
@@ -119,7 +137,8 @@ fn record(name: &str, observed: &Value, condition: &str) {
 
         // The Etcd is there to be read.
         let is_etcd = item["kind"] == "Etcd";
-        let written = if is_etcd { serde_saphyr::to_string(&item).unwrap() } else { item.to_string() };
+        let written =
+            if is_etcd { serde_saphyr::to_string(&item).unwrap() } else { item.to_string() };
         writeln!(text, "- {}", written.trim_end().replace('\n', "\n  ")).unwrap();
     }
 
@@ -138,7 +157,8 @@ fn scale_controller(installed: &Installed, replicas: usize) {
         .kubectl(&["scale", "deployment/etcd-warden-controller", &format!("--replicas={replicas}")])
         .ok();
     eventually(SOON, "the controller is scaled", || {
-        installed.kubectl(&["get", "pods", "--output=name"]).ok().matches("controller").count() == replicas
+        installed.kubectl(&["get", "pods", "--output=name"]).ok().matches("controller").count()
+            == replicas
     });
 }
 
@@ -148,7 +168,12 @@ fn recorded_join_is_completed_by_render() {
     let installed = Installed::start_with_controller();
     scale_controller(&installed, 0);
     installed
-        .kubectl(&["set", "env", "deployment/etcd-warden-controller", "ETCD_WARDEN_MEMBER_DRAIN_TIME=5s"])
+        .kubectl(&[
+            "set",
+            "env",
+            "deployment/etcd-warden-controller",
+            "ETCD_WARDEN_MEMBER_DRAIN_TIME=5s",
+        ])
         .ok();
     let shop = Namespace::new(&installed.bed, "shop".to_owned());
     let source = Source::start(&shop, "old", 1, IMAGE_3_6);
@@ -172,7 +197,8 @@ fn recorded_join_is_completed_by_render() {
     scale_controller(&installed, 1);
     main.until_joined();
     // That state has lasted until the controller saw it.
-    joined["recordedAt"] = main.object()["status"]["bootstrapWithExistingCluster"]["joinedAt"].clone();
+    joined["recordedAt"] =
+        main.object()["status"]["bootstrapWithExistingCluster"]["joinedAt"].clone();
     record("3-joined", &joined, "True");
 
     main.until_ready();
@@ -190,18 +216,28 @@ fn five_violations_are_five_rejections_in_the_audit_log() {
     let rules = ["create-only", "frozen", "members", "member-name", "peer-url-scheme"]
         .map(|it| format!("bootstrap-{it}"));
     for rule in &rules {
-        let text = std::fs::read_to_string(format!("{FIXTURES}/{rule}/rejected-short.json")).unwrap();
+        let text =
+            std::fs::read_to_string(format!("{FIXTURES}/{rule}/rejected-short.json")).unwrap();
         let review: Value =
             serde_json::from_str(&text.replace("main", rule).replace("shop", &shop.name)).unwrap();
         if let Some(old) = review["request"].get("oldObject") {
             shop.apply(&old.to_string());
         }
-        shop.kubectl_with(&["apply", "--filename=-"], &review["request"]["object"].to_string()).rejected();
+        shop.kubectl_with(&["apply", "--filename=-"], &review["request"]["object"].to_string())
+            .rejected();
     }
 
     eventually(SOON, "each rejection is listed once", || {
         let logs = installed.logs();
-        let list = ["audit", "list", "-", "--decision=rejected", "--output=json", "--namespace", &shop.name];
+        let list = [
+            "audit",
+            "list",
+            "-",
+            "--decision=rejected",
+            "--output=json",
+            "--namespace",
+            &shop.name,
+        ];
         let listed = Output::run(process::program().args(list), &logs).stdout;
         let records = listed.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
         let found: Value = records.map(|record| record["violations"][0]["rule"].clone()).collect();

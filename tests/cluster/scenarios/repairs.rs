@@ -8,12 +8,14 @@ use super::operations::refused;
 use super::surroundings::until_hindered;
 use super::upkeep::asked;
 use crate::harness::{
-    Container, Etcd, IMAGE_3_6, Installed, Namespace, Shell, Volume, Writer, eventually, secure, spec,
+    Container, Etcd, IMAGE_3_6, Installed, Namespace, Shell, Volume, Writer, eventually, secure,
+    spec,
 };
 
 const SOON: Duration = Duration::from_mins(3);
 
-/// Waits until `status` shows an outage with this remedy, once, on a screen of 100 columns and 24 lines.
+/// Waits until `status` shows an outage with this remedy, once, on a screen of 100 columns and 24
+/// lines.
 pub(super) fn assert_one_screen(main: &Etcd<'_>, remedy: &str) {
     let shown = eventually(SOON, "status names the remedy once", || {
         let shown = main.shown();
@@ -30,7 +32,8 @@ pub(super) fn assert_one_screen(main: &Etcd<'_>, remedy: &str) {
 }
 
 fn create_on_small_disks<'a>(shop: &'a Namespace<'a>, size: u32) -> (Etcd<'a>, [Volume<'a>; 3]) {
-    let volumes = [0, 1, 2].map(|ordinal| Volume::with_size(shop, &format!("main-main-{ordinal}"), size));
+    let volumes =
+        [0, 1, 2].map(|ordinal| Volume::with_size(shop, &format!("main-main-{ordinal}"), size));
     let mut spec = spec(3, IMAGE_3_6);
     spec["storageCapacity"] = "1Gi".into();
     let main = Etcd::create(shop, "main", &spec);
@@ -64,14 +67,19 @@ fn single_replica_on_a_read_only_disk_is_advised_to_scale_out() {
     let (main, volumes) = create_on_small_disks(&shop, 400);
     main.delete();
     main.until_gone();
-    eventually(SOON, "the pods are gone", || shop.kubectl(&["get", "pods", "--output=name"]).ok().is_empty());
+    eventually(SOON, "the pods are gone", || {
+        shop.kubectl(&["get", "pods", "--output=name"]).ok().is_empty()
+    });
     volumes[0].remount("ro");
 
     let mut single = spec(1, IMAGE_3_6);
     single["storageCapacity"] = "1Gi".into();
     Etcd::create(&shop, "main", &single);
 
-    until_hindered(&main, "the stored data lists another number of voters, first set spec.replicas to 3");
+    until_hindered(
+        &main,
+        "the stored data lists another number of voters, first set spec.replicas to 3",
+    );
     main.change(&json!({"replicas": 3}));
     until_hindered(&main, "--delete-volume");
     asked(&main, &["replace-member", "main", "main-0", "--yes", "--delete-volume", "--timeout=3m"]);
@@ -177,7 +185,9 @@ fn replacement_that_no_agent_has_begun_can_be_cancelled() {
     let silent = Container::for_pod(&shop, "main-2");
     silent.cut_from_api_server();
     asked(&main, &["replace-member", "main", "main-2", "--yes", "--no-wait"]);
-    eventually(SOON, "it is asked", || main.object()["status"]["operations"][0]["stage"] == "Remove");
+    eventually(SOON, "it is asked", || {
+        main.object()["status"]["operations"][0]["stage"] == "Remove"
+    });
 
     let said = asked(&main, &["cancel", "main"]);
     assert!(said.contains("two minutes"), "{said}");
@@ -202,8 +212,10 @@ fn last_copy_on_a_deleted_pvc_is_retained_and_recovered() {
     let refusal = refused(&main, &["recover", "main", "--dry-run"]);
     assert!(refusal.contains("main-main-0"), "{refusal}");
 
-    let bound = "for _ in {1..120}; do [[ $(kubectl get pvc main-main-0 -n shop) = *Bound* ]] && break; sleep 1; done";
-    let steps = [Shell::block("No member can start", 0), bound, Shell::block("No member can start", 1)];
+    let bound = "for _ in {1..120}; do [[ $(kubectl get pvc main-main-0 -n shop) = *Bound* ]] && \
+                 break; sleep 1; done";
+    let steps =
+        [Shell::block("No member can start", 0), bound, Shell::block("No member can start", 1)];
     Shell::new(&shop, IMAGE_3_6).run(&steps.join("\n")).ok();
     until_hindered(&main, "etcd-warden recover main");
     asked(&main, &["recover", "main", "--yes", "--timeout=4m"]);

@@ -1,5 +1,5 @@
-//! Namespaces that are restored or copied. kubectl stands in for a backup tool: it creates the objects again without their UIDs,
-//! owners and status.
+//! Namespaces that are restored or copied. kubectl stands in for a backup tool: it creates the
+//! objects again without their UIDs, owners and status.
 
 use std::time::Duration;
 
@@ -14,24 +14,36 @@ use crate::harness::{
 
 const SOON: Duration = Duration::from_mins(3);
 /// In the order in which Velero restores them.
-const KINDS: &str = "persistentvolumeclaims,serviceaccounts,secrets,configmaps,pods,services,etcdopstasks,etcds,\
-                     poddisruptionbudgets,roles,rolebindings,statefulsets";
+const KINDS: &str = "persistentvolumeclaims,serviceaccounts,secrets,configmaps,pods,services,etcdopstasks,etcds,poddisruptionbudgets,roles,rolebindings,statefulsets";
 
 pub(super) fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
     let mut all: Value = serde_json::from_str(
         &shop
-            .kubectl(&["get", KINDS, "--selector=velero.io/exclude-from-backup!=true", "--output=json"])
+            .kubectl(&[
+                "get",
+                KINDS,
+                "--selector=velero.io/exclude-from-backup!=true",
+                "--output=json",
+            ])
             .ok(),
     )
     .unwrap();
 
     let mut all = all["items"].take().as_array().unwrap().clone();
     all.retain(|object| {
-        !["default", "kube-root-ca.crt", "writer"].contains(&object["metadata"]["name"].as_str().unwrap())
+        !["default", "kube-root-ca.crt", "writer"]
+            .contains(&object["metadata"]["name"].as_str().unwrap())
     });
 
     let unkept = json!({
-        "metadata": {"uid": null, "resourceVersion": null, "creationTimestamp": null, "generation": null, "ownerReferences": null, "namespace": null},
+        "metadata": {
+            "uid": null,
+            "resourceVersion": null,
+            "creationTimestamp": null,
+            "generation": null,
+            "ownerReferences": null,
+            "namespace": null
+        },
         "status": null,
     });
 
@@ -39,7 +51,10 @@ pub(super) fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
         json_patch::merge(object, &unkept);
         if object["kind"] == "PersistentVolumeClaim" {
             // With these, Kubernetes would take a new PVC for one that has lost its volume.
-            let bound = json!({"pv.kubernetes.io/bind-completed": null, "pv.kubernetes.io/bound-by-controller": null});
+            let bound = json!({
+                "pv.kubernetes.io/bind-completed": null,
+                "pv.kubernetes.io/bound-by-controller": null
+            });
             json_patch::merge(object, &json!({"metadata": {"annotations": bound}}));
         }
 
@@ -55,7 +70,10 @@ pub(super) fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
 pub(super) fn without_volumes(backup: &[Value]) -> Vec<Value> {
     let mut all = backup.to_vec();
     for claim in all.iter_mut().filter(|object| object["kind"] == "PersistentVolumeClaim") {
-        json_patch::merge(claim, &json!({"metadata": {"annotations": null}, "spec": {"volumeName": null}}));
+        json_patch::merge(
+            claim,
+            &json!({"metadata": {"annotations": null}, "spec": {"volumeName": null}}),
+        );
     }
     all
 }
@@ -64,7 +82,10 @@ pub(super) fn without_volumes(backup: &[Value]) -> Vec<Value> {
 pub(super) fn restore(shop: &Namespace<'_>, backup: &[Value]) {
     for object in backup {
         let created = shop.kubectl_with(&["create", "--filename=-"], &object.to_string()).attempt();
-        assert!(created.as_ref().err().is_none_or(|error| error.contains("already exists")), "{created:?}");
+        assert!(
+            created.as_ref().err().is_none_or(|error| error.contains("already exists")),
+            "{created:?}"
+        );
     }
 }
 
@@ -74,7 +95,9 @@ pub(super) fn lose_namespace(shop: &Namespace<'_>, backup: &[Value]) {
         backup.iter().filter_map(|object| object["spec"]["volumeName"].as_str()).collect();
     let patch = |patch: Value| {
         for volume in &volumes {
-            shop.bed.kubectl(&["patch", "pv", volume, "--type=merge", "--patch", &patch.to_string()]).ok();
+            shop.bed
+                .kubectl(&["patch", "pv", volume, "--type=merge", "--patch", &patch.to_string()])
+                .ok();
         }
     };
 
@@ -95,7 +118,9 @@ fn comes_back(members: u32) {
     let (written, _) = writer.nothing_is_lost_by(&main, 0);
     let formed = main.members(0);
     let mut backup = eventually(SOON, "the task is marked", || {
-        Some(back_up(&shop)).filter(|all| json!(all).to_string().contains("task-uid")).ok_or_else(String::new)
+        Some(back_up(&shop))
+            .filter(|all| json!(all).to_string().contains("task-uid"))
+            .ok_or_else(String::new)
     });
     if members == 1 {
         // A backup leaves out an object that is being deleted.
@@ -142,15 +167,27 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
     let (writer, pods, backup) = (Writer::for_etcd(&main, 1), pod_uids(&main, 1), back_up(&shop));
-    let controller =
-        |replicas: &str| installed.kubectl(&["scale", "deployment/etcd-warden-controller", replicas]).ok();
+    let controller = |replicas: &str| {
+        installed.kubectl(&["scale", "deployment/etcd-warden-controller", replicas]).ok()
+    };
     controller("--replicas=0");
     installed
-        .kubectl(&["wait", "pods", "--selector=app.kubernetes.io/component=controller", "--for=delete"])
+        .kubectl(&[
+            "wait",
+            "pods",
+            "--selector=app.kubernetes.io/component=controller",
+            "--for=delete",
+        ])
         .ok();
     shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/allow-quorum-loss=true"]).ok();
-    shop.kubectl(&["patch", "etcd", "main", "--type=merge", r#"--patch={"metadata":{"finalizers":null}}"#])
-        .ok();
+    shop.kubectl(&[
+        "patch",
+        "etcd",
+        "main",
+        "--type=merge",
+        r#"--patch={"metadata":{"finalizers":null}}"#,
+    ])
+    .ok();
     shop.kubectl(&["delete", "etcd", "main", "--cascade=orphan"]).ok();
     controller("--replicas=1");
     Etcd::create(&shop, "main", &secure(1, IMAGE_3_6)).until_ready();
@@ -160,7 +197,12 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
     lose_namespace(&shop, &backup);
     shop.bed.kubectl(&["delete", "pv", "--all"]).ok();
     restore(&shop, &without_volumes(&backup));
-    main.until("DataVolumesReady", "False", "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, restore a backup");
+    main.until(
+        "DataVolumesReady",
+        "False",
+        "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still \
+         has it, restore a backup",
+    );
     assert_eq!(
         (main.condition("Ready").0.as_str(), &main.object()["status"]["ready"]),
         ("False", &json!(false))
@@ -168,7 +210,9 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
 }
 
 fn clone_volume(original: &Etcd<'_>, copy: &Etcd<'_>, ordinal: u32) {
-    copy.shop.kubectl(&["wait", "pvc", &copy.claim(ordinal), "--for=jsonpath={.status.phase}=Bound"]).ok();
+    copy.shop
+        .kubectl(&["wait", "pvc", &copy.claim(ordinal), "--for=jsonpath={.status.phase}=Bound"])
+        .ok();
     Volume::for_member(copy, ordinal).clone_from_volume(&Volume::for_member(original, ordinal));
 }
 
@@ -237,7 +281,8 @@ fn copied_namespace_waits_and_becomes_a_cluster_of_its_own() {
     copy_stays_apart(&secure(3, IMAGE_3_6), true);
 }
 
-/// The webhook accepts the same prefix, since the Secret in another namespace may be for another account.
+/// The webhook accepts the same prefix, since the Secret in another namespace may be for another
+/// account.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn recovered_copy_leaves_the_originals_backups_alone() {
@@ -274,7 +319,8 @@ fn restore_after_gitops_was_faster_follows_the_manual() {
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
     etcdctl(&main, &["put", "color", "red"]).ok();
-    let read_secrets = || shop.kubectl(&["get", "secrets", "--output=jsonpath={.items[*].data}"]).ok();
+    let read_secrets =
+        || shop.kubectl(&["get", "secrets", "--output=jsonpath={.items[*].data}"]).ok();
     let secrets = read_secrets();
     let snapshot = Volume::for_member(&main, 0).snapshot();
     let backup = without_volumes(&back_up(&shop));

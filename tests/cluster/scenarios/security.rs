@@ -12,8 +12,8 @@ use super::surroundings::pod_uids;
 use super::upkeep::asked;
 use crate::harness::certificates::{secrets, until_mounted, with_tls};
 use crate::harness::{
-    Etcd, FOLDER, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Namespace, Output, Writer, eventually, is_long,
-    secure, spec,
+    Etcd, FOLDER, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Namespace, Output, Writer,
+    eventually, is_long, secure, spec,
 };
 use crate::seed::seed;
 use crate::support::pem::Authority;
@@ -24,9 +24,12 @@ const IN_THE_END: Duration = Duration::from_mins(8);
 
 pub(super) fn value(shop: &Namespace<'_>, secret: &str, key: &str) -> String {
     let secret: Value =
-        serde_json::from_str(&shop.kubectl(&["get", "secret", secret, "--output=json"]).ok()).unwrap();
-    String::from_utf8(BASE64_STANDARD.decode(secret["data"][key].as_str().unwrap_or_default()).unwrap())
-        .unwrap()
+        serde_json::from_str(&shop.kubectl(&["get", "secret", secret, "--output=json"]).ok())
+            .unwrap();
+    String::from_utf8(
+        BASE64_STANDARD.decode(secret["data"][key].as_str().unwrap_or_default()).unwrap(),
+    )
+    .unwrap()
 }
 
 pub(super) fn set_value(shop: &Namespace<'_>, secret: &str, key: &str, value: &str) {
@@ -36,8 +39,9 @@ pub(super) fn set_value(shop: &Namespace<'_>, secret: &str, key: &str, value: &s
 
 /// Runs `etcd-warden etcdctl`.
 pub(super) fn etcdctl(etcd: &Etcd<'_>, arguments: &[&str]) -> Output {
-    let mut command =
-        etcd.program(&[&["etcdctl", &etcd.name, "--namespace", &etcd.shop.name, "--"], arguments].concat());
+    let mut command = etcd.program(
+        &[&["etcdctl", &etcd.name, "--namespace", &etcd.shop.name, "--"], arguments].concat(),
+    );
     command.env("PATH", format!("{FOLDER}/{}:/usr/bin:/bin", etcd.shop.bed.number));
     Output::run(command.env("KUBECACHEDIR", etcd.shop.bed.kubeconfig().with_extension("cache")), "")
 }
@@ -81,15 +85,19 @@ pub(super) fn refresh_writer(shop: &Namespace<'_>) {
 }
 
 fn peer_schemes(etcd: &Etcd<'_>) -> Vec<String> {
-    let list = eventually(SOON, "the members are listed", || etcdctl(etcd, &["member", "list"]).attempt());
-    list.lines().map(|line| line.split(", ").nth(3).unwrap().split(':').next().unwrap().to_owned()).collect()
+    let list =
+        eventually(SOON, "the members are listed", || etcdctl(etcd, &["member", "list"]).attempt());
+    list.lines()
+        .map(|line| line.split(", ").nth(3).unwrap().split(':').next().unwrap().to_owned())
+        .collect()
 }
 
 /// Runs etcdctl in the writer's pod, without its Secret.
 fn as_outsider(shop: &Namespace<'_>, arguments: &[&str]) -> Output {
     shop.exec(
         "writer",
-        &[&["/usr/local/bin/etcdctl", "--command-timeout=2s", "--dial-timeout=1s"], arguments].concat(),
+        &[&["/usr/local/bin/etcdctl", "--command-timeout=2s", "--dial-timeout=1s"], arguments]
+            .concat(),
     )
 }
 
@@ -103,18 +111,25 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
     assert_eq!(main.object()["status"]["binding"]["name"], "main-binding");
     let writer = Writer::for_etcd(&main, 1);
     let (_, members) = main.members(0);
-    let error =
-        shop.exec("writer", &["etcdctl", "member", "remove", &format!("{:x}", members[0].id)]).rejected();
+    let error = shop
+        .exec("writer", &["etcdctl", "member", "remove", &format!("{:x}", members[0].id)])
+        .rejected();
     assert!(error.contains("permission denied"), "{error}");
     for scheme in ["http", "https"] {
         as_outsider(
             &shop,
-            &[&format!("--endpoints={scheme}://main-client:2379"), "--cacert=/binding/ca.crt", "get", "a"],
+            &[
+                &format!("--endpoints={scheme}://main-client:2379"),
+                "--cacert=/binding/ca.crt",
+                "get",
+                "a",
+            ],
         )
         .rejected();
     }
     // A peer's port rejects a client without a certificate, and one with that of an application.
-    let address = format!("https://{}:2380/members", main.pod(0)["status"]["podIP"].as_str().unwrap());
+    let address =
+        format!("https://{}:2380/members", main.pod(0)["status"]["podIP"].as_str().unwrap());
     let files = tempfile::tempdir().unwrap();
     let ask_as = |secret: Option<&str>| {
         let mut curl = std::process::Command::new("curl");
@@ -132,8 +147,11 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
 
         if let Some(secret) = secret {
             let path = files.path().join(secret);
-            std::fs::write(&path, value(&shop, secret, "tls.crt") + &value(&shop, secret, "tls.key"))
-                .unwrap();
+            std::fs::write(
+                &path,
+                value(&shop, secret, "tls.crt") + &value(&shop, secret, "tls.key"),
+            )
+            .unwrap();
             curl.arg("--cert").arg(path);
         }
         Output::run(&mut curl, "").rejected()
@@ -143,15 +161,25 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
         assert!(error.contains(" alert ") || error.contains("Connection reset"), "{error}");
     }
 
-    let passwords = [("main-root", "password"), ("main-binding", "password"), ("main-token-key", "key")]
-        .map(|(secret, key)| value(&shop, secret, key));
+    let passwords =
+        [("main-root", "password"), ("main-binding", "password"), ("main-token-key", "key")]
+            .map(|(secret, key)| value(&shop, secret, key));
     until_password_is(&main, &passwords[0]);
     let shown = [
         installed.logs(),
         shop.kubectl(&["get", "etcd,pods,events,configmaps,statefulsets", "--output=yaml"]).ok(),
-        shop.kubectl(&["logs", "--selector=app.kubernetes.io/part-of=main", "--tail=-1", "--container=etcd"])
-            .ok(),
-        shop.exec("main-0", &["sh", "-c", "cat /proc/[0-9]*/cmdline /var/etcd/data/etcd.conf.yaml"]).stdout,
+        shop.kubectl(&[
+            "logs",
+            "--selector=app.kubernetes.io/part-of=main",
+            "--tail=-1",
+            "--container=etcd",
+        ])
+        .ok(),
+        shop.exec(
+            "main-0",
+            &["sh", "-c", "cat /proc/[0-9]*/cmdline /var/etcd/data/etcd.conf.yaml"],
+        )
+        .stdout,
     ]
     .concat();
     assert!(passwords.iter().all(|password| password.len() >= 32 && !shown.contains(password)));
@@ -161,9 +189,15 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
     shop.kubectl(&["create", "secret", "generic", "other", "--from-literal=a=b"]).ok();
     let controller = "--as=system:serviceaccount:etcd-warden:etcd-warden-controller";
     assert!(
-        shop.kubectl(&["label", "secret", "other", "app.kubernetes.io/managed-by=etcd-warden", controller])
-            .rejected()
-            .contains("only writes Secrets")
+        shop.kubectl(&[
+            "label",
+            "secret",
+            "other",
+            "app.kubernetes.io/managed-by=etcd-warden",
+            controller
+        ])
+        .rejected()
+        .contains("only writes Secrets")
     );
 
     // Without the CA's key, members and clients are given the new CA first.
@@ -193,7 +227,8 @@ fn secrets_of_an_earlier_etcd_restart_no_member() {
         for secret in secrets {
             let (name, patch) =
                 (secret["metadata"]["name"].as_str().unwrap(), json!({"data": secret["data"]}));
-            shop.kubectl(&["patch", "secret", name, "--type=merge", "--patch", &patch.to_string()]).ok();
+            shop.kubectl(&["patch", "secret", name, "--type=merge", "--patch", &patch.to_string()])
+                .ok();
         }
     };
     let main = Etcd::create(&shop, "main", &secure(2, IMAGE_3_6));
@@ -267,7 +302,8 @@ fn switch_on_and_off(installed: &Installed, image: &str) {
         asked(&main, &["rotate-ca", "main", "--overlap=10s"]);
         settle(&main);
         let with = |certificate: &str| {
-            let files = [format!("--cert={certificate}/tls.crt"), format!("--key={certificate}/tls.key")];
+            let files =
+                [format!("--cert={certificate}/tls.crt"), format!("--key={certificate}/tls.key")];
             as_outsider(
                 &shop,
                 &[
@@ -297,13 +333,15 @@ fn switch_on_and_off(installed: &Installed, image: &str) {
     });
 
     let pause = writer.longest_pause();
-    shop.kubectl(&["delete", "pods", "main-0", "main-1", "main-2", "--grace-period=0", "--force"]).ok();
+    shop.kubectl(&["delete", "pods", "main-0", "main-1", "main-2", "--grace-period=0", "--force"])
+        .ok();
     killing(1, &|| change(Value::Null));
     assert_eq!((peer_schemes(&main), main.members(0)), (vec!["http".to_owned(); 3], formed));
 
     let (acknowledged, _) = writer.nothing_is_lost_by(&main, 0);
     println!(
-        "{image}: {acknowledged} writes, longest pause {pause:.1?}, and {:.1?} with all members stopped",
+        "{image}: {acknowledged} writes, longest pause {pause:.1?}, and {:.1?} with all members \
+         stopped",
         writer.longest_pause()
     );
 }
@@ -322,9 +360,10 @@ fn an_unusable_secret_is_named_and_reaches_no_member() {
     let name = |secret: &str| {
         main.change(&json!({"etcd": {"peerUrlTls": {"serverTLSSecretRef": {"name": secret}}}}));
     };
-    for (secret, fault) in
-        [("missing", "the Secret missing doesn't exist"), ("client", "the Secret client has a certificate ")]
-    {
+    for (secret, fault) in [
+        ("missing", "the Secret missing doesn't exist"),
+        ("client", "the Secret client has a certificate "),
+    ] {
         name(secret);
         main.until("TLSReady", "False", fault);
     }
@@ -334,7 +373,11 @@ fn an_unusable_secret_is_named_and_reaches_no_member() {
     let other = authority.sign("other").key;
     set_value(&shop, "server", "tls.key", &other);
     until_mounted(&shop, "main-0", "/var/etcd/ssl/server/tls.key", &other);
-    main.until("TLSReady", "False", "the Secret server has a key that doesn't belong to its certificate");
+    main.until(
+        "TLSReady",
+        "False",
+        "the Secret server has a key that doesn't belong to its certificate",
+    );
     main.change(&json!({"etcd": {"snapshotCount": 500}}));
     main.until("AllMembersUpdated", "False", "wouldn't return");
     main.etcdctl(0, &["put", "still", "serves"]).ok();

@@ -22,14 +22,19 @@ fn settings_are_rolled_out_and_a_bad_one_stops_at_one_member() {
 
     let commands = r#"--output=jsonpath={.spec.containers[0].command}{"\n"}"#;
     let pods = Follow::start(&shop, &["get", "pod", "main-1", "--watch", commands]);
-    let settings = json!({"heartbeat-interval": 250, "election-timeout": 2500, "max-request-bytes": 3_000_000, "log-level": "warn"});
+    let settings = json!({
+        "heartbeat-interval": 250,
+        "election-timeout": 2500,
+        "max-request-bytes": 3_000_000,
+        "log-level": "warn"
+    });
     main.change(&json!({"etcd": {"settings": settings}}));
     settle(&main);
     main.script(0, large).ok();
     let has = |heartbeat: u32| {
-        pods.said()
-            .lines()
-            .any(|line| line.contains("timeout=2500") && line.contains(&format!("interval={heartbeat}")))
+        pods.said().lines().any(|line| {
+            line.contains("timeout=2500") && line.contains(&format!("interval={heartbeat}"))
+        })
     };
     assert!(has(100), "the timeout rises first: {}", pods.said());
     assert!(has(250), "the timeout rises first: {}", pods.said());
@@ -57,8 +62,12 @@ fn the_health_check_writes_nothing_and_has_its_own_pace() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let mut wanted = secure(3, IMAGE_3_6);
-    wanted["healthCheck"] =
-        json!({"periodSeconds": 1, "timeoutSeconds": 30, "failureThreshold": 1, "writeCheck": true});
+    wanted["healthCheck"] = json!({
+        "periodSeconds": 1,
+        "timeoutSeconds": 30,
+        "failureThreshold": 1,
+        "writeCheck": true
+    });
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let position = || {
@@ -69,7 +78,8 @@ fn the_health_check_writes_nothing_and_has_its_own_pace() {
     eventually(SOON, "the checks are committed", || position()[0] > index + 30);
     let path = format!("/api/v1/namespaces/{}/pods/main-0:2381/proxy/metrics", shop.name);
     let metrics = shop.bed.api().get(&path).message().to_owned();
-    let deletions = metrics.lines().find(|line| line.contains(r#"grpc_code="OK",grpc_method="DeleteRange""#));
+    let deletions =
+        metrics.lines().find(|line| line.contains(r#"grpc_code="OK",grpc_method="DeleteRange""#));
     assert!(deletions.is_some_and(|line| !line.ends_with(" 0")), "{deletions:?}");
     assert_eq!(position()[1], revision);
 
@@ -77,13 +87,16 @@ fn the_health_check_writes_nothing_and_has_its_own_pace() {
     let writer = Writer::for_etcd(&main, 1);
     let signal = |name: &str| {
         let send = format!(
-            "for p in /proc/[0-9]*; do [ \"$(cat $p/comm)\" != etcd ] || kill -{name} ${{p#/proc/}}; done; true"
+            "for p in /proc/[0-9]*; do [ \"$(cat $p/comm)\" != etcd ] || kill -{name} \
+             ${{p#/proc/}}; done; true"
         );
         main.script(2, &send).ok();
     };
     signal("STOP");
     let began = std::time::Instant::now();
-    eventually(SOON, "it isn't ready", || main.pod(2)["status"]["containerStatuses"][0]["ready"] == false);
+    eventually(SOON, "it isn't ready", || {
+        main.pod(2)["status"]["containerStatuses"][0]["ready"] == false
+    });
     let took = began.elapsed();
     signal("CONT");
     assert!(took > Duration::from_secs(25), "{took:?}");

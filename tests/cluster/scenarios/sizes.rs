@@ -16,12 +16,17 @@ pub(super) fn growing_volumes(shop: &Namespace<'_>, count: u32, mebibytes: u64) 
         "provisioner": "kubernetes.io/no-provisioner", "allowVolumeExpansion": true,
     });
     let volume = |number: u32| {
-        let driver = json!({"driver": "local/growing", "options": {"bytes": (mebibytes << 20).to_string()}});
+        let driver =
+            json!({"driver": "local/growing", "options": {"bytes": (mebibytes << 20).to_string()}});
         json!({
-            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": format!("{class}-{number}")},
+            "apiVersion": "v1",
+            "kind": "PersistentVolume",
+            "metadata": {"name": format!("{class}-{number}")},
             "spec": {
                 "capacity": {"storage": format!("{mebibytes}Mi")}, "accessModes": ["ReadWriteOnce"],
-                "storageClassName": class, "persistentVolumeReclaimPolicy": "Retain", "flexVolume": driver,
+                "storageClassName": class,
+                "persistentVolumeReclaimPolicy": "Retain",
+                "flexVolume": driver,
             },
         })
     };
@@ -83,7 +88,11 @@ fn class_that_can_not_grow_is_told_in_the_api_servers_words() {
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
     main.change(&json!({"storageCapacity": "128Mi"}));
-    main.until("Supported", "False", "the storageclass that provisions the pvc must support resize");
+    main.until(
+        "Supported",
+        "False",
+        "the storageclass that provisions the pvc must support resize",
+    );
 
     // Other changes are carried out all the same.
     main.change(&json!({"etcd": {"snapshotCount": 5000}}));
@@ -95,7 +104,12 @@ fn class_that_can_not_grow_is_told_in_the_api_servers_words() {
 fn members_get_other_cpu_and_memory_without_a_restart() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let resources = |cpu: &str, memory: &str| json!({"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": "1Gi"}});
+    let resources = |cpu: &str, memory: &str| {
+        json!({
+            "requests": {"cpu": cpu, "memory": memory},
+            "limits": {"memory": "1Gi"}
+        })
+    };
     let mut wanted = secure(3, IMAGE_3_6);
     wanted["etcd"]["resources"] = resources("10m", "16Mi");
     let main = Etcd::create(&shop, "main", &wanted);
@@ -105,9 +119,11 @@ fn members_get_other_cpu_and_memory_without_a_restart() {
 
     main.change(&json!({"etcd": {"resources": resources("20m", "32Mi")}}));
     eventually(SOON, "all members have the new resources", || {
-        let status = [0, 1, 2].map(|ordinal| main.pod(ordinal)["status"]["containerStatuses"][0].clone());
-        let has_them =
-            |status: &Value| status["resources"]["requests"] == json!({"cpu": "20m", "memory": "32Mi"});
+        let status =
+            [0, 1, 2].map(|ordinal| main.pod(ordinal)["status"]["containerStatuses"][0].clone());
+        let has_them = |status: &Value| {
+            status["resources"]["requests"] == json!({"cpu": "20m", "memory": "32Mi"})
+        };
         if status.iter().all(has_them) { Ok(()) } else { Err(format!("{status:?}")) }
     });
     main.until_ready();

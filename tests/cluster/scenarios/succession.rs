@@ -39,7 +39,8 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
     assert!(shown.contains("main-2: data of cluster"), "{shown}");
     assert!(refused(&main, &["recover", "main"]).contains("add --yes"));
     assert!(
-        refused(&main, &["recover", "main", "--yes", "--from", "main-1"]).contains("has no readable data")
+        refused(&main, &["recover", "main", "--yes", "--from", "main-1"])
+            .contains("has no readable data")
     );
 
     asked(&main, &["recover", "main", "--yes"]);
@@ -52,7 +53,12 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
     shop.kubectl(&["delete", "pods", "main-0", "main-1"]).ok();
     eventually(SOON, "their data is set aside", || lost.iter().all(has_former_data));
     main.until("Ready", "False", "pod main-1 is empty");
-    assert!(!main.etcdctl(0, &["get", "first", "--command-timeout=2s", "--consistency=s"]).status.success());
+    assert!(
+        !main
+            .etcdctl(0, &["get", "first", "--command-timeout=2s", "--consistency=s"])
+            .status
+            .success()
+    );
     asked(&main, &["recover", "main", "--yes"]);
     assert_eq!(main.get(0, "first"), "write");
 
@@ -60,7 +66,10 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
     assert!(error.contains("name one of the former clusters"), "{error}");
     asked(&main, &["discard", "main", &format!("{cluster:x}"), "--yes"]);
     assert!(!lost[0].holds().contains(&format!("former-{cluster:x}")));
-    assert!(refused(&main, &["revert", "main", &format!("{cluster:x}"), "--yes"]).contains("name one of"));
+    assert!(
+        refused(&main, &["revert", "main", &format!("{cluster:x}"), "--yes"])
+            .contains("name one of")
+    );
 }
 
 #[test]
@@ -70,13 +79,17 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &backed_up(&shop));
     let run = |arguments: &[&str]| {
-        Output::run(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
+        Output::run(
+            &mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())),
+            "",
+        )
     };
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
     let writer = Writer::for_etcd(&main, 1);
     let (cluster, _) = main.members(0);
-    let error = run(&["restore", "main", "--yes", "--unchecked", "--at", "2026-01-02T00:00:00Z"]).rejected();
+    let error = run(&["restore", "main", "--yes", "--unchecked", "--at", "2026-01-02T00:00:00Z"])
+        .rejected();
     assert!(error.contains("the cluster wasn't replaced"), "{error}");
     main.until_ready();
     assert_eq!(main.members(0).0, cluster);
@@ -90,7 +103,8 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
         || eventually(SOON, "it hibernates", || main.object()["status"]["phase"] == "Hibernated");
     main.change(&json!({"replicas": 0}));
     hibernates();
-    run(&["restore", "main", "--yes", "--revision", &revision["header"]["revision"].to_string()]).ok();
+    run(&["restore", "main", "--yes", "--revision", &revision["header"]["revision"].to_string()])
+        .ok();
     hibernates();
     main.change(&json!({"replicas": 3}));
     main.until_ready();

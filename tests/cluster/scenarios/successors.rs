@@ -8,20 +8,24 @@ use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Writer, spec};
 /// Applies a `LimitRange` or a `ResourceQuota` with the name `tight`.
 pub(super) fn restrict(shop: &Namespace<'_>, kind: &str, spec: &Value) {
     shop.apply(
-        &json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "tight"}, "spec": spec}).to_string(),
+        &json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "tight"}, "spec": spec})
+            .to_string(),
     );
 }
 
 pub(super) fn limit_memory(shop: &Namespace<'_>) {
-    let defaults =
-        json!({"type": "Container", "default": {"memory": "512Mi"}, "defaultRequest": {"memory": "1Mi"}});
+    let defaults = json!({
+        "type": "Container",
+        "default": {"memory": "512Mi"},
+        "defaultRequest": {"memory": "1Mi"}
+    });
     restrict(shop, "LimitRange", &json!({"limits": [defaults]}));
 }
 
 pub(super) fn request(main: &Etcd<'_>, memory: &str, snapshots: u32) {
-    main.change(
-        &json!({"etcd": {"resources": {"requests": {"memory": memory}}, "snapshotCount": snapshots}}),
-    );
+    main.change(&json!({
+        "etcd": {"resources": {"requests": {"memory": memory}}, "snapshotCount": snapshots}
+    }));
 }
 
 #[test]
@@ -46,7 +50,11 @@ fn the_only_member_stays_until_its_successor_is_possible() {
 
     request(&main, "1Gi", 5000);
     stays("must be less than or equal to memory limit");
-    main.change(&json!({"etcd": {"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "later", "key": "a"}}}]}}));
+    main.change(&json!({
+        "etcd": {
+            "env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "later", "key": "a"}}}]
+        }
+    }));
     request(&main, "32Mi", 5000);
     stays("the Secret later doesn't exist");
     shop.kubectl(&["create", "secret", "generic", "later", "--from-literal=a=1"]).ok();
@@ -76,7 +84,11 @@ fn autoscaling_and_restarts_stay_within_a_quota() {
     println!("{}", main.until("Autoscaling", "False", "the ResourceQuota tight"));
     main.change(&json!({"autoscaling": null}));
     request(&main, "32Mi", 5000);
-    main.until("AllMembersUpdated", "False", "the ResourceQuota tight lacks 17Mi of requests.memory");
+    main.until(
+        "AllMembersUpdated",
+        "False",
+        "the ResourceQuota tight lacks 17Mi of requests.memory",
+    );
 
     assert_eq!([0, 1, 2].map(|ordinal| main.pod_uid(ordinal)), pods);
     restrict(&shop, "ResourceQuota", &json!({"hard": {"requests.memory": "97Mi"}}));

@@ -1,4 +1,5 @@
-//! What other people and tools do around an Etcd: they delete its PVCs, its StatefulSet or its service account, and set quotas.
+//! What other people and tools do around an Etcd: they delete its PVCs, its StatefulSet or its
+//! service account, and set quotas.
 
 use std::time::Duration;
 
@@ -89,8 +90,10 @@ fn orphaned_pods_keep_running_and_keep_their_affinity() {
     main.until_ready();
 
     let (writer, pods) = (Writer::for_etcd(&main, 1), pod_uids(&main, 3));
-    let template =
-        || shop.kubectl(&["get", "statefulset", "main", "--output=jsonpath={.spec.template}"]).attempt();
+    let template = || {
+        shop.kubectl(&["get", "statefulset", "main", "--output=jsonpath={.spec.template}"])
+            .attempt()
+    };
     let before = template().unwrap();
     assert!(before.contains("podAntiAffinity"));
 
@@ -103,7 +106,8 @@ fn orphaned_pods_keep_running_and_keep_their_affinity() {
     writer.nothing_is_lost_by(&main, 0);
 }
 
-/// Lets an Etcd of three take the place of one with a single member. Returns the new one's manifest before the move.
+/// Lets an Etcd of three take the place of one with a single member. Returns the new one's manifest
+/// before the move.
 fn move_away<'a>(shop: &'a Namespace<'a>, old: &Etcd<'a>) -> (Etcd<'a>, Value) {
     let manifest = joining(3, IMAGE_3_6, &old.as_source());
     let main = Etcd::create(shop, "main", &manifest);
@@ -129,7 +133,11 @@ fn former_source_and_another_tenant_block_nothing() {
     old.change(&json!({"replicas": 0}));
     old.until("Ready", "Unknown", "hibernated");
     manifest["replicas"] = 1.into();
-    Etcd::create(&tenant, "other", &manifest).until("BootstrappedWithExistingCluster", "False", "0/1 joined");
+    Etcd::create(&tenant, "other", &manifest).until(
+        "BootstrappedWithExistingCluster",
+        "False",
+        "0/1 joined",
+    );
 
     command(&main, "restart", &["--timeout=4m"]).ok();
     let (written, _) = writer.nothing_is_lost_by(&main, 0);
@@ -156,7 +164,8 @@ pub(super) fn count_written(etcd: &Etcd<'_>) -> usize {
 fn status_stops_being_green_when_agents_cannot_report() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let [main, other] = ["main", "other"].map(|name| Etcd::create(&shop, name, &spec(1, IMAGE_3_6)));
+    let [main, other] =
+        ["main", "other"].map(|name| Etcd::create(&shop, name, &spec(1, IMAGE_3_6)));
     main.until_ready();
     other.until_ready();
 
@@ -169,7 +178,11 @@ fn status_stops_being_green_when_agents_cannot_report() {
     assert_eq!(main.object()["status"]["ready"], false);
     main.replace_pods(&[0]);
     main.until_ready();
-    assert_eq!(other.object()["status"]["conditions"], since, "a report that is renewed stays valid");
+    assert_eq!(
+        other.object()["status"]["conditions"],
+        since,
+        "a report that is renewed stays valid"
+    );
     writer.nothing_is_lost_by(&main, 0);
 }
 
@@ -189,10 +202,12 @@ fn member_without_room_to_return_stays() {
         "for key in 1 2 3 4 5 6 7 8; do head -c 1000000 /dev/zero | etcdctl put $key || exit; done",
     )
     .ok();
-    let fill = "cd /var/etcd/data; head -c $(( ($(df -k . | awk 'END { print $4 }') - 12000) * 1024 )) /dev/zero >filler";
+    let fill = "cd /var/etcd/data; head -c $(( ($(df -k . | awk 'END { print $4 }') - 12000) * \
+                1024 )) /dev/zero >filler";
     main.script(2, fill).ok();
     eventually(SOON, "the member reports that", || {
-        let report = main.pod(2)["metadata"]["annotations"]["etcd-warden.dev/member-report"].to_string();
+        let report =
+            main.pod(2)["metadata"]["annotations"]["etcd-warden.dev/member-report"].to_string();
         if report.contains("lacksRoom") { Ok(()) } else { Err(report) }
     });
     let error = command(&main, "replace-member", &["main-2"]).rejected();
@@ -215,11 +230,28 @@ fn api_servers_verdicts_about_quota_and_node_count() {
     // A default PriorityClass applies to all namespaces.
     let installed = Installed::start_with_controller();
     let shop = installed.namespace();
-    let class = json!({"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "usual"}, "value": 1, "globalDefault": true});
+    let class = json!({
+        "apiVersion": "scheduling.k8s.io/v1",
+        "kind": "PriorityClass",
+        "metadata": {"name": "usual"},
+        "value": 1,
+        "globalDefault": true
+    });
     let quota = |name: &str, operator: &str, memory: &str| {
-        let scope = json!({"matchExpressions": [{"scopeName": "PriorityClass", "operator": operator, "values": ["usual"]}]});
+        let scope = json!({
+            "matchExpressions": [{
+                "scopeName": "PriorityClass",
+                "operator": operator,
+                "values": ["usual"]
+            }]
+        });
         let spec = json!({"hard": {"requests.memory": memory}, "scopeSelector": scope});
-        json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": name}, "spec": spec})
+        json!({
+            "apiVersion": "v1",
+            "kind": "ResourceQuota",
+            "metadata": {"name": name},
+            "spec": spec
+        })
     };
     for object in [class, quota("usual", "In", "100Mi"), quota("others", "NotIn", "0")] {
         shop.apply(&object.to_string());
@@ -228,7 +260,9 @@ fn api_servers_verdicts_about_quota_and_node_count() {
     main.until_ready();
     command(&main, "restart", &["--timeout=2m"]).ok();
     let pod = main.pod_uid(0);
-    main.change(&json!({"etcd": {"snapshotCount": 5000, "resources": {"requests": {"memory": "1Gi"}}}}));
+    main.change(
+        &json!({"etcd": {"snapshotCount": 5000, "resources": {"requests": {"memory": "1Gi"}}}}),
+    );
     until_hindered(&main, "the ResourceQuota usual lacks");
     assert_eq!(main.pod_uid(0), pod);
     main.change(&json!({"etcd": {"resources": {"requests": {"memory": "16Mi"}}}}));
@@ -253,7 +287,11 @@ fn changed_ports_are_put_back() {
     {
         let read = || shop.kubectl(&["get", object, "--output=jsonpath={.spec}"]).ok();
         let before = read();
-        let patch = json!([{"op": "replace", "path": format!("{parent}/ports/0/protocol"), "value": "UDP"}]);
+        let patch = json!([{
+            "op": "replace",
+            "path": format!("{parent}/ports/0/protocol"),
+            "value": "UDP"
+        }]);
         shop.kubectl(&["patch", object, "--type=json", "--patch", &patch.to_string()]).ok();
         eventually(SOON, "the port is as before", || read() == before);
     }
@@ -281,7 +319,8 @@ fn additions_to_own_entries_are_taken_out() {
     ] {
         let pointer = format!("/spec/template/spec/containers/0/{path}");
         let patch = json!([{"op": "add", "path": pointer, "value": value}]);
-        shop.kubectl(&["patch", "statefulset/main", "--type=json", "--patch", &patch.to_string()]).ok();
+        shop.kubectl(&["patch", "statefulset/main", "--type=json", "--patch", &patch.to_string()])
+            .ok();
         eventually(SOON, path, || read() == before);
     }
 

@@ -1,4 +1,5 @@
-//! The takeover from etcd-druid and the way back. The test writes what etcd-druid's controller would, with real etcd in the pods.
+//! The takeover from etcd-druid and the way back. The test writes what etcd-druid's controller
+//! would, with real etcd in the pods.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,15 +19,31 @@ const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The key of the CAs in Gardener's Secrets.
 const BUNDLE: &str = "bundle.crt";
 
-/// The Secret volumes of etcd-druid's pods: the name, the reference in the spec, the mount path, and the containers.
+/// The Secret volumes of etcd-druid's pods: the name, the reference in the spec, the mount path,
+/// and the containers.
 const SECRET_VOLUMES: [(&str, &str, &str, &[&str]); 9] = [
     ("etcd-ca", "/etcd/clientUrlTls/tlsCASecretRef", "/var/etcd/ssl/ca", &[ETCD, SIDECAR]),
     ("etcd-server-tls", "/etcd/clientUrlTls/serverTLSSecretRef", "/var/etcd/ssl/server", &[ETCD]),
-    ("etcd-client-tls", "/etcd/clientUrlTls/clientTLSSecretRef", "/var/etcd/ssl/client", &[ETCD, SIDECAR]),
+    (
+        "etcd-client-tls",
+        "/etcd/clientUrlTls/clientTLSSecretRef",
+        "/var/etcd/ssl/client",
+        &[ETCD, SIDECAR],
+    ),
     ("etcd-peer-ca", "/etcd/peerUrlTls/tlsCASecretRef", "/var/etcd/ssl/peer/ca", &[ETCD]),
-    ("etcd-peer-server-tls", "/etcd/peerUrlTls/serverTLSSecretRef", "/var/etcd/ssl/peer/server", &[ETCD]),
+    (
+        "etcd-peer-server-tls",
+        "/etcd/peerUrlTls/serverTLSSecretRef",
+        "/var/etcd/ssl/peer/server",
+        &[ETCD],
+    ),
     ("backup-restore-ca", "/backup/tls/tlsCASecretRef", "/var/etcdbr/ssl/ca", &[ETCD]),
-    ("backup-restore-server-tls", "/backup/tls/serverTLSSecretRef", "/var/etcdbr/ssl/server", &[SIDECAR]),
+    (
+        "backup-restore-server-tls",
+        "/backup/tls/serverTLSSecretRef",
+        "/var/etcdbr/ssl/server",
+        &[SIDECAR],
+    ),
     ("backup-restore-client-tls", "/backup/tls/clientTLSSecretRef", "/var/etcdbr/ssl/client", &[]),
     ("etcd-backup-secret", "/backup/store/secretRef", "/var/etcd-backup", &[SIDECAR]),
 ];
@@ -47,21 +64,25 @@ impl<'a> Druid<'a> {
     /// Returns the command line that its configuration stands for.
     fn command(&self) -> String {
         let (scheme, mut tls) = (if self.has_tls() { "https" } else { "http" }, Vec::new());
-        let url = |pod: &str, port| format!("{scheme}://{pod}.main-peer.{}.svc:{port}", self.shop.name);
+        let url =
+            |pod: &str, port| format!("{scheme}://{pod}.main-peer.{}.svc:{port}", self.shop.name);
         for (prefix, folder) in [("", "/var/etcd/ssl"), ("peer-", "/var/etcd/ssl/peer")] {
             tls.extend(self.has_tls().then(|| {
                 format!(
                     "--{prefix}client-cert-auth --{prefix}trusted-ca-file={folder}/ca/{BUNDLE} \
-                     --{prefix}cert-file={folder}/server/tls.crt --{prefix}key-file={folder}/server/tls.key"
+                     --{prefix}cert-file={folder}/server/tls.crt \
+                     --{prefix}key-file={folder}/server/tls.key"
                 )
             }));
         }
 
-        let all =
-            [0, 1, 2].map(|ordinal| format!("main-{ordinal}={}", url(&format!("main-{ordinal}"), 2380)));
+        let all = [0, 1, 2]
+            .map(|ordinal| format!("main-{ordinal}={}", url(&format!("main-{ordinal}"), 2380)));
         format!(
-            "exec etcd --name=$HOSTNAME --data-dir=/var/etcd/data/new.etcd --initial-cluster={} --initial-advertise-peer-urls={} \
-             --advertise-client-urls={} --listen-peer-urls={scheme}://0.0.0.0:2380 --listen-client-urls={scheme}://0.0.0.0:2379 \
+            "exec etcd --name=$HOSTNAME --data-dir=/var/etcd/data/new.etcd --initial-cluster={} \
+             --initial-advertise-peer-urls={} --advertise-client-urls={} \
+             --listen-peer-urls={scheme}://0.0.0.0:2380 \
+             --listen-client-urls={scheme}://0.0.0.0:2379 \
              --listen-metrics-urls=http://0.0.0.0:9095 {}",
             all.join(","),
             url("$HOSTNAME", 2380),
@@ -73,37 +94,54 @@ impl<'a> Druid<'a> {
     fn pod(&self) -> Value {
         let user = if self.spec["runAsRoot"] == true { 0 } else { 65532 };
         let data = json!({"name": "main", "mountPath": "/var/etcd/data"});
-        let config =
-            json!({"name": "main-config", "items": [{"key": "etcd.conf.yaml", "path": "etcd.conf.yaml"}]});
+        let config = json!({
+            "name": "main-config",
+            "items": [{"key": "etcd.conf.yaml", "path": "etcd.conf.yaml"}]
+        });
         let mut volumes = vec![json!({"name": "etcd-config-file", "configMap": config})];
 
         let mut secrets = Vec::new();
         for (name, reference, path, containers) in SECRET_VOLUMES {
             let Some(secret) = self.spec.pointer(reference) else { continue };
             // Without `items`: its programs get the CA's key as an argument.
-            volumes
-                .push(json!({"name": name, "secret": {"secretName": secret["name"], "defaultMode": 0o640}}));
+            volumes.push(json!({
+                "name": name,
+                "secret": {"secretName": secret["name"], "defaultMode": 0o640}
+            }));
             secrets.push((containers, json!({"name": name, "mountPath": path})));
         }
 
         let mounts = |container: &str| -> Vec<Value> {
             let secrets = secrets.iter().filter(|(containers, _)| containers.contains(&container));
             let config = json!({"name": "etcd-config-file", "mountPath": "/var/etcd/config"});
-            [data.clone(), config].into_iter().chain(secrets.map(|(_, mount)| mount.clone())).collect()
+            [data.clone(), config]
+                .into_iter()
+                .chain(secrets.map(|(_, mount)| mount.clone()))
+                .collect()
         };
         json!({
             "serviceAccountName": "main", "enableServiceLinks": false, "volumes": volumes,
             "securityContext": {"runAsUser": user, "runAsGroup": user, "fsGroup": user},
             // A bed's volumes ignore `fsGroup`.
             "initContainers": [{
-                "name": "change-permissions", "image": IMAGE_3_5, "command": ["busybox", "chown", format!("{user}:{user}"), "/var/etcd/data"],
+                "name": "change-permissions",
+                "image": IMAGE_3_5,
+                "command": ["busybox", "chown", format!("{user}:{user}"), "/var/etcd/data"],
                 "securityContext": {"runAsUser": 0}, "volumeMounts": [data],
             }],
             "containers": [{
-                "name": ETCD, "image": IMAGE_3_5, "command": ["sh", "/var/etcd/config/etcd.conf.yaml"], "volumeMounts": mounts(ETCD),
-                "readinessProbe": {"httpGet": {"path": "/health", "port": 9095}, "periodSeconds": 2},
+                "name": ETCD,
+                "image": IMAGE_3_5,
+                "command": ["sh", "/var/etcd/config/etcd.conf.yaml"],
+                "volumeMounts": mounts(ETCD),
+                "readinessProbe": {
+                    "httpGet": {"path": "/health", "port": 9095},
+                    "periodSeconds": 2
+                },
             }, {
-                "name": SIDECAR, "image": IMAGE_3_5, "command": ["sh", "-c", "trap exit TERM; busybox sleep 86400 & wait"],
+                "name": SIDECAR,
+                "image": IMAGE_3_5,
+                "command": ["sh", "-c", "trap exit TERM; busybox sleep 86400 & wait"],
                 "volumeMounts": mounts(SIDECAR),
             }],
         })
@@ -114,8 +152,14 @@ impl<'a> Druid<'a> {
         let common = json!({MANAGED_BY: "etcd-druid", "app.kubernetes.io/part-of": "main"});
         let mut pods = common.clone();
         pods["app.kubernetes.io/component"] = "etcd-statefulset".into();
-        let ports = json!([{"name": "client", "port": 2379}, {"name": "server", "port": 2380}, {"name": "backuprestore", "port": 8080}]);
-        let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}});
+        let ports = json!([
+            {"name": "client", "port": 2379}, {"name": "server", "port": 2380},
+            {"name": "backuprestore", "port": 8080}
+        ]);
+        let claim = json!({
+            "accessModes": ["ReadWriteOnce"],
+            "resources": {"requests": {"storage": "64Mi"}}
+        });
         let rbac = "rbac.authorization.k8s.io/v1";
         let objects = [
             ("v1", "ServiceAccount", "main", json!({"automountServiceAccountToken": true})),
@@ -123,15 +167,29 @@ impl<'a> Druid<'a> {
                 rbac,
                 "Role",
                 ROLE,
-                json!({"rules": [{"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["patch"]}]}),
+                json!({
+                    "rules": [{
+                        "apiGroups": ["coordination.k8s.io"],
+                        "resources": ["leases"],
+                        "verbs": ["patch"]
+                    }]
+                }),
             ),
             (
                 rbac,
                 "RoleBinding",
                 ROLE,
                 json!({
-                    "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": ROLE},
-                    "subjects": [{"kind": "ServiceAccount", "name": "main", "namespace": self.shop.name}],
+                    "roleRef": {
+                        "apiGroup": "rbac.authorization.k8s.io",
+                        "kind": "Role",
+                        "name": ROLE
+                    },
+                    "subjects": [{
+                        "kind": "ServiceAccount",
+                        "name": "main",
+                        "namespace": self.shop.name
+                    }],
                 }),
             ),
             ("v1", "ConfigMap", "main-config", json!({"data": {"etcd.conf.yaml": self.command()}})),
@@ -141,7 +199,10 @@ impl<'a> Druid<'a> {
                 "Service",
                 "main-peer",
                 json!({"spec": {
-                    "clusterIP": "None", "publishNotReadyAddresses": true, "selector": pods, "ports": [{"name": "peer", "port": 2380}],
+                    "clusterIP": "None",
+                    "publishNotReadyAddresses": true,
+                    "selector": pods,
+                    "ports": [{"name": "peer", "port": 2380}],
                 }}),
             ),
             (
@@ -155,7 +216,10 @@ impl<'a> Druid<'a> {
                 "StatefulSet",
                 "main",
                 json!({"spec": {
-                    "replicas": 3, "serviceName": "main-peer", "podManagementPolicy": "Parallel", "selector": {"matchLabels": common},
+                    "replicas": 3,
+                    "serviceName": "main-peer",
+                    "podManagementPolicy": "Parallel",
+                    "selector": {"matchLabels": common},
                     "template": {"metadata": {"labels": pods}, "spec": self.pod()},
                     "volumeClaimTemplates": [{"metadata": {"name": "main"}, "spec": claim}],
                 }}),
@@ -163,7 +227,13 @@ impl<'a> Druid<'a> {
         ];
 
         let uid = Etcd::named(self.shop, "main").object()["metadata"]["uid"].take();
-        let owner = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "name": "main", "uid": uid, "controller": true});
+        let owner = json!({
+            "apiVersion": "druid.gardener.cloud/v1alpha1",
+            "kind": "Etcd",
+            "name": "main",
+            "uid": uid,
+            "controller": true
+        });
         for (version, kind, name, mut object) in objects {
             let owners = if uid.is_null() { json!([]) } else { json!([owner]) };
             (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
@@ -208,17 +278,27 @@ impl<'a> Druid<'a> {
         }
     }
 
-    /// Creates the cluster. Its objects come first, since etcd-warden's controller is installed already.
+    /// Creates the cluster. Its objects come first, since etcd-warden's controller is installed
+    /// already.
     fn start(&self) -> Etcd<'a> {
         self.reconcile();
         let mut spec = self.spec.clone();
         spec["etcd"]["image"] = WRAPPER.into();
         let metadata = json!({"name": "main", "finalizers": [FINALIZER]});
-        self.shop.apply(&json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": metadata, "spec": spec}).to_string());
+        self.shop.apply(
+            &json!({
+                "apiVersion": "druid.gardener.cloud/v1alpha1",
+                "kind": "Etcd",
+                "metadata": metadata,
+                "spec": spec
+            })
+            .to_string(),
+        );
         self.reconcile();
 
         let mut main = Etcd::named(self.shop, "main");
-        let files = [("cacert", "client/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
+        let files =
+            [("cacert", "client/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
         main.flags = files
             .iter()
             .filter(|_| self.has_tls())
@@ -241,7 +321,8 @@ impl<'a> Druid<'a> {
     }
 
     fn assert_nothing_is_left(&self) {
-        let kinds = "pods,pvc,services,configmaps,statefulsets,serviceaccounts,roles,rolebindings,pdb";
+        let kinds =
+            "pods,pvc,services,configmaps,statefulsets,serviceaccounts,roles,rolebindings,pdb";
         let all = self
             .shop
             .kubectl(&["get", kinds, "--selector=app.kubernetes.io/part-of=main", "--output=json"])
@@ -260,7 +341,8 @@ fn a_cluster_of_etcd_druid_is_taken_over_in_place() {
     let shop = installed.namespace();
     let druid = Druid { shop: &shop, spec: spec(3, IMAGE_3_5) };
     let main = druid.start();
-    let (before, writer) = (druid.identity(&main), Writer::start(&shop, "http://main-client:2379", None));
+    let (before, writer) =
+        (druid.identity(&main), Writer::start(&shop, "http://main-client:2379", None));
     let shell = Shell::new(&shop, IMAGE_3_5);
 
     main.change(&json!({"runAsRoot": false}));
@@ -271,8 +353,8 @@ fn a_cluster_of_etcd_druid_is_taken_over_in_place() {
     main.change(&json!({"runAsRoot": true}));
 
     println!("{}", shell.follow("Take over from etcd-druid", 0));
-    let pods =
-        [0, 1, 2].map(|ordinal| main.pod(ordinal)["metadata"]["labels"]["controller-revision-hash"].take());
+    let pods = [0, 1, 2]
+        .map(|ordinal| main.pod(ordinal)["metadata"]["labels"]["controller-revision-hash"].take());
     let revision = shop
         .kubectl(&[
             "get",
@@ -293,7 +375,12 @@ fn a_cluster_of_etcd_druid_is_taken_over_in_place() {
 }
 
 /// Kills the controllers at each new message, until the condition has this text.
-fn kill_at_every_stage(installed: &Installed, main: &Etcd<'_>, end: &str, mut then: impl FnMut(&str)) {
+fn kill_at_every_stage(
+    installed: &Installed,
+    main: &Etcd<'_>,
+    end: &str,
+    mut then: impl FnMut(&str),
+) {
     let mut seen = BTreeSet::new();
     eventually(4 * SOON, end, || {
         let (_, message) = main.condition("TakenOver");
@@ -315,7 +402,8 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
     let authority = Authority::new("CA");
     secrets(&shop, "main", &authority);
     let only_bundle = json!({"data": {"ca.crt": null}, "stringData": {BUNDLE: authority.pem}});
-    shop.kubectl(&["patch", "secret", "ca", "--type=merge", "--patch", &only_bundle.to_string()]).ok();
+    shop.kubectl(&["patch", "secret", "ca", "--type=merge", "--patch", &only_bundle.to_string()])
+        .ok();
     let mut wanted = with_tls(backed_up(&shop));
     for port in ["clientUrlTls", "peerUrlTls"] {
         wanted["etcd"][port]["tlsCASecretRef"]["dataKey"] = BUNDLE.into();
@@ -353,13 +441,16 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
         assert_eq!(druid.identity(&main), before);
     };
 
-    Shell::new(&shop, "docker.io/local/none:3.5").run("etcd-warden takeover main -n shop --no-wait").ok();
+    Shell::new(&shop, "docker.io/local/none:3.5")
+        .run("etcd-warden takeover main -n shop --no-wait")
+        .ok();
     main.until("TakenOver", "False", "main-0 can't start its container etcd");
     hand_back();
 
     shell.run("etcd-warden takeover main -n shop --no-wait").ok();
-    let controllers =
-        |replicas| installed.kubectl(&["scale", "deployment/etcd-warden-controller", replicas]).ok();
+    let controllers = |replicas| {
+        installed.kubectl(&["scale", "deployment/etcd-warden-controller", replicas]).ok()
+    };
     kill_at_every_stage(&installed, &main, "the controller runs the cluster", |message| {
         if message.starts_with("1 of 3") {
             controllers("--replicas=0");
@@ -379,7 +470,8 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
     main.until("BackupReady", "True", "every second from ");
     druid.assert_nothing_is_left();
     assert_eq!(
-        shop.kubectl(&["get", "secret", "backups", "--output=jsonpath={.metadata.finalizers}"]).ok(),
+        shop.kubectl(&["get", "secret", "backups", "--output=jsonpath={.metadata.finalizers}"])
+            .ok(),
         ""
     );
     assert_eq!(druid.identity(&main), before);
@@ -402,8 +494,13 @@ fn a_takeover_follows_a_corrected_image() {
     shell.run("etcd-warden takeover main -n shop --no-wait").ok();
     main.until("TakenOver", "False", "main-0 can't start its container etcd");
 
-    let scaled =
-        shop.kubectl(&["patch", "etcd", "main", "--type=merge", r#"--patch={"spec": {"replicas": 5}}"#]);
+    let scaled = shop.kubectl(&[
+        "patch",
+        "etcd",
+        "main",
+        "--type=merge",
+        r#"--patch={"spec": {"replicas": 5}}"#,
+    ]);
     assert!(scaled.rejected().contains("[takeover-frozen]"));
 
     main.change(&json!({"etcd": {"image": IMAGE_3_5}}));

@@ -1,4 +1,5 @@
-//! The times that `docs/safety.md` promises. Packets are dropped, so each request waits for its timeout.
+//! The times that `docs/safety.md` promises. Packets are dropped, so each request waits for its
+//! timeout.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +7,9 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::upkeep::asked;
-use crate::harness::{Container, Etcd, IMAGE_3_6, Installed, Namespace, Source, eventually, joining, spec};
+use crate::harness::{
+    Container, Etcd, IMAGE_3_6, Installed, Namespace, Source, eventually, joining, spec,
+};
 
 /// For the next check of an agent, the next reconciliation, and a busy machine.
 const SLACK: Duration = Duration::from_secs(45);

@@ -27,9 +27,10 @@ fn a_full_database_and_a_pod_without_a_node_are_stalls() {
     });
     assert_eq!(main.object()["status"]["health"], "NotReady");
 
-    main.change(
-        &json!({"etcd": {"quota": "32Mi"}, "schedulingConstraints": {"nodeSelector": {"pool": "none"}}}),
-    );
+    main.change(&json!({
+        "etcd": {"quota": "32Mi"},
+        "schedulingConstraints": {"nodeSelector": {"pool": "none"}}
+    }));
     main.until("Stalled", "Unknown", "can't be scheduled");
     assert_eq!(main.object()["status"]["phase"], "Updating");
     assert_eq!(main.condition("Reconciling").0, "True");
@@ -43,8 +44,11 @@ fn a_full_database_and_a_pod_without_a_node_are_stalls() {
     writer.nothing_is_lost_by(&main, 0);
 
     let database = "/var/etcd/data/new.etcd/member/snap/db";
-    shop.exec("main-0", &["sh", "-c", &format!("rm {database} && head -c 100000 /dev/urandom >{database}")])
-        .ok();
+    shop.exec(
+        "main-0",
+        &["sh", "-c", &format!("rm {database} && head -c 100000 /dev/urandom >{database}")],
+    )
+    .ok();
     main.restart_pods(&[0]);
     main.until("Ready", "False", "the database is damaged");
     assert_ne!(main.condition("DataVolumesReady").0, "True");

@@ -71,9 +71,11 @@ fn a_cluster_moves_to_another_bed_although_the_link_is_cut() {
     wanted["etcd"]["additionalAdvertisePeerURLs"] = publish(&before, "old");
     let old = Etcd::create(&before, "old", &wanted);
     old.until_ready();
-    let (cluster, first) = (old.members(0).0, Writer::start(&before, "http://old-client:2379", None));
-    let address =
-        before.kubectl(&["get", "service", "old-client", "--output=jsonpath={.spec.clusterIP}"]).ok();
+    let (cluster, first) =
+        (old.members(0).0, Writer::start(&before, "http://old-client:2379", None));
+    let address = before
+        .kubectl(&["get", "service", "old-client", "--output=jsonpath={.spec.clusterIP}"])
+        .ok();
     let mut shell = Shell::new(&shop, IMAGE_3_6);
     shell.variables.push(("ETCDCTL_ENDPOINTS", format!("{address}:2379")));
     shell.spec["etcd"]["additionalAdvertisePeerURLs"] = publish(&shop, "main");
@@ -108,7 +110,10 @@ fn a_cluster_moves_to_another_bed_although_the_link_is_cut() {
         filter("--delete");
         joining.join().unwrap();
     });
-    println!("the longest pause of the old side, with the cut link, was {:.1?}", first.longest_pause());
+    println!(
+        "the longest pause of the old side, with the cut link, was {:.1?}",
+        first.longest_pause()
+    );
     first.nothing_is_lost_by(&main, 0);
     // The next client writes the same keys.
     main.etcdctl(0, &["del", "", "--from-key"]).ok();

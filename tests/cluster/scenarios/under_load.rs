@@ -1,4 +1,5 @@
-//! Disturbs the servers during 50 creations a second through the API server, none of which may fail.
+//! Disturbs the servers during 50 creations a second through the API server, none of which may
+//! fail.
 
 use std::time::{Duration, Instant};
 
@@ -7,15 +8,18 @@ use serde_json::{Value, json};
 use crate::harness::installed::HOME;
 use crate::harness::{Installed, Load, eventually, is_long};
 
-/// The longest time until a replaced server is gone: its pods' `terminationGracePeriodSeconds` and some more.
+/// The longest time until a replaced server is gone: its pods' `terminationGracePeriodSeconds` and
+/// some more.
 const GONE: Duration = Duration::from_mins(1);
 
-/// Lifetimes of seconds, so that rotations follow each other. A leaf is renewed two seconds before it expires, which
-/// even a busy machine manages.
+/// Lifetimes of seconds, so that rotations follow each other. A leaf is renewed two seconds before
+/// it expires, which even a busy machine manages.
 const SHORT_LIVES: [&str; 1] = ["ETCD_WARDEN_LEAF_LIFETIME=6s"];
 
-/// Lets a new CA settle within seconds. A leaf must live longer than that: it can't be renewed until a CA signs.
-pub(super) const SETTLES_SOON: [&str; 2] = ["ETCD_WARDEN_LEAF_LIFETIME=60s", "ETCD_WARDEN_CA_SETTLE_TIME=5s"];
+/// Lets a new CA settle within seconds. A leaf must live longer than that: it can't be renewed
+/// until a CA signs.
+pub(super) const SETTLES_SOON: [&str; 2] =
+    ["ETCD_WARDEN_LEAF_LIFETIME=60s", "ETCD_WARDEN_CA_SETTLE_TIME=5s"];
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
@@ -61,7 +65,11 @@ fn both_evicted(installed: &Installed) {
     let [first, second] = &pods[..] else { panic!("{pods:?}") };
     let api = installed.bed.api();
     let evict = |pod: &str| {
-        let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod, "namespace": HOME}});
+        let eviction = json!({
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"name": pod, "namespace": HOME}
+        });
         api.request(
             "POST",
             &format!("/api/v1/namespaces/{HOME}/pods/{pod}/eviction"),
@@ -71,7 +79,8 @@ fn both_evicted(installed: &Installed) {
     };
 
     evict(first).ok();
-    // `kubectl drain` does the same: it repeats the request until the disruption budget allows the second eviction.
+    // `kubectl drain` does the same: it repeats the request until the disruption budget allows the
+    // second eviction.
     eventually(GONE, "the second may go", || {
         let answer = evict(second);
         if answer.is_ok() { Ok(()) } else { Err(answer.message().to_owned()) }
@@ -82,7 +91,14 @@ fn both_evicted(installed: &Installed) {
 fn a_drained_node(installed: &Installed) {
     let bed = &installed.bed;
     let on_it = "--field-selector=spec.nodeName=node-2";
-    bed.kubectl(&["drain", "node-2", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s"]).ok();
+    bed.kubectl(&[
+        "drain",
+        "node-2",
+        "--ignore-daemonsets",
+        "--delete-emptydir-data",
+        "--timeout=90s",
+    ])
+    .ok();
     installed.rolled_out();
     assert_eq!(installed.kubectl(&["get", "pods", on_it, "--output=name"]).ok(), "");
     bed.kubectl(&["uncordon", "node-2"]).ok();
@@ -91,21 +107,24 @@ fn a_drained_node(installed: &Installed) {
 fn leaves_rotated(installed: &Installed, rotations: u32) {
     let pods = installed.pods();
     let signed = || -> Vec<f64> {
-        let of = |pod: &String| installed.metric(pod, "etcd_warden_leaves_total").unwrap_or_default();
+        let of =
+            |pod: &String| installed.metric(pod, "etcd_warden_leaves_total").unwrap_or_default();
         pods.iter().map(of).collect()
     };
     let before = signed();
     let patience = Duration::from_secs(30) + Duration::from_secs(6) * rotations;
 
     eventually(patience, "the leaves were rotated often enough", || {
-        let since: Vec<f64> = signed().iter().zip(&before).map(|(now, before)| now - before).collect();
+        let since: Vec<f64> =
+            signed().iter().zip(&before).map(|(now, before)| now - before).collect();
         let enough = since.iter().all(|since| *since >= f64::from(rotations));
         if enough { Ok(()) } else { Err(format!("{since:?} times")) }
     });
 }
 
-/// Replaces the CA as documented: empties the Secret, and ends the trust in the old CA once the new one has signed all
-/// servers' certificates. In between, the API server calls the webhooks with the bundle that it has.
+/// Replaces the CA as documented: empties the Secret, and ends the trust in the old CA once the new
+/// one has signed all servers' certificates. In between, the API server calls the webhooks with the
+/// bundle that it has.
 pub(super) fn a_new_ca(installed: &Installed) {
     let bundle = |kind: &str| {
         let bundle = &installed.registration(kind)["webhooks"][0]["clientConfig"]["caBundle"];
@@ -117,14 +136,20 @@ pub(super) fn a_new_ca(installed: &Installed) {
 
     let remove = |path: &str| {
         let patch = json!([{"op": "remove", "path": path}]).to_string();
-        installed.kubectl(&["patch", "secret", "etcd-warden-ca", "--type=json", "--patch", &patch]).ok();
+        installed
+            .kubectl(&["patch", "secret", "etcd-warden-ca", "--type=json", "--patch", &patch])
+            .ok();
     };
     let (start, before) = (Instant::now(), ends_of_authorities(installed));
     remove("/data");
 
     let both = eventually(GONE, "old and new CA are trusted", || {
         let both = bundle(validating);
-        if both.len() == 2 && bundle(mutating) == both { Ok(both) } else { Err(format!("{both:?}")) }
+        if both.len() == 2 && bundle(mutating) == both {
+            Ok(both)
+        } else {
+            Err(format!("{both:?}"))
+        }
     });
 
     assert!(both.contains(&old[0]), "the old CA is trusted further on");
@@ -151,7 +176,11 @@ pub(super) fn a_new_ca(installed: &Installed) {
 
 /// Returns, for each server, when the CA that signed its certificate expires.
 fn ends_of_authorities(installed: &Installed) -> Vec<Option<f64>> {
-    installed.pods().iter().map(|pod| installed.metric(pod, "etcd_warden_ca_not_after_seconds")).collect()
+    installed
+        .pods()
+        .iter()
+        .map(|pod| installed.metric(pod, "etcd_warden_ca_not_after_seconds"))
+        .collect()
 }
 
 /// Returns the certificates of a bundle, each as text.

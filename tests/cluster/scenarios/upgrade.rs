@@ -1,4 +1,5 @@
-//! Upgrades an installation whose admission servers also run the controller to one with a Deployment for each.
+//! Upgrades an installation whose admission servers also run the controller to one with a
+//! Deployment for each.
 
 use std::time::Duration;
 
@@ -21,7 +22,8 @@ fn the_controller_moves_to_its_own_deployment_and_clusters_do_not_notice() {
     installed.apply_again();
     installed.validates();
     let holder = || {
-        let lease = ["get", "lease", "etcd-warden-loop", "--output=jsonpath={.spec.holderIdentity}"];
+        let lease =
+            ["get", "lease", "etcd-warden-loop", "--output=jsonpath={.spec.holderIdentity}"];
         installed.kubectl(&lease).ok()
     };
     let shop = installed.namespace();

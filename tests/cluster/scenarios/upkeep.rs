@@ -1,4 +1,5 @@
-//! What a person asks of the members of a running cluster, and what they do by themselves when it is full.
+//! What a person asks of the members of a running cluster, and what they do by themselves when it
+//! is full.
 
 use serde_json::json;
 
@@ -18,7 +19,8 @@ pub(super) fn asked(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
     Output::run(&mut etcd.program(&arguments), "").ok()
 }
 
-/// Has the writer's pod renew a lease all the time. Returns the key that is gone once a renewal is late.
+/// Has the writer's pod renew a lease all the time. Returns the key that is gone once a renewal is
+/// late.
 fn renew_a_lease(etcd: &Etcd<'_>) -> &'static str {
     const KEY: &str = "renewed";
 
@@ -61,7 +63,10 @@ fn members_restart_lead_and_defragment_on_request_while_clients_write() {
     assert!(full.stderr.contains("database space exceeded"), "{full:?}");
     // The members have defragmented by themselves, perhaps before there was anything to gain.
     let said = asked(&main, &["defragment", "main"]);
-    assert!((0..3).all(|ordinal| said.contains(&format!("main-{ordinal}: its database"))), "{said}");
+    assert!(
+        (0..3).all(|ordinal| said.contains(&format!("main-{ordinal}: its database"))),
+        "{said}"
+    );
     main.until("Writable", "True", "");
     main.etcdctl(1, &["put", "after", "it"]).ok();
     assert_eq!(main.get(1, renewed), "all the time", "no renewal was lost");

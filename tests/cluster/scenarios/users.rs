@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 use super::security::{etcdctl, set_value, until_password_is, value};
 use crate::harness::{
-    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Output, Shell, eventually, joining, part, secure,
+    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Output, Shell, eventually, joining, part,
+    secure,
 };
 
 const SOON: Duration = Duration::from_mins(2);
@@ -55,7 +56,8 @@ impl<'a> Application<'a> {
     }
 
     pub(super) fn etcdctl(&self, credentials: &str, command: &str) -> Output {
-        // The dial timeout also limits a login, and a busy node can take longer than its default to hash a password.
+        // The dial timeout also limits a login, and a busy node can take longer than its default to
+        // hash a password.
         let flags = "--dial-timeout 10s --endpoints $(<uri) --cacert ca.crt";
         self.run(&format!("timeout 20 etcdctl {flags} {credentials} {command}"))
     }
@@ -64,7 +66,10 @@ impl<'a> Application<'a> {
     pub(super) fn is_denied(&self, credentials: &str, command: &str) {
         let error = self.etcdctl(credentials, command).rejected();
         let reasons = ["permission denied", "user name is empty", "authentication failed"];
-        assert!(reasons.iter().any(|reason| error.contains(reason)), "{credentials} {command}: {error}");
+        assert!(
+            reasons.iter().any(|reason| error.contains(reason)),
+            "{credentials} {command}: {error}"
+        );
     }
 }
 
@@ -88,7 +93,8 @@ fn declare(main: &Etcd<'_>, users: &Value) {
 }
 
 pub(super) fn with_orders(mut spec: Value) -> Value {
-    spec["security"]["authentication"]["users"] = json!([{"name": "orders", "readWrite": ["/orders/"]}]);
+    spec["security"]["authentication"]["users"] =
+        json!([{"name": "orders", "readWrite": ["/orders/"]}]);
     spec
 }
 
@@ -98,7 +104,8 @@ fn two_users_are_kept_apart_with_every_part_of_their_secrets() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let mut wanted = secure(1, IMAGE_3_6);
-    let example: Value = serde_saphyr::from_str(block("Give each application a user", "yaml")).unwrap();
+    let example: Value =
+        serde_saphyr::from_str(block("Give each application a user", "yaml")).unwrap();
     json_patch::merge(&mut wanted, &example["spec"]);
     wanted["etcd"]["enableGRPCGateway"] = true.into();
     let main = Etcd::create(&shop, "main", &wanted);
@@ -107,15 +114,20 @@ fn two_users_are_kept_apart_with_every_part_of_their_secrets() {
     let [orders, billing] =
         ["orders", "billing"].map(|user| Application::with(&shop, &format!("main-binding-{user}")));
     until_orders_can_write(&shop);
-    let logins =
-        [CERTIFICATE.to_owned(), format!("{CERTIFICATE} {PASSWORD}"), format!("{NAMELESS} {PASSWORD}")];
-    for (application, own, other) in [(&orders, "/orders/", "/billing/"), (&billing, "/billing/", "/orders/")]
+    let logins = [
+        CERTIFICATE.to_owned(),
+        format!("{CERTIFICATE} {PASSWORD}"),
+        format!("{NAMELESS} {PASSWORD}"),
+    ];
+    for (application, own, other) in
+        [(&orders, "/orders/", "/billing/"), (&billing, "/billing/", "/orders/")]
     {
         for login in &logins {
             application.etcdctl(login, &format!("put {own}1 a")).ok();
         }
         for login in logins.iter().map(String::as_str).chain([NAMELESS]) {
-            for command in ["get {}1", "get --prefix /", "put {}1 b", "del --prefix {}", "watch --prefix {}"]
+            for command in
+                ["get {}1", "get --prefix /", "put {}1 b", "del --prefix {}", "watch --prefix {}"]
             {
                 application.is_denied(login, &command.replace("{}", other));
             }
@@ -127,10 +139,18 @@ fn two_users_are_kept_apart_with_every_part_of_their_secrets() {
     let recipe = block("Use the JSON gateway", "sh");
     assert!(orders.etcdctl(CERTIFICATE, "get /orders/greeting").ok().contains("hello"));
     assert!(billing.run(recipe).stdout.contains("permission denied"));
-    assert!(billing.run(&recipe.replace("Authorization", "Other")).stdout.contains("user name is empty"));
+    assert!(
+        billing
+            .run(&recipe.replace("Authorization", "Other"))
+            .stdout
+            .contains("user name is empty")
+    );
 
     etcdctl(&main, &["user", "add", "legacy:secret"]).ok();
-    declare(&main, &json!([{"name": "orders", "read": ["/orders/"]}, {"name": "legacy", "read": ["/"]}]));
+    declare(
+        &main,
+        &json!([{"name": "orders", "read": ["/orders/"]}, {"name": "legacy", "read": ["/"]}]),
+    );
     main.until("AuthenticationReady", "False", "etcd has a user legacy");
     for login in &logins {
         billing.is_denied(login, "get /billing/1");
@@ -162,7 +182,8 @@ fn deleted_user_is_named_and_returns_with_its_narrowed_role() {
         if have_ended { Ok(()) } else { Err(operations.to_string()) }
     });
     etcdctl(&main, &["role", "revoke-permission", "etcd-warden-app", "", "--prefix"]).ok();
-    etcdctl(&main, &["role", "grant-permission", "etcd-warden-app", "read", "/a/", "--prefix"]).ok();
+    etcdctl(&main, &["role", "grant-permission", "etcd-warden-app", "read", "/a/", "--prefix"])
+        .ok();
     etcdctl(&main, &["user", "delete", "etcd-warden-app"]).ok();
     main.until("AuthenticationReady", "False", "rejects the user etcd-warden-app");
     set_value(&shop, "main-root", "password", "second");
@@ -172,11 +193,15 @@ fn deleted_user_is_named_and_returns_with_its_narrowed_role() {
     application.is_denied(CERTIFICATE, "put /b 1");
 
     let import = format!(
-        "etcd-warden import next --endpoints $(<uri) --cacert ca.crt {CERTIFICATE} --user root:second"
+        "etcd-warden import next --endpoints $(<uri) --cacert ca.crt {CERTIFICATE} --user \
+         root:second"
     );
     assert!(application.run(&import).ok().contains("quota: 4Gi"));
 
-    main.change(&json!({"etcd": {"enableGRPCGateway": true}, "security": {"authentication": {"tokenLifetime": "1d"}}}));
+    main.change(&json!({
+        "etcd": {"enableGRPCGateway": true},
+        "security": {"authentication": {"tokenLifetime": "1d"}}
+    }));
     main.until_ready();
     let login = block("Use the JSON gateway", "sh").trim_end().rsplit_once('\n').unwrap().0;
     let (application, script) =
@@ -195,7 +220,10 @@ fn bindings_work_during_a_move_and_after_the_cleanup() {
     let old = Etcd::create(&shop, "old", &with_orders(secure(1, IMAGE_3_6)));
     old.until_ready();
     let source = json!({
-        "members": [{"name": "old-0", "peerUrls": [format!("https://old-0.old-peer.{}.svc:2380", shop.name)]}],
+        "members": [{
+            "name": "old-0",
+            "peerUrls": [format!("https://old-0.old-peer.{}.svc:2380", shop.name)]
+        }],
         "clientEndpoints": [value(&shop, "old-binding", "uri")],
     });
     let mut wanted = with_orders(joining(2, IMAGE_3_6, &source));
@@ -204,19 +232,27 @@ fn bindings_work_during_a_move_and_after_the_cleanup() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_joined();
     let writes = |secret| {
-        Application::with(&shop, secret).etcdctl(&format!("{CERTIFICATE} {PASSWORD}"), "put /orders/1 a").ok()
+        Application::with(&shop, secret)
+            .etcdctl(&format!("{CERTIFICATE} {PASSWORD}"), "put /orders/1 a")
+            .ok()
     };
     let running = Application::with(&shop, "main-binding-orders");
     writes("main-binding");
     writes("main-binding-orders");
 
     set_value(&shop, "main-binding", "password", "changed");
-    main.until("AuthenticationReady", "False", "the password in the Secret main-binding: the users stay");
+    main.until(
+        "AuthenticationReady",
+        "False",
+        "the password in the Secret main-binding: the users stay",
+    );
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     main.until("AuthenticationReady", "True", "with the passwords in the Secrets");
     writes("main-binding");
 
-    eventually(SOON, "the old Etcd is deleted", || shop.kubectl(&["delete", "etcd", "old"]).attempt());
+    eventually(SOON, "the old Etcd is deleted", || {
+        shop.kubectl(&["delete", "etcd", "old"]).attempt()
+    });
     let deleted = running.run(&block("Delete the Secrets", "sh").replace("main", "old")).ok();
     assert!(deleted.contains("old-binding-orders"), "{deleted}");
     shop.kubectl(&["get", "secrets", "old-ca", "old-root"]).ok();

@@ -11,13 +11,17 @@ use crate::harness::{Etcd, IMAGE_3_6, Installed, Volume, eventually, spec};
 
 const SOON: Duration = Duration::from_mins(2);
 
-/// Restores the objects of N members, whose PVCs wait for the returned volumes. Each has its ordinal in the key `moment`.
+/// Restores the objects of N members, whose PVCs wait for the returned volumes. Each has its
+/// ordinal in the key `moment`.
 fn restore_objects<'a, const N: usize>(main: &Etcd<'a>, ordinals: [u32; N]) -> [Volume<'a>; N] {
     let shop = main.shop;
     let mut backup = without_volumes(&back_up(shop));
     let snapshots = ordinals.map(|ordinal| {
-        main.script(ordinal, &format!("for n in $(seq 20); do etcdctl put moment {ordinal} || exit; done"))
-            .ok();
+        main.script(
+            ordinal,
+            &format!("for n in $(seq 20); do etcdctl put moment {ordinal} || exit; done"),
+        )
+        .ok();
         Volume::for_member(main, ordinal).snapshot()
     });
 

@@ -1,5 +1,5 @@
-//! Volumes that are swapped, lost, rolled back, kept, or owned by another user. The tests check etcd's member list and
-//! data, and that the status names the problem.
+//! Volumes that are swapped, lost, rolled back, kept, or owned by another user. The tests check
+//! etcd's member list and data, and that the status names the problem.
 
 use std::time::Duration;
 
@@ -9,7 +9,9 @@ use super::backups::{backed_up, without_proxy};
 use super::forming::status_says_what_etcd_says;
 use super::security::etcdctl;
 use crate::harness::certificates::{secrets, with_tls};
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Listed, Namespace, Volume, eventually, secure, spec};
+use crate::harness::{
+    Etcd, IMAGE_3_6, Installed, Listed, Namespace, Volume, eventually, secure, spec,
+};
 use crate::harness::{Output, part};
 use crate::support::pem::Authority;
 
@@ -44,9 +46,21 @@ fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
 
     volumes[1].swap(&volumes[2]);
     main.restart_pods(&[1, 2]);
-    main.until("AllMembersReady", "False", "main-1: the PVC of pod main-1 holds the data of main-2");
-    main.until("AllMembersReady", "False", "main-2: the PVC of pod main-2 holds the data of main-1");
-    main.until("Ready", "False", "give each pod its own PVC again; nothing was changed [ForeignData]");
+    main.until(
+        "AllMembersReady",
+        "False",
+        "main-1: the PVC of pod main-1 holds the data of main-2",
+    );
+    main.until(
+        "AllMembersReady",
+        "False",
+        "main-2: the PVC of pod main-2 holds the data of main-1",
+    );
+    main.until(
+        "Ready",
+        "False",
+        "give each pod its own PVC again; nothing was changed [ForeignData]",
+    );
     volumes[1].swap(&volumes[2]);
     main.replace_pods(&[1, 2]);
     goes_on(&main, &formed);
@@ -72,7 +86,8 @@ fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
     main.restart_pods(&[0, 1, 2]);
     for ordinal in 0..3 {
         let text = format!(
-            "main-{ordinal}: every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, restore a backup"
+            "main-{ordinal}: every member of this Etcd has lost its data. Unless a retained PV or \
+             a joined Etcd still has it, restore a backup"
         );
         main.until("Ready", "False", &text);
     }
@@ -85,7 +100,8 @@ fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
     assert_eq!(main.object()["status"]["bootstrapAttempt"], 1, "one bootstrap permit was granted");
 }
 
-/// Returns the examples for snapshots without a store, adapted to the test's namespace, image and storage.
+/// Returns the examples for snapshots without a store, adapted to the test's namespace, image and
+/// storage.
 fn documented(shop: &Namespace<'_>, snapshot: &str) -> Vec<String> {
     let blocks = [
         include_str!("../../../examples/snapshots.yaml"),
@@ -102,8 +118,9 @@ fn documented(shop: &Namespace<'_>, snapshot: &str) -> Vec<String> {
         ("SNAPSHOT", snapshot.to_owned()),
     ];
 
-    let adapted =
-        |block: &str| changes.iter().fold(block.to_owned(), |text, (from, to)| text.replace(from, to));
+    let adapted = |block: &str| {
+        changes.iter().fold(block.to_owned(), |text, (from, to)| text.replace(from, to))
+    };
     blocks.map(adapted).into()
 }
 
@@ -113,8 +130,14 @@ fn complete(shop: &Namespace<'_>, job: &str) -> String {
     let selector = format!("--selector=job-name={job}");
     eventually(SOON, &format!("{job} is complete"), || {
         let done = "--field-selector=status.phase=Succeeded";
-        shop.kubectl(&["get", "pods", &selector, done, "--output=jsonpath={.items[0].metadata.name}"])
-            .attempt()
+        shop.kubectl(&[
+            "get",
+            "pods",
+            &selector,
+            done,
+            "--output=jsonpath={.items[0].metadata.name}",
+        ])
+        .attempt()
     })
 }
 
@@ -133,18 +156,28 @@ fn a_lost_cluster_is_restored_from_a_snapshot_as_documented() {
         Volume::for_member(&main, ordinal).empty();
     }
     main.restart_pods(&[0, 1, 2]);
-    main.until("Ready", "False", "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, restore a backup");
+    main.until(
+        "Ready",
+        "False",
+        "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still \
+         has it, restore a backup",
+    );
 
     shop.apply(&documented(&shop, &snapshot)[1]);
     eventually(SOON, "it is restored", || {
-        let phase =
-            shop.kubectl(&["get", "pod", "main-restore", "--output=jsonpath={.status.phase}"]).attempt()?;
+        let phase = shop
+            .kubectl(&["get", "pod", "main-restore", "--output=jsonpath={.status.phase}"])
+            .attempt()?;
         let logs = || shop.kubectl(&["logs", "main-restore"]).stdout;
         assert_ne!(phase, "Failed", "{}", logs());
         if phase == "Succeeded" { Ok(()) } else { Err(phase) }
     });
     let output = shop.kubectl(&["logs", "main-restore"]);
-    assert!((output.stdout.clone() + &output.stderr).contains("restored snapshot"), "{}", output.stdout);
+    assert!(
+        (output.stdout.clone() + &output.stderr).contains("restored snapshot"),
+        "{}",
+        output.stdout
+    );
     shop.kubectl(&["delete", "pod", "main-restore"]).ok();
 
     main.delete();
@@ -185,14 +218,19 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
     let namespace = &shop.name;
     run(&format!("backup save main first.db -n {namespace}"));
     etcdctl(&main, &["del", "/colors/sky"]).ok();
-    assert!(run(&format!("backup undo first.db --etcd main -n {namespace} --yes")).contains("Wrote 1 key."));
+    assert!(
+        run(&format!("backup undo first.db --etcd main -n {namespace} --yes"))
+            .contains("Wrote 1 key.")
+    );
 
     for ordinal in [0, 2] {
         Volume::for_member(&main, ordinal).empty();
     }
     main.restart_pods(&[0, 2]);
     main.until("Ready", "False", "");
-    assert!(run(&format!("backup save main main.db -n {namespace}")).contains("of main-1 in main.db"));
+    assert!(
+        run(&format!("backup save main main.db -n {namespace}")).contains("of main-1 in main.db")
+    );
     assert!(run(&format!("top main -n {namespace}")).contains("/colors/"));
     main.change(&json!({"backup": backup}));
     let imported = run(&format!("backup import main.db main -n {namespace}"));
@@ -207,9 +245,20 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
     main.delete();
     main.until_gone();
     let (annotation, moment) = imported.lines().last().unwrap().trim().split_once(": ").unwrap();
-    json_patch::merge(&mut spec, &json!({"replicas": 1, "volumeClaimTemplate": "again", "backup": backup}));
+    json_patch::merge(
+        &mut spec,
+        &json!({"replicas": 1, "volumeClaimTemplate": "again", "backup": backup}),
+    );
     let metadata = json!({"name": "main", "annotations": {annotation: moment}});
-    shop.apply(&json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": metadata, "spec": spec}).to_string());
+    shop.apply(
+        &json!({
+            "apiVersion": "druid.gardener.cloud/v1alpha1",
+            "kind": "Etcd",
+            "metadata": metadata,
+            "spec": spec
+        })
+        .to_string(),
+    );
     main.until_ready();
     assert_eq!(etcdctl(&main, &["get", "/colors/sky", "--print-value-only"]).ok().trim(), "blue");
 }
@@ -224,7 +273,8 @@ fn nothing_is_begun(volumes: &[Volume<'_>]) {
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
-fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_goes_on_with_its_claims() {
+fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_goes_on_with_its_claims()
+ {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (main, formed) = three(&shop, secure);
@@ -238,7 +288,8 @@ fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_go
     eventually(SOON, "the controller has seen the second start", || {
         let path = r"--output=jsonpath={.data.starts\.json}";
         let seen = shop.kubectl(&["get", "configmap", "main-config", path]).attempt()?;
-        let starts: Value = serde_json::from_str(&seen).map_err(|error| format!("{error}: {seen}"))?;
+        let starts: Value =
+            serde_json::from_str(&seen).map_err(|error| format!("{error}: {seen}"))?;
         if starts["members"]["main-2"]["starts"] == 2 { Ok(()) } else { Err(seen) }
     });
 
@@ -246,10 +297,17 @@ fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_go
     main.replace_pods(&[2]);
     main.until_ready();
     let (cluster, members) = main.members(2);
-    assert_eq!((cluster, &members[..2]), (formed.0, &formed.1[..2]), "the others are who they were");
+    assert_eq!(
+        (cluster, &members[..2]),
+        (formed.0, &formed.1[..2]),
+        "the others are who they were"
+    );
     assert_ne!(members[2].id, formed.1[2].id, "who it was might vote twice");
     assert_eq!(main.get(2, "color"), "green", "written after the copy was taken");
-    assert!(last.holds().iter().any(|name| name == "new.etcd.aside"), "the older copy is set aside");
+    assert!(
+        last.holds().iter().any(|name| name == "new.etcd.aside"),
+        "the older copy is set aside"
+    );
     status_says_what_etcd_says(&main);
 
     main.delete();
@@ -261,11 +319,15 @@ fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_go
     assert_eq!((cluster, &kept[0], &kept[2]), (formed.0, &members[0], &members[2]));
     assert_ne!(kept[1].id, members[1].id, "a claim that is lost takes its member with it");
     assert_eq!(again.get(1, "color"), "green");
-    assert!(again.object()["status"]["bootstrapAttempt"].is_null(), "no bootstrap permit was granted");
+    assert!(
+        again.object()["status"]["bootstrapAttempt"].is_null(),
+        "no bootstrap permit was granted"
+    );
 }
 
-/// A bed's volumes belong to root, as on storage that ignores `fsGroup`. The status names that and the remedies. With
-/// the remedy that needs no root, the member runs as an ordinary user, and can read its keys.
+/// A bed's volumes belong to root, as on storage that ignores `fsGroup`. The status names that and
+/// the remedies. With the remedy that needs no root, the member runs as an ordinary user, and can
+/// read its keys.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn without_root_a_member_runs_under_restricted_pod_security_once_its_volume_is_its_own() {
@@ -283,8 +345,12 @@ fn without_root_a_member_runs_under_restricted_pod_security_once_its_volume_is_i
     let mut spec = with_tls(spec(1, IMAGE_3_6));
     spec["runAsRoot"] = false.into();
     let main = Etcd::create(&shop, "main", &spec);
-    let text = main.until("DataVolumesReady", "False", "user 65532 may not read and write /var/etcd/data");
-    assert!(text.contains("set spec.runAsRoot: true, or give the volume's files to user 65532"), "{text}");
+    let text =
+        main.until("DataVolumesReady", "False", "user 65532 may not read and write /var/etcd/data");
+    assert!(
+        text.contains("set spec.runAsRoot: true, or give the volume's files to user 65532"),
+        "{text}"
+    );
     Volume::for_member(&main, 0).give_to("65532:65532");
     main.until_ready();
     let formed = main.members(0);
@@ -295,11 +361,15 @@ fn without_root_a_member_runs_under_restricted_pod_security_once_its_volume_is_i
 
     let processes = shop.exec("main-0", &["sh", "-c", "cat /proc/[0-9]*/status || true"]).ok();
     let of = |field: &str| -> Vec<Vec<String>> {
-        let lines = processes.lines().filter_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
+        let lines =
+            processes.lines().filter_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
         lines.map(|line| line.split_whitespace().map(str::to_owned).collect()).collect()
     };
     let names = of("Name").concat();
-    assert!(["etcd", "etcd-warden"].iter().all(|name| names.iter().any(|found| found == name)), "{names:?}");
+    assert!(
+        ["etcd", "etcd-warden"].iter().all(|name| names.iter().any(|found| found == name)),
+        "{names:?}"
+    );
     for (field, value) in
         [("Uid", "65532"), ("Gid", "65532"), ("CapEff", "0000000000000000"), ("NoNewPrivs", "1")]
     {

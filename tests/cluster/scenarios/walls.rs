@@ -1,7 +1,8 @@
-//! Compares the two layers of validation: sends every fixture to the custom resource definition alone, and to the
-//! webhook alone.
+//! Compares the two layers of validation: sends every fixture to the custom resource definition
+//! alone, and to the webhook alone.
 //!
-//! Stored objects that break rules are written through a second version of the resource that has no schema.
+//! Stored objects that break rules are written through a second version of the resource that has no
+//! schema.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,10 +52,15 @@ impl Wall {
     pub(super) fn of(bed: &Bed, mut definition: Value) -> Self {
         let wall = Self { api: bed.api(), namespaces: RefCell::default() };
         definition["spec"]["versions"].as_array_mut().unwrap().push(json!({
-            "name": OPEN, "served": true, "storage": false, "schema": open_schema(), "subresources": {"status": {}},
+            "name": OPEN,
+            "served": true,
+            "storage": false,
+            "schema": open_schema(),
+            "subresources": {"status": {}},
         }));
 
-        let name = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud";
+        let name =
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud";
         wall.api.apply(name, &definition).ok();
         let schema = definition["spec"]["versions"][0]["schema"].to_string().len();
         eventually(Duration::from_secs(30), "the API server serves this definition", || {
@@ -65,19 +71,30 @@ impl Wall {
         let everyone = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
             "metadata": {"name": "everyone"},
-            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"},
-            "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "system:authenticated"}],
+            "roleRef": {
+                "apiGroup": "rbac.authorization.k8s.io",
+                "kind": "ClusterRole",
+                "name": "cluster-admin"
+            },
+            "subjects": [{
+                "apiGroup": "rbac.authorization.k8s.io",
+                "kind": "Group",
+                "name": "system:authenticated"
+            }],
         });
-        wall.api.apply("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/everyone", &everyone).ok();
+        wall.api
+            .apply("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/everyone", &everyone)
+            .ok();
         wall
     }
 
-    /// Checks that the API server serves the new definition. It must reject an object that violates every schema, but
-    /// only if `strict`.
+    /// Checks that the API server serves the new definition. It must reject an object that violates
+    /// every schema, but only if `strict`.
     fn serves(&self, strict: bool) -> Result<(), String> {
         let probe = json!({"apiVersion": format!("druid.gardener.cloud/{STRICT}"), "kind": "Etcd",
             "metadata": {"name": "probe"}, "spec": {"replicas": "many"}});
-        let answer = self.api.post(&format!("{ETCDS}/{STRICT}/namespaces/default/etcds?dryRun=All"), &probe);
+        let answer =
+            self.api.post(&format!("{ETCDS}/{STRICT}/namespaces/default/etcds?dryRun=All"), &probe);
         let rejected = answer.code == 422;
         let served = answer.is_ok() || rejected;
         if served && rejected == strict { Ok(()) } else { Err(answer.message().to_owned()) }
@@ -91,18 +108,25 @@ impl Wall {
         if !self.namespaces.borrow_mut().insert(namespace.to_owned()) {
             return;
         }
-        let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+        let object =
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
         let answer = self.api.post("/api/v1/namespaces", &object);
         assert!(answer.is_ok() || answer.code == 409, "{}", answer.message());
     }
 
-    /// Returns the API server's answer to a fixture, or `None` if the fixture's old object can't be stored.
+    /// Returns the API server's answer to a fixture, or `None` if the fixture's old object can't be
+    /// stored.
     pub(super) fn validate(&self, case: &Case) -> Option<Answer> {
         self.with_namespace(&case.namespace);
         if case.operation == "CREATE" {
             let path = format!("{}?dryRun=All", Self::collection(STRICT, &case.namespace));
             let object = case.written();
-            return Some(self.api.request("POST", &path, Some((&object, Content::Object)), &case.user));
+            return Some(self.api.request(
+                "POST",
+                &path,
+                Some((&object, Content::Object)),
+                &case.user,
+            ));
         }
 
         let stored = self.store(&case.stored(), &case.old["status"], case.is_terminating());
@@ -111,7 +135,8 @@ impl Wall {
         answer
     }
 
-    /// Stores an object without any validation. Returns the stored object, or `None` if that is impossible.
+    /// Stores an object without any validation. Returns the stored object, or `None` if that is
+    /// impossible.
     pub(super) fn store(&self, object: &Value, status: &Value, terminating: bool) -> Option<Value> {
         let (namespace, name) = names(object);
         let mut object = object.clone();
@@ -145,7 +170,9 @@ impl Wall {
         object["metadata"]["namespace"] = json!(case.namespace);
         object["metadata"]["resourceVersion"] = stored["metadata"]["resourceVersion"].clone();
 
-        if case.is_terminating() && case.old["metadata"]["finalizers"].as_array().is_none_or(Vec::is_empty) {
+        if case.is_terminating()
+            && case.old["metadata"]["finalizers"].as_array().is_none_or(Vec::is_empty)
+        {
             object["metadata"]["finalizers"] = json!(["scenarios.example/held"]);
         }
 
@@ -158,9 +185,14 @@ impl Wall {
         let path = format!("{}/{name}", Self::collection(OPEN, namespace));
         let answer = self.api.delete(&path);
 
-        // The response is a status if the object is gone, and the object itself if a finalizer keeps it.
+        // The response is a status if the object is gone, and the object itself if a finalizer
+        // keeps it.
         if answer.body["kind"] == "Status" {
-            assert!(answer.is_ok() || answer.code == 404, "{namespace}/{name}: {}", answer.message());
+            assert!(
+                answer.is_ok() || answer.code == 404,
+                "{namespace}/{name}: {}",
+                answer.message()
+            );
         } else {
             self.api.merge(&path, &json!({"metadata": {"finalizers": null}})).ok();
             assert_eq!(self.api.get(&path).code, 404, "{namespace}/{name} is still there");
@@ -178,7 +210,8 @@ pub(super) fn names_a_rule(message: &str) -> bool {
     RULES.iter().any(|rule| message.contains(&format!("[{}]", rule.id)))
 }
 
-/// The results for a rule's rejected fixtures: how many a layer has rejected, and which it has accepted.
+/// The results for a rule's rejected fixtures: how many a layer has rejected, and which it has
+/// accepted.
 #[derive(Debug, Default)]
 struct Tally {
     rejected: usize,
@@ -195,12 +228,20 @@ fn the_definition_rejects_what_it_says(bed: &Bed) {
     let wall = Wall::new(bed, Some(Strength::Full));
     let mut tallies: BTreeMap<String, Tally> = BTreeMap::new();
     let mut validated = 0;
-    for case in Case::all().iter().filter(|case| case.operation != "DELETE" && is_for_the_definition(case)) {
+    for case in
+        Case::all().iter().filter(|case| case.operation != "DELETE" && is_for_the_definition(case))
+    {
         let Some(answer) = wall.validate(case) else { continue };
         validated += 1;
         if case.accepted {
             let by_cel = !answer.is_ok() && names_a_rule(answer.message());
-            assert!(!by_cel, "{}/{} is rejected by CEL: {}", case.folder, case.name, answer.message());
+            assert!(
+                !by_cel,
+                "{}/{} is rejected by CEL: {}",
+                case.folder,
+                case.name,
+                answer.message()
+            );
         } else {
             let tally = tallies.entry(case.folder.clone()).or_default();
             tally.rejected += usize::from(!answer.is_ok());
@@ -220,7 +261,9 @@ fn the_definition_rejects_what_it_says(bed: &Bed) {
 /// Checks that the structural definition alone enforces the rules about changes, and no others.
 fn the_structural_definition_holds_what_is_final(bed: &Bed) {
     let wall = Wall::new(bed, Some(Strength::Structural));
-    for case in Case::all().iter().filter(|case| case.operation == "UPDATE" && is_for_the_definition(case)) {
+    for case in
+        Case::all().iter().filter(|case| case.operation == "UPDATE" && is_for_the_definition(case))
+    {
         let Some(answer) = wall.validate(case) else { continue };
         let by_cel = !answer.is_ok() && names_a_rule(answer.message());
         if case.accepted {
@@ -231,8 +274,8 @@ fn the_structural_definition_holds_what_is_final(bed: &Bed) {
     }
 }
 
-/// Returns, of the fixtures that match `is_so`, the first `of_each` accepted ones of each rule, and as many rejected
-/// ones.
+/// Returns, of the fixtures that match `is_so`, the first `of_each` accepted ones of each rule, and
+/// as many rejected ones.
 fn first(of_each: usize, is_so: impl Fn(&Case) -> bool) -> impl Iterator<Item = Case> {
     let mut seen: BTreeMap<(String, bool), usize> = BTreeMap::new();
     Case::all().into_iter().filter(is_so).filter(move |case| {
@@ -272,17 +315,22 @@ fn the_webhook_decides_as_the_fixtures_say(bed: &Bed, of_each: usize) {
     }
 
     let enough = if of_each == 1 { 50 } else { 350 };
-    assert!(by_webhook > enough, "only {by_webhook} were rejected by the webhook; not by it: {otherwise:#?}");
+    assert!(
+        by_webhook > enough,
+        "only {by_webhook} were rejected by the webhook; not by it: {otherwise:#?}"
+    );
     assert!(otherwise.len() * 50 < by_webhook, "rejected by something else: {otherwise:#?}");
 }
 
-/// Checks that an object which was stored before there were rules can be labelled, get a status, be deleted, and lose
-/// its finalizers.
+/// Checks that an object which was stored before there were rules can be labelled, get a status, be
+/// deleted, and lose its finalizers.
 fn what_predates_the_rules_is_not_stuck(bed: &Bed, strength: Strength, of_each: usize) {
     let wall = Wall::new(bed, Some(strength));
     // A wrong type can't have been stored under any definition of the resource.
-    let may_be_stored = |rule: &str| rule != crd::TYPE_RULE && RULES.iter().any(|known| known.id == rule);
-    let predates = |case: &Case| case.operation == "CREATE" && !case.accepted && may_be_stored(&case.folder);
+    let may_be_stored =
+        |rule: &str| rule != crd::TYPE_RULE && RULES.iter().any(|known| known.id == rule);
+    let predates =
+        |case: &Case| case.operation == "CREATE" && !case.accepted && may_be_stored(&case.folder);
     let (mut tried, mut stored) = (0, 0);
 
     for case in first(of_each, predates) {
@@ -320,7 +368,8 @@ fn what_predates_the_rules_is_not_stuck(bed: &Bed, strength: Strength, of_each: 
     assert!(stored * 20 > tried * 19, "only {stored} of {tried} objects could be stored");
 }
 
-/// Minors differ only in how they apply the definition. For everything else, one fixture of each rule is enough.
+/// Minors differ only in how they apply the definition. For everything else, one fixture of each
+/// rule is enough.
 fn both_walls(minor: &str, of_each: usize) {
     let bed = Bed::control_plane(minor);
     let of_each = if is_long() { usize::MAX } else { of_each };

@@ -1,5 +1,6 @@
-//! Compares the two layers of validation with random objects: fixtures with parts of other fixtures in them. CEL must
-//! reject nothing that the rules accept. What the full definition accepts may only break rules that it can't check.
+//! Compares the two layers of validation with random objects: fixtures with parts of other fixtures
+//! in them. CEL must reject nothing that the rules accept. What the full definition accepts may
+//! only break rules that it can't check.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,9 @@ impl Pool {
             Value::Object(object) => {
                 object.iter().map(|(key, value)| (format!("{place}.{key}"), value)).collect()
             }
-            Value::Array(items) => items.iter().map(|value| (format!("{place}[]"), value)).collect(),
+            Value::Array(items) => {
+                items.iter().map(|value| (format!("{place}[]"), value)).collect()
+            }
             _ => Vec::new(),
         };
         for (place, value) in inner {
@@ -75,11 +78,15 @@ impl Pool {
                     0 => items.extend(self.value(&format!("{place}[]"), dice)),
                     1 if !items.is_empty() => drop(items.remove(at)),
                     2 => items.reverse(),
-                    _ if !items.is_empty() => self.change(&format!("{place}[]"), &mut items[at], dice),
+                    _ if !items.is_empty() => {
+                        self.change(&format!("{place}[]"), &mut items[at], dice)
+                    }
                     _ => {}
                 }
             }
-            Value::String(text) if text.contains("://") && dice.one_in(2) => *text = respelled(text, dice),
+            Value::String(text) if text.contains("://") && dice.one_in(2) => {
+                *text = respelled(text, dice)
+            }
             other => *other = self.value(place, dice).unwrap_or(Value::Null),
         }
     }
@@ -101,9 +108,15 @@ fn broken(operation: &str, namespace: &str, object: &Value, old: &Value) -> Vec<
         "request": {
             "uid": "at-random",
             "kind": {"group": "druid.gardener.cloud", "version": "v1alpha1", "kind": "Etcd"},
-            "resource": {"group": "druid.gardener.cloud", "version": "v1alpha1", "resource": "etcds"},
+            "resource": {
+                "group": "druid.gardener.cloud",
+                "version": "v1alpha1",
+                "resource": "etcds"
+            },
             "name": object["metadata"]["name"], "namespace": namespace, "operation": operation,
-            "userInfo": {"username": "jane"}, "object": with_blocks(object), "oldObject": with_blocks(old),
+            "userInfo": {"username": "jane"},
+            "object": with_blocks(object),
+            "oldObject": with_blocks(old),
         },
     });
 
@@ -111,12 +124,14 @@ fn broken(operation: &str, namespace: &str, object: &Value, old: &Value) -> Vec<
     let policy = Policy::new(&settings, Audited::Rejections);
     let outcome = review(Stage::Validate, review_of.to_string().as_bytes(), &policy).unwrap();
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
-    let rules = answer["response"]["auditAnnotations"]["rules"].as_str().unwrap_or_default().to_owned();
+    let rules =
+        answer["response"]["auditAnnotations"]["rules"].as_str().unwrap_or_default().to_owned();
     rules.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect()
 }
 
-/// Whether both layers can be compared on a fixture. That excludes values of a wrong type, which no definition of the
-/// resource has ever accepted, and everything that the API server reads differently.
+/// Whether both layers can be compared on a fixture. That excludes values of a wrong type, which no
+/// definition of the resource has ever accepted, and everything that the API server reads
+/// differently.
 fn comparable(case: &Case) -> bool {
     let odd = ["odd", "next-to-druid", TYPE_RULE].contains(&case.folder.as_str())
         || case.only_warns()
@@ -152,10 +167,17 @@ fn both_walls_decide_alike_at_random() {
 
         let Some(answer) = wall.validate(&case) else { continue };
         let rules = broken(&case.operation, &case.namespace, &case.object, &case.old);
-        let about = format!("round {round}: {}\n{rules:?}\n{}\n{}", answer.message(), case.old, case.object);
+        let about = format!(
+            "round {round}: {}\n{rules:?}\n{}\n{}",
+            answer.message(),
+            case.old,
+            case.object
+        );
         if answer.is_ok() {
             taken += 1;
-            let seen = |id: &&String| RULES.iter().any(|rule| rule.id == **id && rule.beyond_crd.is_none());
+            let seen = |id: &&String| {
+                RULES.iter().any(|rule| rule.id == **id && rule.beyond_crd.is_none())
+            };
             assert_eq!(rules.iter().find(seen), None, "{about}");
         } else {
             rejected += 1;

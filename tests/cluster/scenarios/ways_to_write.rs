@@ -1,4 +1,5 @@
-//! Writes an Etcd in every way that kubectl has. The installed server must apply its rules to each of them.
+//! Writes an Etcd in every way that kubectl has. The installed server must apply its rules to each
+//! of them.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -32,7 +33,10 @@ fn creations(shop: &Namespace<'_>) {
         &["apply", "--server-side", "--filename", "-"],
     ] {
         let error = shop.kubectl_with(command, &broken).rejected();
-        assert!(error.contains("The Etcd \"sound\" is invalid: spec.labels[app]"), "{command:?}: {error}");
+        assert!(
+            error.contains("The Etcd \"sound\" is invalid: spec.labels[app]"),
+            "{command:?}: {error}"
+        );
         assert!(error.contains("[labels]"), "{command:?}: {error}");
     }
 
@@ -49,9 +53,11 @@ fn creations(shop: &Namespace<'_>) {
     assert!(stderr.contains("[labels]"), "{stderr}");
 }
 
-/// Strategic merge patches are for built-in resources. The API server rejects them before it calls a webhook.
+/// Strategic merge patches are for built-in resources. The API server rejects them before it calls
+/// a webhook.
 fn patches_that_kubectl_knows_and_custom_resources_don_t(shop: &Namespace<'_>) {
-    let patch = ["patch", "etcd", "sound", "--type=strategic", "--patch", r#"{"spec":{"labels":{}}}"#];
+    let patch =
+        ["patch", "etcd", "sound", "--type=strategic", "--patch", r#"{"spec":{"labels":{}}}"#];
     let stderr = shop.kubectl(&patch).rejected();
     assert!(stderr.contains("strategic-merge-patch+json is not supported"), "{stderr}");
 }
@@ -66,7 +72,9 @@ fn an_edit(shop: &Namespace<'_>) {
     // kubectl opens the editor again, with the error message at the top.
     let again = fs::read_to_string(folder.path().join("seen-2")).unwrap();
     assert!(
-        again.lines().any(|line| line.starts_with('#') && line.contains("[bootstrap-replicas-frozen]")),
+        again
+            .lines()
+            .any(|line| line.starts_with('#') && line.contains("[bootstrap-replicas-frozen]")),
         "{again}"
     );
     assert_eq!(edited("app: etcd", "app: edited").ok(), "etcd.druid.gardener.cloud/sound edited\n");
@@ -76,12 +84,14 @@ fn edit(shop: &Namespace<'_>, folder: &Path, from: &str, to: &str) -> Output {
     let editor = folder.join("editor");
     let seen = folder.display();
     let script = format!(
-        "#!/bin/sh\nn=1; while [ -e {seen}/seen-$n ]; do n=$((n + 1)); done\ncp \"$1\" {seen}/seen-$n\n\
+        "#!/bin/sh\nn=1; while [ -e {seen}/seen-$n ]; do n=$((n + 1)); done\ncp \"$1\" \
+         {seen}/seen-$n\n\
          sed -i 's/{from}/{to}/' \"$1\"\n"
     );
 
     fs::write(&editor, script).unwrap();
     fs::set_permissions(&editor, fs::Permissions::from_mode(0o755)).unwrap();
-    let mut command = shop.bed.kubectl_command(&["--namespace", &shop.name, "edit", "etcd", "sound"]);
+    let mut command =
+        shop.bed.kubectl_command(&["--namespace", &shop.name, "edit", "etcd", "sound"]);
     Output::run(command.env("KUBE_EDITOR", editor), "")
 }

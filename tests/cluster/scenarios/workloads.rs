@@ -48,7 +48,9 @@ fn three_members_of_etcd_form_a_cluster_on_claims_of_their_own() {
     let started = shop.kubectl(&["get", "pod", "etcd-1", "--output=jsonpath={.metadata.uid}"]).ok();
     shop.kubectl(&["delete", "pod", "etcd-1"]).ok();
     eventually(SOON, "another pod takes the member's place", || {
-        let uid = shop.kubectl(&["get", "pod", "etcd-1", "--output=jsonpath={.metadata.uid}"]).attempt()?;
+        let uid = shop
+            .kubectl(&["get", "pod", "etcd-1", "--output=jsonpath={.metadata.uid}"])
+            .attempt()?;
         if uid == started { Err(uid) } else { Ok(()) }
     });
     shop.rolled_out("statefulset/etcd");
@@ -64,12 +66,20 @@ fn a_drained_node_gives_its_members_to_the_other_with_their_data() {
     shop.apply(ETCD);
     shop.rolled_out("statefulset/etcd");
     shop.exec("etcd-0", &["etcdctl", "put", "color", "blue"]).ok();
-    let nodes = || shop.kubectl(&["get", "pods", "--output=jsonpath={.items[*].spec.nodeName}"]).ok();
+    let nodes =
+        || shop.kubectl(&["get", "pods", "--output=jsonpath={.items[*].spec.nodeName}"]).ok();
     let spread = nodes();
     assert!(spread.contains("node-1"), "{spread}");
     assert!(spread.contains("node-2"), "{spread}");
 
-    bed.kubectl(&["drain", "node-2", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=60s"]).ok();
+    bed.kubectl(&[
+        "drain",
+        "node-2",
+        "--ignore-daemonsets",
+        "--delete-emptydir-data",
+        "--timeout=60s",
+    ])
+    .ok();
     shop.rolled_out("statefulset/etcd");
     assert_eq!(nodes(), "node-1 node-1 node-1");
     let kept = shop.exec("etcd-2", &["etcdctl", "get", "color", "--print-value-only"]).ok();
@@ -83,12 +93,20 @@ fn an_image_of_a_scenario_s_own_runs() {
     let folder = tempfile::tempdir().unwrap();
     let image = folder.path().join("image.tar");
     let mut make = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/lib/image"));
-    make.arg(&image).args(["docker.io/local/own:1", "--busybox"]).arg(part("busybox").join("busybox"));
+    make.arg(&image)
+        .args(["docker.io/local/own:1", "--busybox"])
+        .arg(part("busybox").join("busybox"));
     Output::run(&mut make, "").ok();
     bed.load(&image);
 
     let shop = bed.namespace();
-    let run = ["run", "own", "--image=docker.io/local/own:1", "--image-pull-policy=Never", "--restart=Never"];
+    let run = [
+        "run",
+        "own",
+        "--image=docker.io/local/own:1",
+        "--image-pull-policy=Never",
+        "--restart=Never",
+    ];
     shop.kubectl(&[&run[..], &["--", "ls", "/bin/busybox"]].concat()).ok();
     let output = eventually(SOON, "the pod has said where its program is", || {
         shop.kubectl(&["logs", "own"])
@@ -109,8 +127,9 @@ fn the_audit_log_counts_who_wrote_what() {
     shop.kubectl(&["get", "configmap", "color"]).ok();
 
     let writes = bed.writes_since(mark);
-    let here =
-        writes.iter().filter(|write| write.namespace() == shop.name && write.resource() == "configmaps");
+    let here = writes
+        .iter()
+        .filter(|write| write.namespace() == shop.name && write.resource() == "configmaps");
     let seen: Vec<_> = here
         .filter(|write| write.user() == "admin")
         .map(|write| (write.verb.as_str(), write.name(), write.code()))

@@ -68,10 +68,14 @@ fn linted(text: &str) -> Answer {
     let line = |finding: &Finding| {
         let start = report.source.position(finding.place.expect("a place").span.start);
         let help = finding.help.as_ref().map(|help| format!("; {help}")).unwrap_or_default();
-        format!("etcd.yaml:{}:{}: {}{help} [{}]", start.line, start.column, finding.message, finding.rule)
+        format!(
+            "etcd.yaml:{}:{}: {}{help} [{}]",
+            start.line, start.column, finding.message, finding.rule
+        )
     };
 
-    let mut rules: Vec<String> = with_level(Level::Error).map(|finding| finding.rule.clone()).collect();
+    let mut rules: Vec<String> =
+        with_level(Level::Error).map(|finding| finding.rule.clone()).collect();
     rules.sort();
     rules.dedup();
     Answer {
@@ -82,8 +86,8 @@ fn linted(text: &str) -> Answer {
     }
 }
 
-/// Returns the response to the example in a section. If the section has no stored object of its own, or no other Etcd, it
-/// uses that of the page's example.
+/// Returns the response to the example in a section. If the section has no stored object of its
+/// own, or no other Etcd, it uses that of the page's example.
 pub(crate) fn answer(page: &Page<'_>, section: &Section<'_>) -> Answer {
     if let Some((_, file)) = section.code("lint") {
         return linted(file);
@@ -121,7 +125,8 @@ fn request(kind: &str, stored: &Value, text: &str) -> Value {
 /// Merges YAML into an object (RFC 7386): `null` removes a field, and a list is replaced.
 fn merged(object: &Value, text: &str) -> Value {
     let mut object = object.clone();
-    let changes: Value = serde_saphyr::from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+    let changes: Value =
+        serde_saphyr::from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"));
     if !changes.is_null() {
         json_patch::merge(&mut object, &changes);
     }
@@ -146,13 +151,17 @@ fn put(review: &Value, options: &str, others: &Known) -> Answer {
     read(&answer["response"])
 }
 
-/// Asks the program, since the library has neither levels nor namespaces. Each option is one of its flags.
+/// Asks the program, since the library has neither levels nor namespaces. Each option is one of its
+/// flags.
 fn put_to_program(review: &Value, options: &str) -> Answer {
-    let flags: Vec<String> = options.split_whitespace().map(|option| format!("--{option}")).collect();
+    let flags: Vec<String> =
+        options.split_whitespace().map(|option| format!("--{option}")).collect();
     let directory = tempfile::tempdir().expect("a directory");
-    let server = process::spawn(directory.path(), &flags.iter().map(String::as_str).collect::<Vec<_>>());
+    let server =
+        process::spawn(directory.path(), &flags.iter().map(String::as_str).collect::<Vec<_>>());
     let runtime = tokio::runtime::Runtime::new().expect("threads");
-    let answer = runtime.block_on(client::post(server.https, &server.ca, "/validate", &review.to_string()));
+    let answer =
+        runtime.block_on(client::post(server.https, &server.ca, "/validate", &review.to_string()));
     read(&serde_json::from_str::<Value>(&answer.body).expect("JSON")["response"])
 }
 

@@ -9,10 +9,18 @@ use serde_json::{Map, Value};
 
 use super::generated::check_part;
 
-/// Objects without a section: Kubernetes' own types, which its documentation explains, and references to a Secret.
+/// Objects without a section: Kubernetes' own types, which its documentation explains, and
+/// references to a Secret.
 fn has_section(name: &str) -> bool {
-    !["selector", "labelSelector", "resources", "affinity", "tolerations", "topologySpreadConstraints"]
-        .contains(&name)
+    ![
+        "selector",
+        "labelSelector",
+        "resources",
+        "affinity",
+        "tolerations",
+        "topologySpreadConstraints",
+    ]
+    .contains(&name)
         && !["env", "volumes", "volumeMounts"].contains(&name)
         && !is_reference(name)
 }
@@ -66,8 +74,10 @@ fn note_on_support(path: &str) -> Option<String> {
 
 fn row(section: &str, name: &str, schema: &Value, documented: &BTreeSet<String>) -> String {
     let path = format!("{section}.{name}");
-    let below = [path.clone(), format!("{path}[]")].into_iter().find(|path| documented.contains(path));
-    let field = below.map_or_else(|| format!("`{name}`"), |below| format!("[`{name}`](#{})", anchor(&below)));
+    let below =
+        [path.clone(), format!("{path}[]")].into_iter().find(|path| documented.contains(path));
+    let field = below
+        .map_or_else(|| format!("`{name}`"), |below| format!("[`{name}`](#{})", anchor(&below)));
     let description = schema["description"].as_str().unwrap_or_default();
     let description = markdown(description.split(" Default: ").next().unwrap_or_default());
     let description = match note_on_support(&path) {
@@ -75,17 +85,21 @@ fn row(section: &str, name: &str, schema: &Value, documented: &BTreeSet<String>)
         _ => description,
     };
 
-    let kind = if is_reference(name) { "reference to a Secret".to_owned() } else { type_name(schema) };
-    let default = schema.get("default").map(|default| format!(" Default: `{default}`.")).unwrap_or_default();
+    let kind =
+        if is_reference(name) { "reference to a Secret".to_owned() } else { type_name(schema) };
+    let default =
+        schema.get("default").map(|default| format!(" Default: `{default}`.")).unwrap_or_default();
     let rules: Vec<String> = rules(&path)
         .union(&rules(&format!("{path}[]")))
         .map(|rule| format!("[`{rule}`](rules/{rule}.md)"))
         .collect();
-    let rules = if rules.is_empty() { String::new() } else { format!("<br>Rules: {}", rules.join(", ")) };
+    let rules =
+        if rules.is_empty() { String::new() } else { format!("<br>Rules: {}", rules.join(", ")) };
     format!("| {field}<br>{kind} | {description}{default}{rules} |\n")
 }
 
-/// Returns plain text as Markdown. Values in quotes become code, so that the site doesn't curl their quotes.
+/// Returns plain text as Markdown. Values in quotes become code, so that the site doesn't curl
+/// their quotes.
 pub(crate) fn markdown(text: &str) -> String {
     let special = |c: char| if "\\*_<|`[".contains(c) { format!("\\{c}") } else { c.to_string() };
     let part = |(at, part): (usize, &str)| {
@@ -145,7 +159,10 @@ fn fields_of_a_task_are_documented() {
     let mut rows = BTreeSet::new();
     for Section { path, properties } in found {
         rows.extend(properties.iter().map(|(name, schema)| {
-            (format!("{path}.{name}"), row("task", &format!("{path}.{name}"), schema, &BTreeSet::new()))
+            (
+                format!("{path}.{name}"),
+                row("task", &format!("{path}.{name}"), schema, &BTreeSet::new()),
+            )
         }));
     }
 

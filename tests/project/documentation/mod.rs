@@ -1,7 +1,7 @@
 //! Tests that the documentation of rules, flags and metrics matches the code.
 //!
-//! `BLESS=1 cargo test --test documentation` writes the generated parts again. `BLESS=pictures` also renews the screenshots, which
-//! needs Node.js and Chromium.
+//! `BLESS=1 cargo test --test documentation` writes the generated parts again. `BLESS=pictures`
+//! also renews the screenshots, which needs Node.js and Chromium.
 
 mod examples;
 mod fields;
@@ -35,19 +35,30 @@ mod tests {
     fn tables() -> String {
         let mut text = String::new();
         for group in Group::ALL.into_iter().filter(|group| *group != Group::Files) {
-            let _ = write!(text, "### {}\n\n| rule | runs on | demands |\n|---|---|---|\n", group.title());
+            let _ = write!(
+                text,
+                "### {}\n\n| rule | runs on | demands |\n|---|---|---|\n",
+                group.title()
+            );
             for rule in RULES.iter().filter(|rule| rule.group == group) {
-                let _ = writeln!(text, "| {} | {} | {} |", linked(rule.id), rule.runs(), rule.summary);
+                let _ =
+                    writeln!(text, "| {} | {} | {} |", linked(rule.id), rule.runs(), rule.summary);
             }
 
-            let warnings: Vec<_> = WARNINGS.iter().filter(|warning| warning.group == group).collect();
+            let warnings: Vec<_> =
+                WARNINGS.iter().filter(|warning| warning.group == group).collect();
             if !warnings.is_empty() {
                 text.push_str("\n| warning | given on | when |\n|---|---|---|\n");
             }
 
             for warning in warnings {
-                let _ =
-                    writeln!(text, "| {} | {} | {} |", linked(warning.id), warning.runs(), warning.summary);
+                let _ = writeln!(
+                    text,
+                    "| {} | {} | {} |",
+                    linked(warning.id),
+                    warning.runs(),
+                    warning.summary
+                );
             }
             text.push('\n');
         }
@@ -97,7 +108,11 @@ mod tests {
     fn every_rule_is_enforced_by_the_crd_or_says_why_not() {
         for rule in RULES {
             let by = Enforcement::of(rule.id);
-            assert!(by.schema || by.cel || rule.beyond_crd.is_some(), "{} is nowhere in the CRD", rule.id);
+            assert!(
+                by.schema || by.cel || rule.beyond_crd.is_some(),
+                "{} is nowhere in the CRD",
+                rule.id
+            );
         }
 
         let ids: BTreeSet<&str> = RULES.iter().map(|rule| rule.id).collect();
@@ -119,12 +134,15 @@ mod tests {
         let contents = fs::read_to_string(path("docs/SUMMARY.md")).unwrap();
         let files = fs::read_dir(path("docs")).unwrap().map(|entry| entry.unwrap().file_name());
         for name in files.filter_map(|name| name.into_string().ok()) {
-            let Some(page) = name.strip_suffix(".md").filter(|page| *page != "SUMMARY") else { continue };
+            let Some(page) = name.strip_suffix(".md").filter(|page| *page != "SUMMARY") else {
+                continue;
+            };
             assert!(contents.contains(&format!("]({page}.md)")), "{page} isn't in docs/SUMMARY.md");
         }
     }
 
-    /// The page on operating explains every condition that the controller writes, and names only alerts that exist.
+    /// The page on operating explains every condition that the controller writes, and names only
+    /// alerts that exist.
     #[test]
     fn operating_page_matches_conditions_and_alerts() {
         let text = fs::read_to_string(path("docs/status.md")).unwrap();
@@ -132,7 +150,8 @@ mod tests {
             assert!(text.contains(&format!("\n| `{condition}` |")), "{condition} isn't explained");
         }
 
-        let alerts = fs::read_to_string(path("manifests/components/monitoring/alerts.yaml")).unwrap();
+        let alerts =
+            fs::read_to_string(path("manifests/components/monitoring/alerts.yaml")).unwrap();
         for word in text.split('`').filter(|word| word.starts_with("EtcdWarden")) {
             assert!(alerts.contains(&format!("alert: {word}\n")), "there is no alert {word}");
         }
@@ -160,8 +179,10 @@ mod tests {
     fn lint(example: &str) -> (Option<i32>, String) {
         let mut command = process::program();
         let command = command.args(["lint", &format!("examples/{example}")]);
-        let is_for_controller = ["production.yaml", "cluster.yaml", "join-tls.yaml"].contains(&example);
-        let output = command.args(is_for_controller.then_some("--with-controller")).output().unwrap();
+        let is_for_controller =
+            ["production.yaml", "cluster.yaml", "join-tls.yaml"].contains(&example);
+        let output =
+            command.args(is_for_controller.then_some("--with-controller")).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     }
 
@@ -205,7 +226,9 @@ mod tests {
         assert!(used["rev"].is_string(), "{used}");
 
         let mut words = held[0]["entry"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>();
-        words.extend(used["hooks"][0]["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()));
+        words.extend(
+            used["hooks"][0]["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()),
+        );
         words.push("fixtures/manifests/one-member.yaml");
         let mut command = process::program();
         let status = command.args(words).status().unwrap();
@@ -233,7 +256,8 @@ mod tests {
         let mut ids = BTreeSet::new();
         for id in etcd_warden::rules::ids().chain(OWN.iter().map(|rule| rule.id)) {
             assert!(ids.insert(id), "{id} stands twice");
-            let well_formed = id.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
+            let well_formed =
+                id.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
             assert!(well_formed, "{id}");
             assert!(id.starts_with(|c: char| c.is_ascii_lowercase()), "{id}");
         }
@@ -249,15 +273,16 @@ mod tests {
         }
     }
 
-    /// Returns what bash completes for these words, of which the last one is incomplete. Sets up completion as the
-    /// documentation shows it.
+    /// Returns what bash completes for these words, of which the last one is incomplete. Sets up
+    /// completion as the documentation shows it.
     fn completed(words: &[&str]) -> Vec<String> {
         let ask = r#"eval "$("$0" completions bash)"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
             function=$(complete -p etcd-warden | sed 's/.* -F \([^ ]*\) .*/\1/')
             "$function" "$1" "${COMP_WORDS[COMP_CWORD]}" "${COMP_WORDS[COMP_CWORD - 1]}"
             printf '%s\n' "${COMPREPLY[@]}""#;
         let mut bash = process::isolated("bash", &path(""));
-        let output = bash.args(["-c", ask, env!("CARGO_BIN_EXE_etcd-warden")]).args(words).output().unwrap();
+        let output =
+            bash.args(["-c", ask, env!("CARGO_BIN_EXE_etcd-warden")]).args(words).output().unwrap();
         String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
     }
 
@@ -290,23 +315,30 @@ mod tests {
             attached.push(Arc::new(|registry| managed::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| lease::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| controller::Metrics::default().register(registry)));
-            attached.push(Arc::new(|registry| lease::Metrics::default().register_for_loop(registry)));
+            attached
+                .push(Arc::new(|registry| lease::Metrics::default().register_for_loop(registry)));
         });
 
         let mut text = server.probe("/metrics").await.body;
         // Only the program has levels, and checks stored Etcds.
-        let (directory, stored) = (tempfile::tempdir().unwrap(), path("fixtures/druid-prefix/STORED.json"));
+        let (directory, stored) =
+            (tempfile::tempdir().unwrap(), path("fixtures/druid-prefix/STORED.json"));
         let flags = ["--rule-levels=ports=warn", "--stored-etcds", stored.to_str().unwrap()];
         let program = process::spawn(directory.path(), &flags);
         let more = client::plain(program.probes, "/metrics").await.body;
-        let is_missing =
-            |line: &&str| line.contains("etcd_warden_stored_") || line.contains("etcd_warden_rule_level");
+        let is_missing = |line: &&str| {
+            line.contains("etcd_warden_stored_") || line.contains("etcd_warden_rule_level")
+        };
         text.extend(more.lines().filter(is_missing).map(|line| format!("{line}\n")));
 
-        let mut table = String::from("| metric | type | labels | what it counts |\n|---|---|---|---|\n");
+        let mut table =
+            String::from("| metric | type | labels | what it counts |\n|---|---|---|---|\n");
         for help in text.lines().filter_map(|line| line.strip_prefix("# HELP ")) {
             let (name, meaning) = help.split_once(' ').unwrap();
-            let kind = text.lines().find_map(|line| line.strip_prefix(&format!("# TYPE {name} "))).unwrap();
+            let kind = text
+                .lines()
+                .find_map(|line| line.strip_prefix(&format!("# TYPE {name} ")))
+                .unwrap();
             let suffix = match kind {
                 "counter" => "_total",
                 "info" => "_info",
@@ -314,10 +346,15 @@ mod tests {
             };
 
             let series = format!("{name}{}{{", if kind == "histogram" { "_count" } else { suffix });
-            let labels = text.lines().find_map(|line| line.strip_prefix(&series)).unwrap_or_default();
+            let labels =
+                text.lines().find_map(|line| line.strip_prefix(&series)).unwrap_or_default();
             let labels: Vec<&str> =
                 labels.split(',').filter_map(|label| Some(label.split_once('=')?.0)).collect();
-            let _ = writeln!(table, "| `{name}{suffix}` | {kind} | {} | {meaning} |", labels.join(", "));
+            let _ = writeln!(
+                table,
+                "| `{name}{suffix}` | {kind} | {} | {meaning} |",
+                labels.join(", ")
+            );
         }
 
         check_part("docs/metrics.md", "metrics", &table);

@@ -1,4 +1,5 @@
-//! Tests that every rule and warning has a page in `docs/rules/`, and that the pages show what the program does.
+//! Tests that every rule and warning has a page in `docs/rules/`, and that the pages show what the
+//! program does.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -47,11 +48,15 @@ fn facts(entry: &Entry) -> String {
             Kind::Warning => "a warning",
         };
         let (summary, group) = (entry.summary, entry.group.title());
-        return format!("{summary}\n\n- Chapter: {group}\n- Told by `etcd-warden lint` alone, as {level}\n");
+        return format!(
+            "{summary}\n\n- Chapter: {group}\n- Told by `etcd-warden lint` alone, as {level}\n"
+        );
     }
 
     let on = match entry.kind {
-        Kind::Rule if entry.summary.starts_with("Off by default") => "With the level `reject`, rejects on",
+        Kind::Rule if entry.summary.starts_with("Off by default") => {
+            "With the level `reject`, rejects on"
+        }
         Kind::Rule => "Rejects on",
         Kind::Warning => "Warns on",
     };
@@ -76,7 +81,8 @@ fn by_definition(entry: &Entry) -> String {
     }
 
     let is_in_both = by.structural || entry.id == TYPE_RULE;
-    let variants = if is_in_both { "in both variants" } else { "only with `crd --validation full`" };
+    let variants =
+        if is_in_both { "in both variants" } else { "only with `crd --validation full`" };
     let means = means.join(" and ");
     let unseen = entry.beyond_crd.map(|why| format!(", but {why}")).unwrap_or_default();
     format!("- Also enforced by [etcd-warden's CRD](crd.md), {variants} ({means}){unseen}\n")
@@ -85,8 +91,9 @@ fn by_definition(entry: &Entry) -> String {
 #[test]
 fn every_id_has_a_page_and_every_page_an_id() {
     let files = fs::read_dir(path("docs/rules")).unwrap().map(|entry| entry.unwrap().file_name());
-    let pages: BTreeSet<String> =
-        files.filter_map(|name| Some(name.to_string_lossy().strip_suffix(".md")?.to_owned())).collect();
+    let pages: BTreeSet<String> = files
+        .filter_map(|name| Some(name.to_string_lossy().strip_suffix(".md")?.to_owned()))
+        .collect();
     let known: BTreeSet<String> = ids().chain(OTHER_PAGES).map(str::to_owned).collect();
     assert_eq!(pages, known);
 }
@@ -95,7 +102,8 @@ fn every_id_has_a_page_and_every_page_an_id() {
 fn pages_match_the_tables() {
     for entry in entries() {
         check_part(&file(entry.id), "facts", &facts(&entry));
-        // The pages in the program are those of the build, so they differ from files that this test has just written.
+        // The pages in the program are those of the build, so they differ from files that this test
+        // has just written.
         assert!(blesses() || entry.page() == Page::read(&text(entry.id)), "{}", entry.id);
     }
 }

@@ -1,4 +1,5 @@
-//! Notices without a browser that a screenshot is stale: next to each lies a digest of what it was taken of.
+//! Notices without a browser that a screenshot is stale: next to each lies a digest of what it was
+//! taken of.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +15,8 @@ fn read(files: &[&str]) -> String {
     files.iter().map(|file| fs::read_to_string(path(file)).unwrap()).collect()
 }
 
-/// Checks that a picture was taken of `source`. With `BLESS=pictures`, takes it again of the files in `folder`.
+/// Checks that a picture was taken of `source`. With `BLESS=pictures`, takes it again of the files
+/// in `folder`.
 fn check_picture(name: &str, folder: &Path, source: &str) {
     let shared = read(&["tests/browser/picture.mjs", "src/ui/page/ui.css"]);
     let current = format!("{:?}\n", digest(&SHA256, (shared + source).as_bytes()));
@@ -46,5 +48,9 @@ async fn picture_of_the_rejection_is_up_to_date() {
 #[test]
 fn picture_of_the_backups_is_up_to_date() {
     let folder = tempfile::tempdir().unwrap();
-    check_picture("ui", folder.path(), &read(&["src/ui/page/backups.js", "src/audit/report/page.css"]));
+    check_picture(
+        "ui",
+        folder.path(),
+        &read(&["src/ui/page/backups.js", "src/audit/report/page.css"]),
+    );
 }

@@ -39,7 +39,14 @@ fn is_flag(entry: &str) -> bool {
 
 /// The flags for waiting and for a store, which many commands describe in the same words.
 static SHARED: LazyLock<Vec<String>> = LazyLock::new(|| {
-    let names = ["--timeout", "--no-wait", "--output", "--credentials", "--endpoint-url", "--encryption-key"];
+    let names = [
+        "--timeout",
+        "--no-wait",
+        "--output",
+        "--credentials",
+        "--endpoint-url",
+        "--encryption-key",
+    ];
     let of = |words: &[&str], names: &[&str]| {
         let mut all = entries(&run(words));
         all.retain(|entry| is_flag(entry) && names.iter().any(|name| usage(entry).contains(name)));
@@ -55,7 +62,8 @@ fn usage(entry: &str) -> &str {
     line[start..].find("  ").map_or(line, |end| &line[..start + end])
 }
 
-/// Removes the flags that name the Kubernetes cluster with the headings that this leaves empty, and the descriptions of shared flags.
+/// Removes the flags that name the Kubernetes cluster with the headings that this leaves empty, and
+/// the descriptions of shared flags.
 fn without_shared_flags(help: &str) -> String {
     let (mut text, mut heading, mut unprinted) = (String::new(), String::new(), None);
     for entry in entries(help) {
@@ -145,24 +153,34 @@ fn link_to_steps(page: &Value) -> String {
 
 #[test]
 fn every_reason_is_documented_and_each_bad_one_has_steps() {
-    let reasons: Vec<Value> = serde_json::from_str(&run(&["explain", "--reasons", "-o", "json"])).unwrap();
+    let reasons: Vec<Value> =
+        serde_json::from_str(&run(&["explain", "--reasons", "-o", "json"])).unwrap();
     let mut of_members = String::from("## Why a member waits\n\n| reason | meaning |\n|---|---|\n");
-    let mut of_conditions =
-        String::from("\n## Reasons of conditions\n\n| reason | condition | meaning |\n|---|---|---|\n");
+    let mut of_conditions = String::from(
+        "\n## Reasons of conditions\n\n| reason | condition | meaning |\n|---|---|---|\n",
+    );
     for reason in &reasons {
         let id = text(&reason["id"]);
         let meaning = text(&reason["summary"]).to_owned() + &link_to_steps(&reason["steps"]);
-        let conditions: Vec<&str> = reason["conditions"].as_array().unwrap().iter().map(text).collect();
+        let conditions: Vec<&str> =
+            reason["conditions"].as_array().unwrap().iter().map(text).collect();
         let Some(first) = conditions.first() else {
             let _ = writeln!(of_members, "| `{id}` | {meaning} |");
             continue;
         };
 
         let status = text(&reason["status"]);
-        let condition =
-            OwnedCondition { kind: (*first).to_owned(), status: status.to_owned(), ..Default::default() };
+        let condition = OwnedCondition {
+            kind: (*first).to_owned(),
+            status: status.to_owned(),
+            ..Default::default()
+        };
         assert!(!condition.is_bad() || reason["steps"].is_string(), "{id} has no steps");
-        let _ = writeln!(of_conditions, "| `{id}` | `{}` {status} | {meaning} |", conditions.join("`, `"));
+        let _ = writeln!(
+            of_conditions,
+            "| `{id}` | `{}` {status} | {meaning} |",
+            conditions.join("`, `")
+        );
     }
 
     check_part("docs/reasons.md", "reasons", &(of_members + &of_conditions));
@@ -170,14 +188,25 @@ fn every_reason_is_documented_and_each_bad_one_has_steps() {
 
 #[test]
 fn every_alert_is_documented_with_its_steps() {
-    let rules: Value =
-        serde_saphyr::from_str(include_str!("../../../manifests/components/monitoring/alerts.yaml")).unwrap();
+    let rules: Value = serde_saphyr::from_str(include_str!(
+        "../../../manifests/components/monitoring/alerts.yaml"
+    ))
+    .unwrap();
     let without_templates = |value: &Value| -> String {
         let name = |template: &str| {
-            template.split_whitespace().next().unwrap().rsplit(['.', '$']).next().unwrap().to_uppercase()
+            template
+                .split_whitespace()
+                .next()
+                .unwrap()
+                .rsplit(['.', '$'])
+                .next()
+                .unwrap()
+                .to_uppercase()
         };
         let pieces = text(value).split("{{").map(|piece| {
-            piece.split_once("}}").map_or_else(|| piece.to_owned(), |(template, rest)| name(template) + rest)
+            piece
+                .split_once("}}")
+                .map_or_else(|| piece.to_owned(), |(template, rest)| name(template) + rest)
         });
         super::fields::markdown(&pieces.collect::<String>())
     };

@@ -1,4 +1,5 @@
-//! Keeps `tests/webhook/audit/sample.log` as the server writes it, and shows what `audit` prints about it.
+//! Keeps `tests/webhook/audit/sample.log` as the server writes it, and shows what `audit` prints
+//! about it.
 //!
 //! The log is its own source: each record has enough of its request to send that again.
 
@@ -43,7 +44,11 @@ pub(crate) fn with_times(line: &str, fixed: &Value) -> String {
     let record: Value = serde_json::from_str(line).unwrap();
     let mut line = line.to_owned();
     for key in ["time", "durationMicros"] {
-        line = line.replacen(&format!("\"{key}\":{}", record[key]), &format!("\"{key}\":{}", fixed[key]), 1);
+        line = line.replacen(
+            &format!("\"{key}\":{}", record[key]),
+            &format!("\"{key}\":{}", fixed[key]),
+            1,
+        );
     }
     line + "\n"
 }
@@ -61,7 +66,8 @@ async fn record_again(log: &str) -> String {
     let records: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     for record in &records {
         let answer =
-            client::post(server.https, &server.ca, "/validate", &review_of(record).to_string()).await;
+            client::post(server.https, &server.ca, "/validate", &review_of(record).to_string())
+                .await;
         assert_eq!(
             answer.allowed(),
             record["decision"] == "allowed",

@@ -1,4 +1,5 @@
-//! Follows the README and the server's page as a new user does, and shows there what the program answers.
+//! Follows the README and the server's page as a new user does, and shows there what the program
+//! answers.
 
 use std::fmt::Write;
 use std::fs;
@@ -14,8 +15,8 @@ use crate::support::process::{Process, spawn};
 /// The manifest in the README's picture. `tests/scripts/readme` runs the README's own commands.
 const MANIFEST: &str = "examples/join-broken.yaml";
 
-/// Makes an answer readable. [`post`] does the same without jq, which the tests don't require. `tests/scripts/verdict`
-/// compares the two.
+/// Makes an answer readable. [`post`] does the same without jq, which the tests don't require.
+/// `tests/scripts/verdict` compares the two.
 const JQ: &str = "jq -Rrf examples/verdict.jq";
 const CURL: &str = "curl -sS --cacert certs/ca.crt -H 'Content-Type: application/json'";
 
@@ -36,10 +37,12 @@ async fn post(server: &Process, command: &str, review: &str) -> String {
     let answer = client::post(server.https, &server.ca, "/validate", review).await;
     let review: Value = serde_json::from_str(&answer.body).unwrap();
     let mut output = format!("allowed: {}\n", answer.allowed());
-    let wrapped = textwrap::Options::new(WIDTH).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let wrapped =
+        textwrap::Options::new(WIDTH).word_splitter(textwrap::WordSplitter::NoHyphenation);
     let wrapped = wrapped.break_words(false);
 
-    for cause in review["response"]["status"]["details"]["causes"].as_array().into_iter().flatten() {
+    for cause in review["response"]["status"]["details"]["causes"].as_array().into_iter().flatten()
+    {
         let field = cause["field"].as_str().unwrap();
         let message = textwrap::fill(cause["message"].as_str().unwrap(), &wrapped);
         let _ = writeln!(output, "\n{field}\n{message}");
@@ -49,12 +52,16 @@ async fn post(server: &Process, command: &str, review: &str) -> String {
         let warning = format!("Warning: {}", warning.as_str().unwrap());
         let _ = writeln!(output, "\n{}", textwrap::fill(&warning, &wrapped));
     }
-    format!("```sh\n{command} \\\n  https://127.0.0.1:9443/validate | {JQ}\n```\n\n```text\n{output}```\n")
+    format!(
+        "```sh\n{command} \\\n  https://127.0.0.1:9443/validate | {JQ}\n```\n\n```text\n\
+         {output}```\n"
+    )
 }
 
 fn readme_server(folder: &TempDir) -> Process {
     let readme = read("README.md");
-    let flags = readme.lines().find_map(|line| line.strip_prefix("    cargo run -- serve ")).unwrap();
+    let flags =
+        readme.lines().find_map(|line| line.strip_prefix("    cargo run -- serve ")).unwrap();
     spawn(folder.path(), &flags.split(' ').collect::<Vec<_>>())
 }
 
@@ -101,7 +108,11 @@ async fn broken_example_is_rejected_and_recorded() {
 
 #[test]
 fn readme_shows_the_manifest_that_it_sends() {
-    check_part("README.md", "manifest", &format!("```yaml\n{}```\n", read("examples/join-tls.yaml")));
+    check_part(
+        "README.md",
+        "manifest",
+        &format!("```yaml\n{}```\n", read("examples/join-tls.yaml")),
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,7 +123,8 @@ async fn servers_page_shows_both_answers() {
         ("rejected", "rejected-http-with-peer-tls.json", "allowed: false"),
         ("accepted", "accepted-peer-tls-alone.json", "allowed: true"),
     ] {
-        let shown = exchange(&server, &format!("fixtures/bootstrap-peer-url-scheme/{fixture}")).await;
+        let shown =
+            exchange(&server, &format!("fixtures/bootstrap-peer-url-scheme/{fixture}")).await;
         assert!(shown.contains(verdict), "{shown}");
         check_part("docs/server.md", part, &shown);
     }
@@ -123,8 +135,10 @@ async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
     let folder = tempfile::tempdir().unwrap();
     let server = readme_server(&folder);
     let readme = read("README.md");
-    let rows: Vec<&str> =
-        readme.lines().filter(|line| line.starts_with('|') && line.contains("](fixtures/")).collect();
+    let rows: Vec<&str> = readme
+        .lines()
+        .filter(|line| line.starts_with('|') && line.contains("](fixtures/"))
+        .collect();
     assert_eq!(rows.len(), 5);
 
     for row in rows {
@@ -142,12 +156,15 @@ async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
 #[test]
 fn registration_of_the_readme_is_part_of_the_installed_one() {
     let parse = |text: &str, separator: &str| -> Value {
-        let part = text.split(separator).find(|it| it.contains("kind: ValidatingWebhookConfiguration"));
+        let part =
+            text.split(separator).find(|it| it.contains("kind: ValidatingWebhookConfiguration"));
         serde_saphyr::from_str::<Value>(part.unwrap().trim_start_matches("yaml")).unwrap()["webhooks"][0]
             .take()
     };
-    let mut hooks =
-        [parse(&read("README.md"), "```"), parse(&read("manifests/base/registration.yaml"), "---\n")];
+    let mut hooks = [
+        parse(&read("README.md"), "```"),
+        parse(&read("manifests/base/registration.yaml"), "---\n"),
+    ];
     for hook in &mut hooks {
         hook["rules"] = hook["rules"][0].take();
     }
@@ -161,13 +178,18 @@ fn registration_of_the_readme_is_part_of_the_installed_one() {
 
 /// Returns the Etcds of the guides and the examples, except the broken ones.
 fn good_manifests() -> Vec<String> {
-    let files = ["docs", "examples"].into_iter().flat_map(|folder| fs::read_dir(path(folder)).unwrap());
     let files =
-        files.map(Result::unwrap).filter(|file| !file.file_name().to_string_lossy().contains("broken"));
+        ["docs", "examples"].into_iter().flat_map(|folder| fs::read_dir(path(folder)).unwrap());
+    let files = files
+        .map(Result::unwrap)
+        .filter(|file| !file.file_name().to_string_lossy().contains("broken"));
     let mut manifests = Vec::new();
     for text in files.filter_map(|file| fs::read_to_string(file.path()).ok()) {
-        for (start, _) in text.match_indices("apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\n") {
-            let lines = text[start..].lines().take_while(|line| !["```", "YAML", "---"].contains(line));
+        for (start, _) in
+            text.match_indices("apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\n")
+        {
+            let lines =
+                text[start..].lines().take_while(|line| !["```", "YAML", "---"].contains(line));
             manifests.push(lines.collect::<Vec<_>>().join("\n"));
         }
     }
@@ -180,7 +202,11 @@ async fn readme_server_accepts_what_the_guides_show() {
     let folder = tempfile::tempdir().unwrap();
     let server = readme_server(&folder);
     let mut reviews = vec![
-        read("docs/server.md").split("```").find_map(|block| block.strip_prefix("json")).unwrap().to_owned(),
+        read("docs/server.md")
+            .split("```")
+            .find_map(|block| block.strip_prefix("json"))
+            .unwrap()
+            .to_owned(),
     ];
     for manifest in good_manifests() {
         fs::write(folder.path().join("etcd.yaml"), manifest).unwrap();

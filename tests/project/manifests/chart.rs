@@ -1,4 +1,5 @@
-//! Generates `manifests/chart/program.yaml`: the flags and rule ids against which the chart validates values.
+//! Generates `manifests/chart/program.yaml`: the flags and rule ids against which the chart
+//! validates values.
 //!
 //! `BLESS=1 cargo test --test manifests` writes it again.
 
@@ -63,7 +64,8 @@ fn describe_flag(command: &str, heading: &str, name: &str, entry: &str) -> Value
 
     if matches!(kind, "NUMBER" | "DURATION") {
         let unit = if kind == "DURATION" { "s" } else { "" };
-        let accepts = |number: u64| parse_error(command, &format!("--{name}={number}{unit}")).is_none();
+        let accepts =
+            |number: u64| parse_error(command, &format!("--{name}={number}{unit}")).is_none();
         flag["minimum"] = json!(u8::from(!accepts(0)));
         if let Some(maximum) = find_maximum(accepts) {
             flag["maximum"] = json!(maximum);
@@ -98,7 +100,8 @@ fn describe_flags(command: &str) -> BTreeMap<String, Value> {
 
 /// Returns the released flags of `serve` that have another name now, each with its present name.
 fn find_former_names(flags: &BTreeMap<String, Value>) -> BTreeMap<&'static str, String> {
-    let released = between(include_str!("../released.txt"), "\ncommand serve ", '\n').expect("serve");
+    let released =
+        between(include_str!("../released.txt"), "\ncommand serve ", '\n').expect("serve");
     let names = released.split(' ').filter_map(|word| word.strip_prefix("--"));
 
     // The error about the missing value names the flag as it is called now.

@@ -1,4 +1,5 @@
-//! Tests that alerts and dashboards only use metrics that exist. A test of the agent does that for etcd's own metrics.
+//! Tests that alerts and dashboards only use metrics that exist. A test of the agent does that for
+//! etcd's own metrics.
 
 use super::yaml::{documents, list, object, path, text};
 use serde_json::Value;
@@ -6,8 +7,10 @@ use std::collections::BTreeSet;
 use std::fs;
 
 /// Metrics of the API server. All others come from this program.
-const OF_THE_API_SERVER: [&str; 2] =
-    ["apiserver_admission_webhook_rejection_count", "apiserver_admission_webhook_admission_duration_seconds"];
+const OF_THE_API_SERVER: [&str; 2] = [
+    "apiserver_admission_webhook_rejection_count",
+    "apiserver_admission_webhook_admission_duration_seconds",
+];
 
 /// Selects the metrics of members.
 const OF_MEMBERS: &str = "job=\"etcd\"";
@@ -16,15 +19,19 @@ const ALERTS: &str = "components/monitoring/alerts.yaml";
 
 fn documented() -> BTreeSet<String> {
     let text = fs::read_to_string(path("docs/metrics.md")).expect("docs/metrics.md");
-    text.lines().filter_map(|line| Some(line.strip_prefix("| `")?.split('`').next()?.to_owned())).collect()
+    text.lines()
+        .filter_map(|line| Some(line.strip_prefix("| `")?.split('`').next()?.to_owned()))
+        .collect()
 }
 
-/// Returns the metrics in a `PromQL` expression. Their prefixes distinguish them from labels and functions.
+/// Returns the metrics in a `PromQL` expression. Their prefixes distinguish them from labels and
+/// functions.
 fn metrics(expression: &str) -> Vec<&str> {
     let of_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let begins = ["etcd_warden_", "controller_runtime_", "certwatcher_", "apiserver_"];
-    let words =
-        expression.split(|c| !of_word(c)).filter(|word| begins.iter().any(|begin| word.starts_with(begin)));
+    let words = expression
+        .split(|c| !of_word(c))
+        .filter(|word| begins.iter().any(|begin| word.starts_with(begin)));
     words.map(|word| word.strip_suffix("_bucket").unwrap_or(word)).collect()
 }
 
@@ -33,7 +40,10 @@ fn assert_known(expression: &str) {
     let found = metrics(expression);
     assert!(!found.is_empty(), "{expression} asks for nothing");
     for metric in found {
-        assert!(known.contains(metric) || OF_THE_API_SERVER.contains(&metric), "{metric} in {expression}");
+        assert!(
+            known.contains(metric) || OF_THE_API_SERVER.contains(&metric),
+            "{metric} in {expression}"
+        );
     }
 }
 
@@ -58,8 +68,10 @@ fn dashboard_uses_existing_metrics() {
         fs::read_to_string(path("manifests/components/monitoring/dashboard.json")).expect("a file");
     let dashboard: Value = serde_json::from_str(&dashboard).expect("JSON");
     let panels = list(&dashboard["panels"]).iter().filter(|panel| panel["type"] != "row");
-    let expressions: Vec<&str> =
-        panels.flat_map(|panel| list(&panel["targets"])).map(|target| text(&target["expr"])).collect();
+    let expressions: Vec<&str> = panels
+        .flat_map(|panel| list(&panel["targets"]))
+        .map(|target| text(&target["expr"]))
+        .collect();
     assert!(expressions.len() > 10, "{expressions:?}");
 
     for expression in expressions {
@@ -97,7 +109,8 @@ fn job_label_is_the_name_of_the_scraped_service() {
 
     for alert in alerts() {
         let expression = text(&alert["expr"]);
-        let is_selected = [&job, OF_MEMBERS, "apiserver_"].iter().any(|job| expression.contains(*job));
+        let is_selected =
+            [&job, OF_MEMBERS, "apiserver_"].iter().any(|job| expression.contains(*job));
         assert!(is_selected, "{expression}");
     }
 

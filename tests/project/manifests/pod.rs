@@ -5,7 +5,8 @@ use crate::support::process;
 use serde_json::{Value, json};
 use std::fs;
 
-/// Memory for the longest review and everything derived from it, as `src/server/limits.rs` calculates it.
+/// Memory for the longest review and everything derived from it, as `src/server/limits.rs`
+/// calculates it.
 const REVIEW_BYTES: u64 = 48 * 1024 * 1024;
 
 /// Memory for the short reviews that are validated at once, from the same calculation.
@@ -20,7 +21,8 @@ const CACHE_BYTES: u64 = 2 * 64 * 1024 * 1024;
 /// Memory for audit records that wait for the disk, and for log lines that wait to be written.
 const LOG_BYTES: u64 = (32 + 4) * 1024 * 1024;
 
-/// After the server has stopped accepting connections, a handshake and the first request may take 10 s each.
+/// After the server has stopped accepting connections, a handshake and the first request may take
+/// 10 s each.
 const HANDSHAKE_AND_FIRST_REQUEST: u64 = 20;
 
 /// Time to write the last audit record.
@@ -53,7 +55,9 @@ fn number(flag: &str) -> u64 {
 /// Returns the environment variables of the server in a Deployment, or in a patch of one.
 fn variables(deployment: &Value) -> Vec<(String, Option<String>)> {
     let env = &deployment["spec"]["template"]["spec"]["containers"][0]["env"];
-    let read = |entry: &Value| (text(&entry["name"]).to_owned(), entry["value"].as_str().map(str::to_owned));
+    let read = |entry: &Value| {
+        (text(&entry["name"]).to_owned(), entry["value"].as_str().map(str::to_owned))
+    };
     env.as_array().into_iter().flatten().map(read).collect()
 }
 
@@ -65,18 +69,27 @@ fn all_variables() -> Vec<(String, Option<String>)> {
     let component = object("components/warn-only/kustomization.yaml", "Component");
     let patches = list(&component["patches"]).iter();
     found.extend(
-        patches.flat_map(|patch| documents(text(&patch["patch"]))).flat_map(|patch| variables(&patch)),
+        patches
+            .flat_map(|patch| documents(text(&patch["patch"])))
+            .flat_map(|patch| variables(&patch)),
     );
     found
 }
 
 #[test]
 fn every_variable_belongs_to_a_flag() {
-    for (command, variables) in [("serve", all_variables()), ("controller", variables(&controller()))] {
+    for (command, variables) in
+        [("serve", all_variables()), ("controller", variables(&controller()))]
+    {
         let known = flags(&help_of(command));
         for (name, _) in variables {
-            let flag = name.strip_prefix("ETCD_WARDEN_").unwrap_or_else(|| panic!("{name} is none of ours"));
-            assert!(known.contains(&flag.to_lowercase().replace('_', "-")), "{command} has no {name}");
+            let flag = name
+                .strip_prefix("ETCD_WARDEN_")
+                .unwrap_or_else(|| panic!("{name} is none of ours"));
+            assert!(
+                known.contains(&flag.to_lowercase().replace('_', "-")),
+                "{command} has no {name}"
+            );
         }
     }
 }
@@ -85,11 +98,14 @@ fn every_variable_belongs_to_a_flag() {
 #[test]
 fn no_flag_is_an_argument() {
     assert_eq!(container()["args"], json!(["serve"]));
-    assert_eq!(controller()["spec"]["template"]["spec"]["containers"][0]["args"], json!(["controller"]));
+    assert_eq!(
+        controller()["spec"]["template"]["spec"]["containers"][0]["args"],
+        json!(["controller"])
+    );
 }
 
-/// The program reports an invalid log filter only if all other arguments are valid. A kubeconfig replaces the cluster
-/// in which the pod would run, and the program doesn't read it before.
+/// The program reports an invalid log filter only if all other arguments are valid. A kubeconfig
+/// replaces the cluster in which the pod would run, and the program doesn't read it before.
 #[test]
 fn variables_are_valid() {
     let mut command = process::program();
@@ -109,11 +125,13 @@ fn variables_are_valid() {
 fn grace_period_covers_the_shutdown() {
     let configurations = objects("base/registration.yaml");
     let timeouts = configurations.iter().flat_map(|configuration| list(&configuration["webhooks"]));
-    let timeout = timeouts.map(|webhook| webhook["timeoutSeconds"].as_u64().expect("seconds")).max();
+    let timeout =
+        timeouts.map(|webhook| webhook["timeoutSeconds"].as_u64().expect("seconds")).max();
     let longest_review = timeout.expect("webhooks") - 1;
     assert!(number("shutdown-grace") >= longest_review);
 
-    let needed = number("drain-time") + HANDSHAKE_AND_FIRST_REQUEST + number("shutdown-grace") + LAST_RECORD;
+    let needed =
+        number("drain-time") + HANDSHAKE_AND_FIRST_REQUEST + number("shutdown-grace") + LAST_RECORD;
     let given = deployment()["spec"]["template"]["spec"]["terminationGracePeriodSeconds"].as_u64();
     let given = given.expect("seconds");
     assert!((needed..needed + 10).contains(&given), "needs {needed} s, has {given} s");
@@ -123,7 +141,8 @@ fn grace_period_covers_the_shutdown() {
 fn concurrent_reviews_fit_into_memory() {
     let limit = &container()["resources"]["limits"];
     let mebibytes: u64 = text(&limit["memory"]).trim_end_matches("Mi").parse().expect("Mi");
-    let strangers = number("max-concurrent") * REVIEW_BYTES + number("max-connections") * CONNECTION_BYTES;
+    let strangers =
+        number("max-concurrent") * REVIEW_BYTES + number("max-connections") * CONNECTION_BYTES;
     let needed = strangers + SHORT_REVIEWS_BYTES + CACHE_BYTES + LOG_BYTES;
     assert!(needed < mebibytes * 1024 * 1024, "{needed} bytes, {limit}");
     assert_eq!(limit["cpu"], Value::Null, "a throttled server misses its deadlines");
@@ -159,7 +178,8 @@ fn check_restricted(deployment: &Value) {
     }
 }
 
-/// Otherwise Kubernetes would set variables such as `ETCD_WARDEN_PORT` for a Service called `etcd-warden`.
+/// Otherwise Kubernetes would set variables such as `ETCD_WARDEN_PORT` for a Service called
+/// `etcd-warden`.
 #[test]
 fn no_service_sets_variables_that_look_like_flags() {
     assert_eq!(deployment()["spec"]["template"]["spec"]["enableServiceLinks"], false);
@@ -167,7 +187,10 @@ fn no_service_sets_variables_that_look_like_flags() {
 
 #[test]
 fn token_is_mounted_only_on_request() {
-    assert_eq!(object("base/identity.yaml", "ServiceAccount")["automountServiceAccountToken"], false);
+    assert_eq!(
+        object("base/identity.yaml", "ServiceAccount")["automountServiceAccountToken"],
+        false
+    );
     assert_eq!(deployment()["spec"]["template"]["spec"]["automountServiceAccountToken"], true);
 }
 
@@ -188,10 +211,10 @@ fn the_image_is_this_release() {
     let values = objects("chart/values.yaml").remove(0);
     assert_eq!([&chart["version"], &chart["appVersion"]], [env!("CARGO_PKG_VERSION"); 2]);
     assert_eq!(values["image"], container()["image"]);
-    assert!(
-        variables(&controller())
-            .contains(&("ETCD_WARDEN_ETCD_IMAGE".to_owned(), Some(text(&values["etcdImage"]).to_owned())))
-    );
+    assert!(variables(&controller()).contains(&(
+        "ETCD_WARDEN_ETCD_IMAGE".to_owned(),
+        Some(text(&values["etcdImage"]).to_owned())
+    )));
 
     let entry = format!("ENTRYPOINT [\"/{NAME}\"]");
     assert!(fs::read_to_string(path("Dockerfile")).expect("Dockerfile").contains(&entry));
@@ -206,7 +229,8 @@ fn selectors_match_the_pods() {
     let mut selectors = vec![
         service["spec"]["selector"].clone(),
         deployment()["spec"]["selector"]["matchLabels"].clone(),
-        object("base/availability.yaml", "PodDisruptionBudget")["spec"]["selector"]["matchLabels"].clone(),
+        object("base/availability.yaml", "PodDisruptionBudget")["spec"]["selector"]["matchLabels"]
+            .clone(),
         policy["spec"]["podSelector"]["matchLabels"].clone(),
     ];
 
@@ -220,7 +244,8 @@ fn selectors_match_the_pods() {
     let (controller, labels) = (controller(), labels.as_object().expect("labels").clone());
     let own = controller["spec"]["template"]["metadata"]["labels"].as_object().expect("labels");
     let policy = object("components/network-policy/controller.yaml", "NetworkPolicy");
-    let spread = &controller["spec"]["template"]["spec"]["topologySpreadConstraints"][0]["labelSelector"];
+    let spread =
+        &controller["spec"]["template"]["spec"]["topologySpreadConstraints"][0]["labelSelector"];
     for selector in [&controller["spec"]["selector"], &policy["spec"]["podSelector"], spread] {
         assert_eq!(selector["matchLabels"].as_object(), Some(own));
     }
@@ -231,14 +256,16 @@ fn selectors_match_the_pods() {
     }
 }
 
-/// Other objects refer to ports by name, and these names must belong to the ports that the flags open.
+/// Other objects refer to ports by name, and these names must belong to the ports that the flags
+/// open.
 #[test]
 fn referenced_ports_are_open() {
     let service = object("base/server.yaml", "Service");
     let metrics = object("components/monitoring/scraping.yaml", "Service");
     let policy = object("components/network-policy/network-policy.yaml", "NetworkPolicy");
     let container = container();
-    let named: Vec<&str> = list(&container["ports"]).iter().map(|port| text(&port["name"])).collect();
+    let named: Vec<&str> =
+        list(&container["ports"]).iter().map(|port| text(&port["name"])).collect();
     let used = [
         &service["spec"]["ports"][0]["targetPort"],
         &metrics["spec"]["ports"][0]["targetPort"],

@@ -11,8 +11,9 @@ use crate::support::footprint::check_footprint;
 /// Returns the objects of all manifests.
 fn list_objects() -> Vec<Value> {
     let mut objects = Vec::new();
-    for entry in
-        WalkDir::new(path("manifests")).into_iter().filter_entry(|entry| entry.file_name() != "chart")
+    for entry in WalkDir::new(path("manifests"))
+        .into_iter()
+        .filter_entry(|entry| entry.file_name() != "chart")
     {
         let file = entry.unwrap().into_path();
         if file.extension().is_none_or(|extension| extension != "yaml") {
@@ -36,7 +37,8 @@ fn list_policies() -> Vec<Value> {
 #[test]
 fn policies_fail_closed_and_the_manual_disables_them() {
     let manual = fs::read_to_string(path("docs/delete.md")).unwrap();
-    let (table, command) = manual.split_once("kubectl delete validatingadmissionpolicybindings").unwrap();
+    let (table, command) =
+        manual.split_once("kubectl delete validatingadmissionpolicybindings").unwrap();
     let mut open = Vec::new();
     for policy in list_policies() {
         let name = text(&policy["metadata"]["name"]);
@@ -50,7 +52,11 @@ fn policies_fail_closed_and_the_manual_disables_them() {
 
     assert_eq!(
         open,
-        ["etcd-warden-data-update-unlabelled", "etcd-warden-data-warning", "etcd-warden-data-fallback"]
+        [
+            "etcd-warden-data-update-unlabelled",
+            "etcd-warden-data-warning",
+            "etcd-warden-data-fallback"
+        ]
     );
 }
 
@@ -62,7 +68,8 @@ fn no_foreign_request_needs_a_parameter_or_a_server() {
 #[test]
 fn no_data_policy_evaluates_helms_records() {
     let excluded = serde_json::json!({"key": "owner", "operator": "NotIn", "values": ["helm"]});
-    for policy in list_policies().iter().filter(|policy| text(&policy["metadata"]["name"]).contains("-data-"))
+    for policy in
+        list_policies().iter().filter(|policy| text(&policy["metadata"]["name"]).contains("-data-"))
     {
         let selector = &policy["spec"]["matchConstraints"]["objectSelector"];
         assert!(

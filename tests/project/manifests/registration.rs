@@ -36,7 +36,8 @@ fn asked(webhook: &Value) -> Asked {
         assert_eq!(rule["apiVersions"], json!(["v1alpha1"]));
         assert_eq!(rule["scope"], "Namespaced");
         for operation in texts(&rule["operations"]) {
-            asked.extend(texts(&rule["resources"]).iter().map(|resource| pair(operation, resource)));
+            asked
+                .extend(texts(&rule["resources"]).iter().map(|resource| pair(operation, resource)));
         }
     }
 
@@ -98,15 +99,19 @@ fn webhooks_call_the_service_and_time_out_after_5_s() {
         assert_eq!(webhook["matchPolicy"], "Equivalent");
         assert_eq!(webhook["admissionReviewVersions"], json!(["v1"]));
 
-        // An Etcd can be broken in any namespace, and users could set a label that excludes their objects.
-        assert_eq!((&webhook["namespaceSelector"], &webhook["objectSelector"]), (&Value::Null, &Value::Null));
+        // An Etcd can be broken in any namespace, and users could set a label that excludes their
+        // objects.
+        assert_eq!(
+            (&webhook["namespaceSelector"], &webhook["objectSelector"]),
+            (&Value::Null, &Value::Null)
+        );
     }
 
     assert_eq!(webhook("MutatingWebhookConfiguration")["reinvocationPolicy"], "IfNeeded");
 }
 
-/// If an expression reads a missing field, it fails, and the API server rejects the write. So `?` must mark every
-/// field except for those of the request itself.
+/// If an expression reads a missing field, it fails, and the API server rejects the write. So `?`
+/// must mark every field except for those of the request itself.
 #[test]
 fn match_conditions_survive_missing_fields() {
     for kind in ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"] {
@@ -115,7 +120,10 @@ fn match_conditions_survive_missing_fields() {
             for parent in ["object.", "oldObject.", "metadata.", "status.", "subResource."] {
                 for (at, _) in expression.match_indices(parent) {
                     let rest = &expression[at + parent.len()..];
-                    assert!(rest.starts_with('?') || rest.starts_with("orValue("), "{parent}{rest}");
+                    assert!(
+                        rest.starts_with('?') || rest.starts_with("orValue("),
+                        "{parent}{rest}"
+                    );
                 }
             }
         }
@@ -127,22 +135,31 @@ fn warn_only_component_patches_the_existing_webhook() {
     let component = object("components/warn-only/kustomization.yaml", "Component");
     let patches = list(&component["patches"]).iter().map(|patch| text(&patch["patch"]));
     let name = format!("name: {}", text(&webhook("ValidatingWebhookConfiguration")["name"]));
-    assert!(patches.clone().any(|patch| patch.contains(&name) && patch.contains("failurePolicy: Ignore")));
+    assert!(
+        patches
+            .clone()
+            .any(|patch| patch.contains(&name) && patch.contains("failurePolicy: Ignore"))
+    );
 }
 
 #[test]
 fn cert_manager_certifies_the_service_of_the_webhooks() {
-    let injected = ["components/cert-manager/mutating.yaml", "components/cert-manager/validating.yaml"]
-        .map(objects)
-        .concat();
+    let injected =
+        ["components/cert-manager/mutating.yaml", "components/cert-manager/validating.yaml"]
+            .map(objects)
+            .concat();
     let kinds: BTreeSet<&str> = injected.iter().map(|object| text(&object["kind"])).collect();
-    assert_eq!(kinds, BTreeSet::from(["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"]));
+    assert_eq!(
+        kinds,
+        BTreeSet::from(["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"])
+    );
 
     let issued = objects("components/cert-manager/issuers.yaml");
     for object in &injected {
         let from = text(&object["metadata"]["annotations"]["cert-manager.io/inject-ca-from"]);
         let certificate = issued.iter().find(|issued| {
-            issued["kind"] == "Certificate" && from == format!("{NAME}/{}", text(&issued["metadata"]["name"]))
+            issued["kind"] == "Certificate"
+                && from == format!("{NAME}/{}", text(&issued["metadata"]["name"]))
         });
         let certificate = certificate.unwrap_or_else(|| panic!("no Certificate {from}"));
         assert_eq!(certificate["spec"]["dnsNames"], json!([format!("{NAME}.{NAME}.svc")]));

@@ -1,15 +1,18 @@
-//! Tests that the admission server and the controller have exactly the permissions that each of them needs.
+//! Tests that the admission server and the controller have exactly the permissions that each of
+//! them needs.
 
 use super::yaml::{NAME, help, help_of, list, object, objects, path, text, texts};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 
-/// A permission: its namespace or `cluster`, API group, resource, name of the object (`None` for any), and verb.
+/// A permission: its namespace or `cluster`, API group, resource, name of the object (`None` for
+/// any), and verb.
 type Right = (String, String, String, Option<String>, String);
 
 /// Permissions on one resource, with all their verbs.
-type Row = (&'static str, &'static str, &'static str, Option<&'static str>, &'static [&'static str]);
+type Row =
+    (&'static str, &'static str, &'static str, Option<&'static str>, &'static [&'static str]);
 
 fn rights(file: &str) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
@@ -24,8 +27,10 @@ fn rights(file: &str) -> BTreeSet<Right> {
 
 fn rights_of(place: &str, rule: &Value) -> Vec<Right> {
     let names = rule["resourceNames"].as_array();
-    let names: Vec<Option<String>> = names
-        .map_or_else(|| vec![None], |names| names.iter().map(|name| Some(text(name).to_owned())).collect());
+    let names: Vec<Option<String>> = names.map_or_else(
+        || vec![None],
+        |names| names.iter().map(|name| Some(text(name).to_owned())).collect(),
+    );
     let mut rights = Vec::new();
     for group in texts(&rule["apiGroups"]) {
         for resource in texts(&rule["resources"]) {
@@ -48,8 +53,12 @@ fn rights_of(place: &str, rule: &Value) -> Vec<Right> {
 
 fn expected(rows: &[Row]) -> BTreeSet<Right> {
     let expand = |(place, group, resource, name, verbs): &Row| {
-        let right =
-            ((*place).to_owned(), (*group).to_owned(), (*resource).to_owned(), name.map(str::to_owned));
+        let right = (
+            (*place).to_owned(),
+            (*group).to_owned(),
+            (*resource).to_owned(),
+            name.map(str::to_owned),
+        );
         verbs
             .iter()
             .map(move |verb| {
@@ -69,7 +78,8 @@ fn documented_name(resource: &str) -> &str {
     resource.rsplit('/').next().unwrap_or(resource).trim_end_matches('s')
 }
 
-/// The page on permissions has a row for each permission, with its verb and the name to which it is limited.
+/// The page on permissions has a row for each permission, with its verb and the name to which it is
+/// limited.
 #[test]
 fn every_right_is_explained() {
     let page = fs::read_to_string(path("docs/permissions.md")).expect("a page").to_lowercase();
@@ -78,8 +88,9 @@ fn every_right_is_explained() {
     for file in ["base/identity.yaml", "base/certificates.yaml", "standalone/rights.yaml"] {
         for (_, _, resource, name, verb) in rights(file) {
             let name = name.map(|name| format!("`{name}`")).unwrap_or_default();
-            let explains =
-                |row: &str| [documented_name(&resource), &verb, &name].iter().all(|word| row.contains(word));
+            let explains = |row: &str| {
+                [documented_name(&resource), &verb, &name].iter().all(|word| row.contains(word))
+            };
             assert!(rows.iter().any(|row| explains(row)), "{file}: {verb} {resource} {name}");
             checked += 1;
         }
@@ -118,7 +129,13 @@ fn controller_may_manage_the_objects_of_an_etcd() {
     let keep: &'static [&'static str] = &["get", "list", "watch", "create", "patch", "delete"];
     let (druid, rbac) = ("druid.gardener.cloud", "rbac.authorization.k8s.io");
     let table = [
-        (NAME, "coordination.k8s.io", "leases", Some("etcd-warden-loop"), &["get", "update"] as &[_]),
+        (
+            NAME,
+            "coordination.k8s.io",
+            "leases",
+            Some("etcd-warden-loop"),
+            &["get", "update"] as &[_],
+        ),
         (NAME, "coordination.k8s.io", "leases", None, &["create"]),
         ("cluster", druid, "etcds", None, &["get", "list", "watch", "patch"]),
         ("cluster", druid, "etcds/status", None, &["patch"]),
@@ -128,7 +145,13 @@ fn controller_may_manage_the_objects_of_an_etcd() {
         ("cluster", "", "pods", None, &["get", "list", "watch", "create", "patch", "delete"]),
         ("cluster", "", "resourcequotas", None, &["list", "watch"]),
         ("cluster", "", "pods/resize", None, &["patch"]),
-        ("cluster", "", "persistentvolumeclaims", None, &["get", "list", "watch", "patch", "delete"]),
+        (
+            "cluster",
+            "",
+            "persistentvolumeclaims",
+            None,
+            &["get", "list", "watch", "patch", "delete"],
+        ),
         ("cluster", "", "namespaces", None, &["get"]),
         (
             "cluster",
@@ -143,7 +166,13 @@ fn controller_may_manage_the_objects_of_an_etcd() {
         ("cluster", "apps", "statefulsets", None, keep),
         ("cluster", "batch", "cronjobs", None, keep),
         ("cluster", "", "secrets", None, &["get", "list", "watch", "create", "patch"]),
-        ("cluster", "cert-manager.io", "certificates", None, &["get", "list", "watch", "create", "patch"]),
+        (
+            "cluster",
+            "cert-manager.io",
+            "certificates",
+            None,
+            &["get", "list", "watch", "create", "patch"],
+        ),
         ("cluster", "policy", "poddisruptionbudgets", None, keep),
         ("cluster", rbac, "rolebindings", None, keep),
         ("cluster", rbac, "roles", None, keep),
@@ -161,11 +190,14 @@ fn controller_may_manage_the_objects_of_an_etcd() {
     }
 }
 
-/// The agent has the same version as the controller. The Lease has the name that is the default of the flag.
+/// The agent has the same version as the controller. The Lease has the name that is the default of
+/// the flag.
 #[test]
 fn controller_has_its_lease_and_the_servers_image() {
-    let container = |file| object(file, "Deployment")["spec"]["template"]["spec"]["containers"][0].clone();
-    let (server, controller) = (container("base/server.yaml"), container("standalone/controller.yaml"));
+    let container =
+        |file| object(file, "Deployment")["spec"]["template"]["spec"]["containers"][0].clone();
+    let (server, controller) =
+        (container("base/server.yaml"), container("standalone/controller.yaml"));
     let (image, env) = (server["image"].clone(), controller["env"].clone());
     assert_eq!(controller["image"], image);
 
@@ -197,7 +229,9 @@ fn server_may_update_the_lease_that_its_flag_names() {
 fn permitted_lease(file: &str) -> String {
     let names: Vec<String> = rights(file)
         .into_iter()
-        .filter_map(|(_, _, resource, name, verb)| name.filter(|_| resource == "leases" && verb == "update"))
+        .filter_map(|(_, _, resource, name, verb)| {
+            name.filter(|_| resource == "leases" && verb == "update")
+        })
         .collect();
     let [name] = &names[..] else { panic!("{file} names the Leases {names:?}") };
     name.clone()
@@ -221,8 +255,11 @@ fn each_role_is_bound_to_the_account_of_its_pods() {
                 binding["roleRef"]["kind"] == role["kind"]
                     && binding["roleRef"]["name"] == role["metadata"]["name"]
             });
-            let binding = binding.unwrap_or_else(|| panic!("{} isn't bound", role["metadata"]["name"]));
-            let [subject] = list(&binding["subjects"]) else { panic!("{binding} has not one subject") };
+            let binding =
+                binding.unwrap_or_else(|| panic!("{} isn't bound", role["metadata"]["name"]));
+            let [subject] = list(&binding["subjects"]) else {
+                panic!("{binding} has not one subject")
+            };
 
             assert_eq!(
                 (&subject["name"], &subject["namespace"]),
@@ -236,8 +273,9 @@ fn each_role_is_bound_to_the_account_of_its_pods() {
 /// names that are the flags' defaults.
 #[test]
 fn objects_written_by_name_exist_in_the_manifests() {
-    let objects =
-        ["base/certificates.yaml", "base/registration.yaml", "base/server.yaml"].map(objects).concat();
+    let objects = ["base/certificates.yaml", "base/registration.yaml", "base/server.yaml"]
+        .map(objects)
+        .concat();
     let help = help();
     for (kind, flag, name) in [
         ("Secret", "ca-secret", "etcd-warden-ca"),
@@ -245,7 +283,9 @@ fn objects_written_by_name_exist_in_the_manifests() {
         ("ValidatingWebhookConfiguration", "webhook-configuration", NAME),
         ("Service", "service", NAME),
     ] {
-        let there = objects.iter().any(|object| object["kind"] == kind && object["metadata"]["name"] == name);
+        let there = objects
+            .iter()
+            .any(|object| object["kind"] == kind && object["metadata"]["name"] == name);
         assert!(there, "no {kind} {name}");
         assert_eq!(default_of(&help, flag).as_deref(), Some(name), "--{flag}");
     }
@@ -262,14 +302,19 @@ fn default_of(help: &str, flag: &str) -> Option<String> {
 #[test]
 fn server_and_policies_name_the_controllers_account() {
     let account = object("standalone/rights.yaml", "ServiceAccount");
-    let (namespace, name) = (text(&account["metadata"]["namespace"]), text(&account["metadata"]["name"]));
+    let (namespace, name) =
+        (text(&account["metadata"]["namespace"]), text(&account["metadata"]["name"]));
     let user = format!("system:serviceaccount:{namespace}:{name}");
     let server = object("standalone/server.yaml", "Deployment");
     let variables = &server["spec"]["template"]["spec"]["containers"][0]["env"];
-    assert_eq!(*variables, serde_json::json!([{"name": "ETCD_WARDEN_CONTROLLER_USER", "value": user}]));
+    assert_eq!(
+        *variables,
+        serde_json::json!([{"name": "ETCD_WARDEN_CONTROLLER_USER", "value": user}])
+    );
 
     let policies = objects("standalone/policies.yaml");
-    let policy = policies.iter().find(|policy| policy["metadata"]["name"] == "etcd-warden-annotations");
+    let policy =
+        policies.iter().find(|policy| policy["metadata"]["name"] == "etcd-warden-annotations");
     let words = &policy.expect("the policy")["spec"]["validations"][0];
     assert!(text(&words["expression"]).contains(&format!("'{user}'")));
     assert!(text(&words["message"]).contains(&user));

@@ -16,8 +16,9 @@ pub(super) fn parse(lines: &str) -> Vec<Value> {
 /// Returns the sample's lines. Two of them are several times as long as a piece.
 fn lines() -> Vec<String> {
     let padding = format!("\"padding\":\"{}\",\"stage\":", "a \\\"{[b]}\\\", \\\\".repeat(3000));
-    let pad =
-        |(index, line): (usize, &str)| line.replacen("\"stage\":", &padding, usize::from(index % 6 == 3));
+    let pad = |(index, line): (usize, &str)| {
+        line.replacen("\"stage\":", &padding, usize::from(index % 6 == 3))
+    };
     SAMPLE.lines().enumerate().map(pad).collect()
 }
 
@@ -29,8 +30,9 @@ fn each(form: impl Fn(&str) -> String) -> Vec<u8> {
 fn split(length: usize, form: impl Fn(&str, bool) -> String) -> Vec<u8> {
     each(|line| {
         let pieces: Vec<&[u8]> = line.as_bytes().chunks(length).collect();
-        let shown =
-            |(index, piece): (usize, &&[u8])| form(str::from_utf8(piece).unwrap(), index + 1 == pieces.len());
+        let shown = |(index, piece): (usize, &&[u8])| {
+            form(str::from_utf8(piece).unwrap(), index + 1 == pieces.len())
+        };
         pieces.iter().enumerate().map(shown).collect::<Vec<_>>().join("\n")
     })
 }
@@ -45,10 +47,18 @@ fn every_form_gives_the_same_records() {
     let records = parse(&plain);
     let object = |line: &str| serde_json::from_str::<Value>(line).unwrap();
     let cri = |piece: &str, is_last| {
-        format!("{TIME} stderr F {SERVER}\n{TIME} stdout {} {piece}", if is_last { 'F' } else { 'P' })
+        format!(
+            "{TIME} stderr F {SERVER}\n{TIME} stdout {} {piece}",
+            if is_last { 'F' } else { 'P' }
+        )
     };
     let docker = |piece: &str, is_last| {
-        json!({"log": format!("{piece}{}", if is_last { "\n" } else { "" }), "stream": "stdout", "time": TIME}).to_string()
+        json!({
+            "log": format!("{piece}{}", if is_last { "\n" } else { "" }),
+            "stream": "stdout",
+            "time": TIME
+        })
+        .to_string()
     };
     let google = |line: &str| {
         let mut payload = object(line);
@@ -56,16 +66,25 @@ fn every_form_gives_the_same_records() {
         json!({"jsonPayload": payload, "timestamp": time}).to_string().replace(":422,", ":422.0,")
     };
 
-    let events: Vec<Value> = lines().iter().map(|line| json!({"message": line, "timestamp": 1})).collect();
+    let events: Vec<Value> =
+        lines().iter().map(|line| json!({"message": line, "timestamp": 1})).collect();
     let forms = [
-        ("line", each(|line| json!({"labels": {"pod": "a"}, "line": line, "timestamp": TIME}).to_string())),
+        (
+            "line",
+            each(|line| {
+                json!({"labels": {"pod": "a"}, "line": line, "timestamp": TIME}).to_string()
+            }),
+        ),
         ("jsonPayload", each(google)),
         ("_source", each(|line| json!({"_source": {"log": object(line)}}).to_string())),
         ("twice", each(|line| json!({"message": line, "event": {"original": line}}).to_string())),
         ("braces", each(|line| format!("{TIME} {{container=\"server\", pod=\"a\"}} {line}"))),
         ("containerd", split(16384, cri)),
         ("short pieces", split(997, cri)),
-        ("loki", split(16384, |piece, _| json!({"values": [["1795776751204", piece]]}).to_string())),
+        (
+            "loki",
+            split(16384, |piece, _| json!({"values": [["1795776751204", piece]]}).to_string()),
+        ),
         ("docker", split(16384, docker)),
         ("bare pieces", split(16384, |piece, _| piece.to_owned())),
         ("array", json!(records).to_string().into_bytes()),

@@ -1,4 +1,5 @@
-//! Plants secrets in every field that can hold a literal variable, a URL or an annotation, and looks for them in all outputs.
+//! Plants secrets in every field that can hold a literal variable, a URL or an annotation, and
+//! looks for them in all outputs.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -23,7 +24,8 @@ const MARK: &str = "qzxj";
 const NUMBER: u64 = 7_391_827_364;
 const CONTROLLER: [&str; 2] = ["--controller-user", "controller"];
 
-/// Returns a random password: short or too long for a message, and with characters that end a URL or get escaped.
+/// Returns a random password: short or too long for a message, and with characters that end a URL
+/// or get escaped.
 fn secret(random: &mut fastrand::Rng) -> String {
     let mut secret = MARK.repeat(random.usize(1..4));
     for _ in 0..random.usize(0..4) {
@@ -56,7 +58,10 @@ fn variables(secret: &str) -> Vec<Value> {
         json!([{"name": "GOMEMLIMIT", "value": secret}, {"name": "PATH", "value": secret}]),
         json!([{"name": "PIN", "value": NUMBER}]),
         json!([{"name": "KEY", "vaule": secret}, {"name": "LIST", "value": [secret]}]),
-        json!([{"name": "KEY", "valueFrom": secret}, {"name": "OTHER", "valueFrom": {"value": secret}}]),
+        json!([{"name": "KEY", "valueFrom": secret}, {
+            "name": "OTHER",
+            "valueFrom": {"value": secret}
+        }]),
         json!([{"name": format!("KEY={secret}")}]),
         json!([format!("KEY={secret}"), {"KEY": secret}]),
         json!({"KEY": secret}),
@@ -71,16 +76,24 @@ fn annotations(secret: &str) -> Vec<Value> {
 
     // The mark stands for the compressed secret.
     let encoded = STANDARD.encode(&yaml).replace('=', "") + MARK;
-    let values = [json!(copy.to_string()), json!(yaml), json!(encoded), copy].into_iter().chain(urls(secret));
-    let keys =
-        ["kapp.k14s.io/original", "etcd-warden.dev/restore", "etcd-warden.dev/lead", "etcd-warden.dev/none"];
-    let all = values.map(|value| keys.iter().map(|key| ((*key).to_owned(), value.clone())).collect());
+    let values = [json!(copy.to_string()), json!(yaml), json!(encoded), copy]
+        .into_iter()
+        .chain(urls(secret));
+    let keys = [
+        "kapp.k14s.io/original",
+        "etcd-warden.dev/restore",
+        "etcd-warden.dev/lead",
+        "etcd-warden.dev/none",
+    ];
+    let all =
+        values.map(|value| keys.iter().map(|key| ((*key).to_owned(), value.clone())).collect());
     all.chain([json!({"example.com/api-token": secret})]).collect()
 }
 
 type Plant = fn(&str) -> Vec<Value>;
 
-/// Lists the fields of a schema that can hold a secret, by their names. `[]` stands for an item, and `*` for an entry.
+/// Lists the fields of a schema that can hold a secret, by their names. `[]` stands for an item,
+/// and `*` for an entry.
 fn find_fields(schema: &Value, path: &[String], found: &mut Vec<(Vec<String>, Plant)>) {
     let below = |name: &str| [path, &[name.to_owned()]].concat();
     match path.last().map(String::as_str) {
@@ -119,9 +132,11 @@ fn planted(path: &[String], value: Value) -> Value {
     object
 }
 
-/// Returns reviews with secrets: new ones, changed ones, removed ones, and those of an Etcd that is deleted.
+/// Returns reviews with secrets: new ones, changed ones, removed ones, and those of an Etcd that is
+/// deleted.
 fn reviews() -> Vec<(&'static str, Vec<u8>)> {
-    let mut fields = vec![(vec!["metadata".to_owned(), "annotations".to_owned()], annotations as Plant)];
+    let mut fields =
+        vec![(vec!["metadata".to_owned(), "annotations".to_owned()], annotations as Plant)];
     let schema = crd::schema(Strength::Structural, false).unwrap();
     for part in ["spec", "status"] {
         find_fields(&schema["properties"][part], &[part.to_owned()], &mut fields);
@@ -147,7 +162,10 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
             let (new, old) = (planted(&path, new), planted(&path, old));
             let other = [update(&old, &new), update(&old, &etcd()), delete(&old)];
             reviews.push(("/validate", create(&new)));
-            reviews.push((*random.choice(&["/validate", "/mutate"]).unwrap(), random.choice(other).unwrap()));
+            reviews.push((
+                *random.choice(&["/validate", "/mutate"]).unwrap(),
+                random.choice(other).unwrap(),
+            ));
         }
     }
 
@@ -157,7 +175,8 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
 #[track_caller]
 fn assert_no_secret(what: &str, output: &str) {
     assert!(output.len() > 100, "{what}: {output}");
-    let has_secret = |line: &&str| line.to_lowercase().contains(MARK) || line.contains(&NUMBER.to_string());
+    let has_secret =
+        |line: &&str| line.to_lowercase().contains(MARK) || line.contains(&NUMBER.to_string());
     assert_eq!(output.lines().find(has_secret), None, "{what}");
 }
 
@@ -180,8 +199,11 @@ fn assert_no_command_prints_a_secret(log: &Logged, uid: &str) {
 /// Waits until the live page has read so many rejections.
 fn assert_page_shows_no_secret(log: &Logged, count: usize) {
     let mut ui = command(&log.path(""));
-    let mut ui =
-        ui.args(["ui", "--no-cluster", "--audit-log=audit.log"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut ui = ui
+        .args(["ui", "--no-cluster", "--audit-log=audit.log"])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
     let mut line = String::new();
     BufReader::new(ui.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
 
@@ -222,8 +244,10 @@ async fn no_planted_secret_is_recorded_or_changes_a_replay() {
         let replayed: Value = serde_json::from_str(&run.out).unwrap();
         assert_eq!((run.status, &replayed["differences"]), (0, &json!([])));
 
-        let count = |pointer: &str| replayed.pointer(pointer).and_then(Value::as_u64).unwrap_or_default();
-        let (same, undecided) = (count("/summary/same"), count("/summary/notValidated/valueRemoved"));
+        let count =
+            |pointer: &str| replayed.pointer(pointer).and_then(Value::as_u64).unwrap_or_default();
+        let (same, undecided) =
+            (count("/summary/same"), count("/summary/notValidated/valueRemoved"));
         assert!(undecided > 0, "{}", replayed["summary"]);
         assert!(same > 10 * undecided, "{}", replayed["summary"]);
     }
@@ -235,7 +259,10 @@ async fn record_keeps_the_fix_and_its_hash_hides_the_secret() {
         let mut object = etcd();
         object["spec"]["backup"]["env"] = json!([{"name": "KEY", "value": password}]);
         object["spec"]["etcd"]["bootstrapWithExistingCluster"] = json!({
-            "members": [{"name": "old", "peerUrls": [format!("http://root:{password}@old.example:2380")]}],
+            "members": [{
+                "name": "old",
+                "peerUrls": [format!("http://root:{password}@old.example:2380")]
+            }],
             "clientEndpoints": ["http://old.example:2379"],
         });
         ("/validate", create(&object).to_string().into_bytes())
@@ -250,8 +277,8 @@ async fn record_keeps_the_fix_and_its_hash_hides_the_secret() {
     );
     assert_eq!(
         records[0]["violations"][0]["message"],
-        "Invalid value: \"http://(removed)@old.example:2380\": contains a user before the host; remove it, because etcd \
-         ignores it [bootstrap-peer-url-syntax]"
+        "Invalid value: \"http://(removed)@old.example:2380\": contains a user before the host; \
+         remove it, because etcd ignores it [bootstrap-peer-url-syntax]"
     );
 
     let run = log.audit(&["replay", "audit.log"]);

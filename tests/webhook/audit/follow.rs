@@ -48,7 +48,8 @@ impl Drop for Following {
 async fn no_record_is_missed_or_seen_twice_over_rotations() {
     let directory = tempfile::tempdir().unwrap();
     // The log rotates every few records, so it rotates several times between two reads.
-    let flags = ["--audit-log", "audit.log", "--audit-max-size", "3000", "--audit-max-files", "200"];
+    let flags =
+        ["--audit-log", "audit.log", "--audit-max-size", "3000", "--audit-max-files", "200"];
     let server = spawn(directory.path(), &flags);
     let mut client = connect(server.https, &server.ca).await;
     client.post("/validate", &review_of(-1, "first", "")).await.unwrap();
@@ -76,7 +77,9 @@ async fn following_ends_with_its_reader() {
     client.post("/validate", &review_of(-1, "first", "")).await.unwrap();
 
     let mut follow = command(directory.path());
-    follow.args(["audit", "list", "--follow", "--output", "json", "audit.log"]).stdout(Stdio::piped());
+    follow
+        .args(["audit", "list", "--follow", "--output", "json", "audit.log"])
+        .stdout(Stdio::piped());
 
     // The test reads the output itself, so nothing sends lines to this channel.
     let mut following = Following { child: follow.spawn().unwrap(), lines: mpsc::channel().1 };

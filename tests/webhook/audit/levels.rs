@@ -32,7 +32,10 @@ fn cases() -> [(Value, &'static str); 6] {
         (named("shop", "promoted", &json!({"replicas": 2})), "reject even-replicas"),
         (named("prod", "required", &json!({})), "reject require-backup"),
         (named("shop", "off", &json!({"labels": {"a": "b c"}})), ""),
-        (named("dev", "both", &with(port, &json!({"replicas": 2}))), "reject even-replicas, warn ports"),
+        (
+            named("dev", "both", &with(port, &json!({"replicas": 2}))),
+            "reject even-replicas, warn ports",
+        ),
     ]
 }
 
@@ -43,9 +46,10 @@ fn findings(body: &str) -> String {
     assert_eq!(response["allowed"], rules.is_empty(), "{body}");
 
     let warnings = response["warnings"].as_array().into_iter().flatten();
-    let warned =
-        warnings.filter_map(|text| text.as_str()?.strip_suffix(']')?.rsplit_once(" [").map(|it| it.1));
-    let rejected = rules.split(',').filter(|rule| !rule.is_empty()).map(|rule| format!("reject {rule}"));
+    let warned = warnings
+        .filter_map(|text| text.as_str()?.strip_suffix(']')?.rsplit_once(" [").map(|it| it.1));
+    let rejected =
+        rules.split(',').filter(|rule| !rule.is_empty()).map(|rule| format!("reject {rule}"));
     let mut all: Vec<String> = rejected.chain(warned.map(|id| format!("warn {id}"))).collect();
     all.dedup();
     all.join(", ")
@@ -80,9 +84,13 @@ async fn server_and_lint_agree() {
             format!("{level} {}", finding["rule"].as_str().unwrap())
         };
 
-        let mut found: Vec<String> = document["findings"].as_array().unwrap().iter().map(shown).collect();
+        let mut found: Vec<String> =
+            document["findings"].as_array().unwrap().iter().map(shown).collect();
         found.sort();
-        assert_eq!((found.join(", ").as_str(), run.status), (*expected, expected.contains("reject").into()));
+        assert_eq!(
+            (found.join(", ").as_str(), run.status),
+            (*expected, expected.contains("reject").into())
+        );
     }
 }
 
@@ -101,7 +109,10 @@ fn lint_needs_the_namespace_if_a_level_depends_on_it() {
     let anywhere = with(etcd(), &json!({"metadata": {"namespace": null}}));
     let (finding, status) = lint(&anywhere, &[]);
     assert_eq!((&finding["rule"], status), (&json!("not-judged"), 1));
-    assert!(finding["message"].to_string().contains("in prod, require-backup would reject it"), "{finding}");
+    assert!(
+        finding["message"].to_string().contains("in prod, require-backup would reject it"),
+        "{finding}"
+    );
     assert_eq!(lint(&anywhere, &["--namespace=prod"]).0["rule"], "require-backup");
     assert_eq!(lint(&anywhere, &["--namespace=shop"]), (Value::Null, 0));
 
@@ -142,7 +153,8 @@ fn lint_names_who_may_reject_a_lowered_mistake() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn records_summary_and_replay_show_the_levels() {
-    let reviews = cases().map(|(object, _)| ("/validate", create(&object).to_string().into_bytes()));
+    let reviews =
+        cases().map(|(object, _)| ("/validate", create(&object).to_string().into_bytes()));
     let log = Logged::new(&["--audit=all", "--rule-levels", LEVELS], &reviews).await;
     let shown = |record: &Value| json!([record["decision"], record["code"], record["levels"]]);
     assert_eq!(
@@ -185,9 +197,11 @@ async fn records_summary_and_replay_show_the_levels() {
 #[tokio::test(flavor = "multi_thread")]
 async fn metrics_show_the_levels_and_count_stored_etcds() {
     let directory = tempfile::tempdir().unwrap();
-    let store = json!({"backup": {"store": {"provider": "gcp", "container": "all", "prefix": "a"}}});
-    let typo =
-        json!({"metadata": {"name": "typo", "annotations": {"etcd-warden.io/deletion-protection": "true"}}});
+    let store =
+        json!({"backup": {"store": {"provider": "gcp", "container": "all", "prefix": "a"}}});
+    let typo = json!({
+        "metadata": {"name": "typo", "annotations": {"etcd-warden.io/deletion-protection": "true"}}
+    });
     let huge = json!({"volumes": vec![0; 20_000]});
     let more = [
         named("a", "one", &store),
@@ -197,13 +211,19 @@ async fn metrics_show_the_levels_and_count_stored_etcds() {
     ];
 
     let items: Vec<Value> = cases().into_iter().map(|(object, _)| object).chain(more).collect();
-    fs::write(directory.path().join("stored.json"), json!({"kind": "List", "items": items}).to_string())
-        .unwrap();
-    let server = spawn(directory.path(), &["--rule-levels", LEVELS, "--stored-etcds", "stored.json"]);
+    fs::write(
+        directory.path().join("stored.json"),
+        json!({"kind": "List", "items": items}).to_string(),
+    )
+    .unwrap();
+    let server =
+        spawn(directory.path(), &["--rule-levels", LEVELS, "--stored-etcds", "stored.json"]);
     let text = client::plain(server.probes, "/metrics").await.body;
-    let is_shown =
-        |line: &&str| ["etcd_warden_stored_", "etcd_warden_rule_level"].iter().any(|it| line.starts_with(it));
-    let mut series: Vec<&str> = text.lines().filter(is_shown).filter(|line| !line.ends_with(" 0")).collect();
+    let is_shown = |line: &&str| {
+        ["etcd_warden_stored_", "etcd_warden_rule_level"].iter().any(|it| line.starts_with(it))
+    };
+    let mut series: Vec<&str> =
+        text.lines().filter(is_shown).filter(|line| !line.ends_with(" 0")).collect();
     series.sort_unstable();
 
     assert_eq!(
@@ -222,7 +242,10 @@ async fn metrics_show_the_levels_and_count_stored_etcds() {
             "etcd_warden_stored_unchecked 1",
         ]
     );
-    assert!(text.contains("etcd_warden_rule_violations_total{rule=\"even-replicas\"} 0\n"), "{text}");
+    assert!(
+        text.contains("etcd_warden_rule_violations_total{rule=\"even-replicas\"} 0\n"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -235,8 +258,13 @@ fn unknown_id_stops_each_command_and_names_the_nearest() {
             ("etcd-removed=reject", "only lint finds etcd-removed"),
             ("ports=warn,ports=off", "ports=off contradicts ports=warn"),
         ] {
-            let run =
-                said(command(directory.path()).args(words).args(["--rule-levels", levels]).output().unwrap());
+            let run = said(
+                command(directory.path())
+                    .args(words)
+                    .args(["--rule-levels", levels])
+                    .output()
+                    .unwrap(),
+            );
             assert_eq!(run.status, 2, "{words:?} {levels}: {}", run.err);
             assert!(run.err.contains(expected), "{words:?} {levels}: {}", run.err);
         }
@@ -259,8 +287,10 @@ fn start_names_the_lowered_rules_that_others_enforce() {
 
     let text = fs::read_to_string(&log).unwrap();
     let lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let said: Vec<Value> =
-        lines.filter(|line| line["by"].is_string()).map(|it| json!([it["rules"], it["by"]])).collect();
+    let said: Vec<Value> = lines
+        .filter(|line| line["by"].is_string())
+        .map(|it| json!([it["rules"], it["by"]]))
+        .collect();
     assert_eq!(said[0], json!(["storage-class-immutable", "etcd-warden's CRD"]), "{text}");
     assert_eq!(said.last().unwrap()[0], "resources", "{text}");
     assert!(!json!(said).to_string().contains("deletion"), "{text}");
@@ -272,11 +302,13 @@ async fn lowered_rule_silences_no_other() {
     let class = |name: &str| with(etcd(), &json!({"spec": {"storageClass": name}}));
     let members = json!([{"name": "main-0"}, {"name": "main-1"}, {"name": "main-2"}]);
     let joins = with(joining(), &json!({"status": {"members": members}}));
-    let resized =
-        |replicas: Value| update(&joins, &with(joins.clone(), &json!({"spec": {"replicas": replicas}})));
+    let resized = |replicas: Value| {
+        update(&joins, &with(joins.clone(), &json!({"spec": {"replicas": replicas}})))
+    };
     let emptied = json!({"spec": {"etcd": {"bootstrapWithExistingCluster": {"members": []}}}});
     let crowded: Value = (0..2100).map(|number| (format!("key-{number}"), json!("a b"))).collect();
-    let crowded = json!({"spec": {"labels": crowded, "sharedConfig": {"autoCompactionRetention": "x"}}});
+    let crowded =
+        json!({"spec": {"labels": crowded, "sharedConfig": {"autoCompactionRetention": "x"}}});
     let reviews = [
         update(&class("fast"), &class("No Name")),
         resized(json!(0)),
@@ -296,7 +328,8 @@ async fn lowered_rule_silences_no_other() {
 
     for level in ["warn", "off"] {
         let found =
-            ask(&["--rule-levels", &lowered.map(|id| format!("{id}={level}")).join(",")], &reviews).await;
+            ask(&["--rule-levels", &lowered.map(|id| format!("{id}={level}")).join(",")], &reviews)
+                .await;
         let first: Vec<&str> = found.iter().map(|found| found.split(',').next().unwrap()).collect();
         let rules = [
             "references",
@@ -310,14 +343,19 @@ async fn lowered_rule_silences_no_other() {
     }
 }
 
-/// Controllers add and remove finalizers, and must not be blocked by what the Etcd has had all along.
+/// Controllers add and remove finalizers, and must not be blocked by what the Etcd has had all
+/// along.
 #[tokio::test(flavor = "multi_thread")]
 async fn promoted_warning_rejects_only_what_is_new() {
-    let running = json!({"spec": {"backup": {"store": {"provider": "gcp", "container": "all", "prefix": "a"}}},
+    let running = json!({"spec": {
+        "backup": {"store": {"provider": "gcp", "container": "all", "prefix": "a"}}
+    },
         "status": {"members": [{"name": "main-0"}]}});
     let running = with(etcd(), &running);
-    let asks =
-        with(running.clone(), &json!({"metadata": {"annotations": {"etcd-warden.dev/restore": "latest"}}}));
+    let asks = with(
+        running.clone(),
+        &json!({"metadata": {"annotations": {"etcd-warden.dev/restore": "latest"}}}),
+    );
     let held = with(asks.clone(), &json!({"metadata": {"finalizers": ["example.com/held"]}}));
     let flags = ["--controller-user=controller", "--rule-levels=restore-ignored=reject"];
     let found = ask(&flags, &[update(&running, &asks), update(&held, &asks)]).await;
@@ -330,14 +368,19 @@ async fn each_rule_follows_its_own_level_alone() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
     for rule in RULES.iter().step_by(stride(25)) {
         let mut flags = validated_with(&fixtures.join(rule.id)).unwrap();
-        flags.truncate(flags.iter().position(|flag| flag == "--rule-levels").unwrap_or(flags.len()));
-        let files = fs::read_dir(fixtures.join(rule.id)).unwrap().map(|entry| entry.unwrap().path());
+        flags
+            .truncate(flags.iter().position(|flag| flag == "--rule-levels").unwrap_or(flags.len()));
+        let files =
+            fs::read_dir(fixtures.join(rule.id)).unwrap().map(|entry| entry.unwrap().path());
         let is_rejected = |name: &str| name.starts_with("rejected-") && !name.contains(".answer.");
         let files = files.filter(|file| is_rejected(&file.file_name().unwrap().to_string_lossy()));
-        let reviews: Vec<Value> =
-            files.filter_map(|file| serde_json::from_slice(&fs::read(file).unwrap()).ok()).collect();
-        let others =
-            RULES.iter().filter(|other| other.id != rule.id).map(|other| format!("{}=off,", other.id));
+        let reviews: Vec<Value> = files
+            .filter_map(|file| serde_json::from_slice(&fs::read(file).unwrap()).ok())
+            .collect();
+        let others = RULES
+            .iter()
+            .filter(|other| other.id != rule.id)
+            .map(|other| format!("{}=off,", other.id));
         let others: String = others.collect();
 
         for level in ["reject", "warn"] {

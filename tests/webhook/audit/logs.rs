@@ -92,7 +92,8 @@ pub(crate) fn said(output: Output) -> Said {
     }
 }
 
-/// Returns the server's flags for a folder of fixtures. Returns `None` if the fixtures aren't for `/validate`.
+/// Returns the server's flags for a folder of fixtures. Returns `None` if the fixtures aren't for
+/// `/validate`.
 pub(crate) fn validated_with(folder: &Path) -> Option<Vec<String>> {
     let hook = fs::read_to_string(folder.join("HOOK")).unwrap_or_default();
     matches!(hook.trim(), "" | "/validate").then(|| fixture_flags(folder))
@@ -102,7 +103,8 @@ pub(crate) fn validated_with(folder: &Path) -> Option<Vec<String>> {
 pub(crate) fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
     let mut by_flags: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
-    for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir())
+    for folder in
+        fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir())
     {
         let Some(flags) = validated_with(&folder) else { continue };
         for file in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()) {

@@ -7,19 +7,22 @@ use std::process::{Child, Stdio};
 use crate::support::long::{by_depth, is_long};
 use crate::support::process::command;
 
-/// Upper limit of the command's resident memory, without the pages of its code: a debug build has over 30 MiB of those.
+/// Upper limit of the command's resident memory, without the pages of its code: a debug build has
+/// over 30 MiB of those.
 const KIBIBYTES_MAX: u64 = 20 * 1024;
 
 /// Additional memory for the 32 MiB of records that the command holds back in order to sort them.
 const HELD_BACK: u64 = 50 * 1024;
 
-/// Additional memory for the rejections that wait for their record of `/mutate`. Only the long log fills it.
+/// Additional memory for the rejections that wait for their record of `/mutate`. Only the long log
+/// fills it.
 const UNPAIRED: u64 = 16 * 1024;
 
 /// Upper limit of what the last quarter of the long log adds: 8 bytes for each record.
 const GROWTH_MAX: u64 = 1024;
 
-/// Returns the size of the log. Only from the tier `cases` on, it is longer than what the commands may hold.
+/// Returns the size of the log. Only from the tier `cases` on, it is longer than what the commands
+/// may hold.
 fn mebibytes() -> u64 {
     by_depth(4, 64, 1024)
 }
@@ -41,8 +44,9 @@ fn record(number: u64) -> String {
     )
 }
 
-/// Sends a log to the standard input of a command. Returns the number of records, the command's peak memory in KiB,
-/// and its output if `stdout` is a pipe. Fails if the memory still grows at the end of the long log.
+/// Sends a log to the standard input of a command. Returns the number of records, the command's
+/// peak memory in KiB, and its output if `stdout` is a pipe. Fails if the memory still grows at the
+/// end of the long log.
 fn feed(arguments: &[&str], stdout: Stdio) -> (u64, u64, Vec<u8>) {
     let directory = tempfile::tempdir().unwrap();
     let mut child = command(directory.path());
@@ -65,7 +69,10 @@ fn feed(arguments: &[&str], stdout: Stdio) -> (u64, u64, Vec<u8>) {
     let peak = read_size(&child, "VmHWM:") - read_size(&child, "RssFile:");
     drop(stdin);
     let output = child.wait_with_output().unwrap();
-    println!("{arguments:?}: {} MiB of log, {records} records: {peak} KiB of memory at most", mebibytes());
+    println!(
+        "{arguments:?}: {} MiB of log, {records} records: {peak} KiB of memory at most",
+        mebibytes()
+    );
     (records, peak, output.stdout)
 }
 

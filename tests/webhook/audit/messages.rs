@@ -8,11 +8,15 @@ use super::logs::{Logged, fixtures, said};
 use crate::support::long::{by_depth, stride};
 use crate::support::process::command;
 
-/// Returns the reviews of the fixtures that a server with default flags gets, each with a uid of its own.
+/// Returns the reviews of the fixtures that a server with default flags gets, each with a uid of
+/// its own.
 fn reviews() -> Vec<Value> {
     let bodies = fixtures().remove(&Vec::new()).unwrap();
-    let mut reviews: Vec<Value> =
-        bodies.iter().step_by(stride(10)).filter_map(|body| serde_json::from_slice(body).ok()).collect();
+    let mut reviews: Vec<Value> = bodies
+        .iter()
+        .step_by(stride(10))
+        .filter_map(|body| serde_json::from_slice(body).ok())
+        .collect();
     for (number, review) in reviews.iter_mut().enumerate() {
         review["request"]["uid"] = json!(format!("review-{number}-"));
     }
@@ -31,9 +35,11 @@ fn items(list: &Value) -> &[Value] {
 
 /// Returns the messages and the warnings in a response, without the hint at their end.
 fn told(answer: &Value) -> Vec<&str> {
-    let causes =
-        items(&answer["response"]["status"]["details"]["causes"]).iter().map(|cause| &cause["message"]);
-    let texts = causes.chain(items(&answer["response"]["warnings"])).map(|text| text.as_str().unwrap());
+    let causes = items(&answer["response"]["status"]["details"]["causes"])
+        .iter()
+        .map(|cause| &cause["message"]);
+    let texts =
+        causes.chain(items(&answer["response"]["warnings"])).map(|text| text.as_str().unwrap());
     texts.filter(|text| !text.starts_with("etcd-warden rejected this")).collect()
 }
 
@@ -49,7 +55,8 @@ fn record_of<'r>(answer: &Value, records: &'r [Value]) -> Option<&'r Value> {
     if answer.to_string().contains("found no room") { None } else { record }
 }
 
-/// The query of a link is removed from the manifest, since it may be a token. This one has words of the messages.
+/// The query of a link is removed from the manifest, since it may be a token. This one has words of
+/// the messages.
 #[tokio::test(flavor = "multi_thread")]
 async fn link_in_an_annotation_leaves_every_message_whole() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
@@ -60,11 +67,12 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
 
     let mut with_links = Vec::new();
     for (mut review, answer) in reviews.into_iter().zip(&plain.answers) {
-        let has_credentials =
-            record_of(answer, &records).is_none_or(|record| record.to_string().contains("(removed"));
+        let has_credentials = record_of(answer, &records)
+            .is_none_or(|record| record.to_string().contains("(removed"));
         let text = told(answer).join(" ");
-        let words =
-            text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
+        let words = text
+            .split(|character: char| !character.is_alphanumeric())
+            .filter(|word| !word.is_empty());
         let query: Vec<&str> = words.filter(|_| random.bool()).take(200).collect();
         let object = if review["request"]["object"].is_null() { "oldObject" } else { "object" };
         let Some(metadata) = review["request"][object].get_mut("metadata") else { continue };
@@ -103,8 +111,9 @@ async fn response_record_report_and_lint_show_the_same_fix() {
         fs::write(log.path(&name), review.to_string()).unwrap();
     }
     let lint = |format: &str| {
-        let run =
-            said(command(&log.path("")).args(["lint", "--output", format, "reviews"]).output().unwrap());
+        let run = said(
+            command(&log.path("")).args(["lint", "--output", format, "reviews"]).output().unwrap(),
+        );
         serde_json::from_str::<Value>(&run.out).expect(&run.err)
     };
     let linted = lint("json");
@@ -114,8 +123,11 @@ async fn response_record_report_and_lint_show_the_same_fix() {
         .map(|it| it["message"]["text"].as_str().unwrap())
         .collect();
     let report = log.audit(&["report", "--html=-", "--limit=10000", "audit.log"]).out;
-    let report =
-        report.replace("&quot;", "\"").replace("&#39;", "'").replace("&lt;", "<").replace("&gt;", ">");
+    let report = report
+        .replace("&quot;", "\"")
+        .replace("&#39;", "'")
+        .replace("&lt;", "<")
+        .replace("&gt;", ">");
 
     let mut compared = 0;
     for answer in &log.answers {
@@ -132,10 +144,14 @@ async fn response_record_report_and_lint_show_the_same_fix() {
                 "{message}"
             );
 
-            let is_same =
-                |it: &Value| it["file"] == file && it["field"] == violation["field"] && it["help"] == fix;
+            let is_same = |it: &Value| {
+                it["file"] == file && it["field"] == violation["field"] && it["help"] == fix
+            };
             assert!(items(&linted["findings"]).iter().any(is_same), "lint: {message}");
-            assert!(in_sarif.iter().any(|text| text.ends_with(&format!("Help: {fix}"))), "SARIF: {message}");
+            assert!(
+                in_sarif.iter().any(|text| text.ends_with(&format!("Help: {fix}"))),
+                "SARIF: {message}"
+            );
             assert!(report.contains(&format!("Fix:</b> {fix}<")), "report: {message}");
             compared += 1;
         }
@@ -163,7 +179,8 @@ async fn raised_warning_is_recorded_and_shown_with_its_own_fix() {
 async fn violations_stay_within_their_documented_size() {
     for wrong in ["a ".to_owned(), "\"".repeat(60)] {
         let mut etcd = crate::support::reviews::etcd();
-        etcd["spec"]["labels"] = (0..1200).map(|number| (format!("key-{number}"), json!(wrong))).collect();
+        etcd["spec"]["labels"] =
+            (0..1200).map(|number| (format!("key-{number}"), json!(wrong))).collect();
         let record = log(&[crate::support::reviews::create(&etcd)]).await.records().remove(0);
         let bytes = record["violations"].to_string().len();
         assert!((250 * 1024..=256 * 1024).contains(&bytes), "{bytes} bytes");

@@ -30,7 +30,8 @@ fn what_only_mutate_has_seen_counts_as_a_rejection() {
         (&[("mutate", 9, "ports"), ("validate", 90, "ports")], 2),
         (&[("mutate", 8, "ports"), ("mutate", 9, "ports"), ("validate", 9, "ports")], 2),
     ] {
-        let log: String = records.iter().map(|(stage, second, rule)| record(stage, *second, rule)).collect();
+        let log: String =
+            records.iter().map(|(stage, second, rule)| record(stage, *second, rule)).collect();
         let counted = |flags: &[&str]| {
             let said = logged.audit_of(&[&["summary", "--output=json", "-"], flags].concat(), &log);
             serde_json::from_str::<Value>(&said.out).unwrap()["records"].clone()
@@ -47,8 +48,9 @@ fn what_only_mutate_has_seen_counts_as_a_rejection() {
         assert_eq!(listed(&["--decision=found,rejected"]), records.len(), "{records:?}");
     }
 
-    let page =
-        logged.audit_of(&["report", "--html=-", "-"], record("mutate", 9, "storage-class-immutable")).out;
+    let page = logged
+        .audit_of(&["report", "--html=-", "-"], record("mutate", 9, "storage-class-immutable"))
+        .out;
     assert!(page.contains("data-rules=\"storage-class-immutable\""), "{page}");
 }
 
@@ -58,16 +60,18 @@ fn show_names_the_crd_only_without_a_partner() {
 
     assert!(show(record("mutate", 9, "ports")).contains("Rejected by: the CRD"));
     assert!(
-        show(record("mutate", 9, "ports") + &record("validate", 9, "ports")).contains("found\nOperation:")
+        show(record("mutate", 9, "ports") + &record("validate", 9, "ports"))
+            .contains("found\nOperation:")
     );
 }
 
 #[test]
 fn warned_request_is_no_rejection_whatever_is_selected() {
-    let log = record("mutate", 9, "ports") + &record("validate", 9, "ports").replace("rejected", "warned");
+    let log = record("mutate", 9, "ports")
+        + &record("validate", 9, "ports").replace("rejected", "warned");
 
-    let listed =
-        Logged::sample().audit_of(&["list", "-ojson", "--decision=rejected", "--uid=mutate", "-"], log);
+    let listed = Logged::sample()
+        .audit_of(&["list", "-ojson", "--decision=rejected", "--uid=mutate", "-"], log);
 
     assert_eq!(listed.out, "");
 }
@@ -76,15 +80,20 @@ fn warned_request_is_no_rejection_whatever_is_selected() {
 fn creations_are_paired_by_name_unless_that_is_generated() {
     let creation = |stage, name: &str, metadata: &Value| {
         let mut record: Value = serde_json::from_str(&record(stage, 9, "ports")).unwrap();
-        let changes =
-            json!({"operation": "CREATE", "object": {"name": name}, "manifest": {"metadata": metadata}});
+        let changes = json!({
+            "operation": "CREATE",
+            "object": {"name": name},
+            "manifest": {"metadata": metadata}
+        });
         json_patch::merge(&mut record, &changes);
         record.to_string() + "\n"
     };
     for (metadata, requests) in [(json!({}), 2), (json!({"generateName": "main"}), 1)] {
-        let log = creation("mutate", "main", &metadata) + &creation("validate", "mainx7k2q", &metadata);
+        let log =
+            creation("mutate", "main", &metadata) + &creation("validate", "mainx7k2q", &metadata);
 
-        let listed = Logged::sample().audit_of(&["list", "-ojson", "--decision=rejected", "-"], log);
+        let listed =
+            Logged::sample().audit_of(&["list", "-ojson", "--decision=rejected", "-"], log);
 
         assert_eq!(listed.out.lines().count(), requests);
     }

@@ -1,4 +1,5 @@
-//! Tests the printed text: complete values in a pipe, times in UTC, and the singular for one record.
+//! Tests the printed text: complete values in a pipe, times in UTC, and the singular for one
+//! record.
 
 use std::fs;
 
@@ -10,8 +11,9 @@ const ACCOUNT: &str = "system:serviceaccount:flux-system:kustomize-controller";
 fn nothing_is_shortened_in_a_pipe() {
     let log = Logged::sample();
     let (user, name) = ("u".repeat(200), "n".repeat(100));
-    let text =
-        SAMPLE.replace("\"bob\"", &format!("\"{user}\"")).replace("\"ledger\"", &format!("\"{name}\""));
+    let text = SAMPLE
+        .replace("\"bob\"", &format!("\"{user}\""))
+        .replace("\"ledger\"", &format!("\"{name}\""));
     fs::write(log.path("audit.log"), text).unwrap();
 
     for command in ["list", "summary"] {
@@ -52,13 +54,16 @@ fn every_time_that_is_printed_is_utc() {
 #[test]
 fn chart_has_few_lines_for_any_range_of_time() {
     let log = Logged::sample();
-    let at = |time: &str| SAMPLE.lines().next().unwrap().replace("2026-11-27T08:12:31.204Z", time) + "\n";
+    let at = |time: &str| {
+        SAMPLE.lines().next().unwrap().replace("2026-11-27T08:12:31.204Z", time) + "\n"
+    };
     for times in [
         &["1970-01-01T00:00:00Z", "2026-11-27T08:12:31Z", "9998-01-01T00:00:00Z"][..],
         &["1969-12-31T00:00:00Z", "1970-01-01T00:00:00Z"],
         &["-009998-01-01T00:00:00Z", "2026-11-27T08:12:31Z", "9998-01-01T00:00:00Z"],
     ] {
-        fs::write(log.path("audit.log"), times.iter().map(|time| at(time)).collect::<String>()).unwrap();
+        fs::write(log.path("audit.log"), times.iter().map(|time| at(time)).collect::<String>())
+            .unwrap();
         let out = log.audit(&["summary", "audit.log"]).out;
         let (_, chart) = out.rsplit_once("\nBy ").unwrap();
         let counts = chart.lines().skip(1).map(|line| line.split_whitespace().nth(1).unwrap());
@@ -95,7 +100,9 @@ async fn typed_reviews_share_uids_and_have_no_user() {
     let shown = logged.audit(&["show", "1", "audit.log"]);
     assert_eq!(shown.out.matches("Review:      1\n").count(), 10, "{}", shown.err);
     assert!(shown.err.contains("2 older records with this uid"), "{}", shown.err);
-    assert!(logged.audit(&["report", "--html", "-", "audit.log"]).out.contains("by an unknown user"));
+    assert!(
+        logged.audit(&["report", "--html", "-", "audit.log"]).out.contains("by an unknown user")
+    );
 }
 
 #[test]

@@ -10,8 +10,8 @@ use crate::support::reviews::{create, etcd, update};
 
 const ROTATED: [&str; 4] = ["--audit-max-size", "2000", "--audit-max-files", "100"];
 
-/// Creates a log with twenty rejected creations, two by each of ten users, and a rejected update. The log has several
-/// files.
+/// Creates a log with twenty rejected creations, two by each of ten users, and a rejected update.
+/// The log has several files.
 async fn log() -> Logged {
     let mut reviews = Vec::new();
     for number in 0..20 {
@@ -51,8 +51,12 @@ async fn records_are_listed_newest_last_over_all_files() {
     assert_eq!(names(&log.records()), expected);
 
     let table = log.audit(&["list", "--limit", "3", "audit.log"]);
-    let lines: Vec<Vec<&str>> = table.out.lines().map(|line| line.split_whitespace().collect()).collect();
-    assert_eq!(lines[0], ["TIME", "REVIEW", "DECISION", "OPERATION", "NAMESPACE/NAME", "USER", "RULES"]);
+    let lines: Vec<Vec<&str>> =
+        table.out.lines().map(|line| line.split_whitespace().collect()).collect();
+    assert_eq!(
+        lines[0],
+        ["TIME", "REVIEW", "DECISION", "OPERATION", "NAMESPACE/NAME", "USER", "RULES"]
+    );
     assert_eq!(
         lines[2][1..],
         ["00000019", "rejected", "CREATE", "bank/etcd-19", "user-9", "ports,", "replicas-range"]
@@ -61,7 +65,9 @@ async fn records_are_listed_newest_last_over_all_files() {
     assert!(table.out.lines().all(|line| line.chars().count() <= 110), "{}", table.out);
 
     let wide = log.audit(&["list", "--output", "wide", "--name", "etcd-19", "audit.log"]).out;
-    for shown in ["00000019-create", "validate", "422", "false", "µs", "ports (spec.etcd.serverPort)"] {
+    for shown in
+        ["00000019-create", "validate", "422", "false", "µs", "ports (spec.etcd.serverPort)"]
+    {
         assert!(wide.contains(shown), "{shown} is not in {wide}");
     }
 }
@@ -105,8 +111,8 @@ async fn no_matching_record_causes_a_warning() {
     let log = log().await;
     for command in ["list", "replay", "summary"] {
         let none = log.audit(&[command, "-n", "nowhere", "audit.log"]);
-        let expected =
-            "warning: no record fits: none of the 21 in the log is of those that the flags select\n";
+        let expected = "warning: no record fits: none of the 21 in the log is of those that the \
+                        flags select\n";
         assert_eq!((none.status, none.err.as_str()), (0, expected), "{command}");
 
         let nothing = log.audit(&[command, "/dev/null"]);
@@ -176,7 +182,8 @@ async fn listed_json_can_be_read_again() {
 async fn foreign_lines_are_reported_and_skipped() {
     let log = log().await;
     let mut text = fs::read_to_string(log.path("audit.log")).unwrap();
-    text = format!("{}{{\"level\":\"INFO\"}}\n{}", "W1129 starting\n".repeat(12), text) + "{\"torn\":";
+    text =
+        format!("{}{{\"level\":\"INFO\"}}\n{}", "W1129 starting\n".repeat(12), text) + "{\"torn\":";
     fs::write(log.path("audit.log"), text).unwrap();
 
     let run = log.audit(&["summary", "audit.log"]);
@@ -185,7 +192,10 @@ async fn foreign_lines_are_reported_and_skipped() {
 
     let lines: Vec<&str> = run.err.lines().collect();
     assert_eq!(lines[0], "warning: audit.log:1: not JSON: skipped");
-    assert_eq!((lines.len(), lines[10]), (11, "warning: 14 lines in all were no records and were skipped"));
+    assert_eq!(
+        (lines.len(), lines[10]),
+        (11, "warning: 14 lines in all were no records and were skipped")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -209,7 +219,8 @@ async fn one_record_is_shown_whole() {
     let update = log.audit(&["show", "705ab4f5", "audit.log"]).out;
     assert!(update.contains("Stored before:\n  /spec/replicas 3\n"), "{update}");
     let record: Value =
-        serde_json::from_str(&log.audit(&["show", "00000019", "-o", "json", "audit.log"]).out).unwrap();
+        serde_json::from_str(&log.audit(&["show", "00000019", "-o", "json", "audit.log"]).out)
+            .unwrap();
     assert_eq!(record["manifest"]["metadata"]["annotations"]["note"], "<script>alert(1)</script>");
 
     let several = log.audit(&["show", "0000000", "audit.log"]);
@@ -237,7 +248,9 @@ async fn summary_counts_records_by_several_criteria() {
         text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
 
     let full = "█".repeat(30);
-    for line in ["By rule", &format!("replicas-range 20 {full}"), &format!("shop 15 {full}"), "By hour"] {
+    for line in
+        ["By rule", &format!("replicas-range 20 {full}"), &format!("shop 15 {full}"), "By hour"]
+    {
         assert!(lines.iter().any(|found| found == line), "{line} is not in {text}");
     }
     assert!(text.contains("(9 others)"), "{text}");
@@ -257,7 +270,10 @@ async fn report_is_one_page_with_escaped_text() {
     assert!(!page.contains("<script>alert"));
     assert_eq!(page.matches("<details class=\"record\"").count(), 5);
     assert!(page.contains("etcd-warden audit list --decision rejected,warned audit.log"));
-    assert!(page.contains("<code>replicas</code> must be set, from 0 to 99."), "rules are explained");
+    assert!(
+        page.contains("<code>replicas</code> must be set, from 0 to 99."),
+        "rules are explained"
+    );
 }
 
 /// Overwriting a log would destroy it, also under another name of the file.
@@ -313,8 +329,9 @@ async fn slips_are_understood_or_named() {
 #[tokio::test(flavor = "multi_thread")]
 async fn log_can_be_named_by_the_servers_variable() {
     let log = log().await;
-    let with =
-        |value: &str| said(log.command(&["list"]).env("ETCD_WARDEN_AUDIT_LOG", value).output().unwrap());
+    let with = |value: &str| {
+        said(log.command(&["list"]).env("ETCD_WARDEN_AUDIT_LOG", value).output().unwrap())
+    };
     assert_eq!(with("audit.log").out.lines().count(), 22);
 
     let none = with("");

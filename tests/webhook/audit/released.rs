@@ -31,16 +31,22 @@ fn assert_printed_as_by(release: &str) {
     let text = fs::read_to_string(format!("{folder}/audit.log")).unwrap();
     let log = Logged::of(&text);
     let commands = list_commands(&text);
-    assert_eq!(fs::read_dir(&printed).unwrap().count(), commands.len(), "each golden file has a command");
+    assert_eq!(
+        fs::read_dir(&printed).unwrap().count(),
+        commands.len(),
+        "each golden file has a command"
+    );
 
     for (file, command) in commands {
         let arguments: Vec<&str> = command.split(' ').chain(["audit.log"]).collect();
         let run = log.audit(&arguments);
         assert_eq!((run.status, run.err.as_str()), (0, ""), "{command}");
 
-        // No record of `/mutate` in these logs has a partner, and `show` has gained a line that says so.
+        // No record of `/mutate` in these logs has a partner, and `show` has gained a line that
+        // says so.
         let released = fs::read_to_string(format!("{printed}/{file}")).unwrap();
-        let expected = released.replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");
+        let expected =
+            released.replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");
         assert_eq!(run.out, expected, "{file}");
     }
 }

@@ -12,8 +12,8 @@ fn summary(output: &str) -> Value {
     serde_json::from_str::<Value>(output).expect(output)["summary"].clone()
 }
 
-/// Returns the flags that affect the rules. Leaves out `--enforcement`: a record contains what would have been
-/// rejected anyway.
+/// Returns the flags that affect the rules. Leaves out `--enforcement`: a record contains what
+/// would have been rejected anyway.
 fn rule_flags(flags: &[String]) -> Vec<&str> {
     let mut words = flags.iter().map(String::as_str);
     let mut kept = Vec::new();
@@ -60,7 +60,8 @@ async fn log_of_all_kinds() -> Logged {
         change(&mut object);
         object
     };
-    let imaged = with(|object| object["spec"]["etcd"]["image"] = json!("quay.io/coreos/etcd:v3.6.1"));
+    let imaged =
+        with(|object| object["spec"]["etcd"]["image"] = json!("quay.io/coreos/etcd:v3.6.1"));
     let renamed = |mut object: Value, name: &str| {
         object["metadata"]["name"] = json!(name);
         object
@@ -96,8 +97,15 @@ async fn replay_reports_decisions_that_settings_change() {
     assert!(lines[1].contains("test/other-image"), "{}", open.out);
     assert!(lines[1].ends_with("accepted  -image-allowed"), "{}", open.out);
 
-    let protected =
-        log.audit(&["replay", "--deletion-protection", "--name", "goes", "--output", "json", "audit.log"]);
+    let protected = log.audit(&[
+        "replay",
+        "--deletion-protection",
+        "--name",
+        "goes",
+        "--output",
+        "json",
+        "audit.log",
+    ]);
     assert_eq!(protected.status, 1);
     let report: Value = serde_json::from_str(&protected.out).unwrap();
     let difference = &report["differences"][0];
@@ -112,8 +120,8 @@ async fn replay_reports_decisions_that_settings_change() {
     assert_eq!(report["summary"]["nowRejected"], 1);
 }
 
-/// Records of earlier releases have no field `before`, so `audit replay` can't validate their updates. It reports
-/// that.
+/// Records of earlier releases have no field `before`, so `audit replay` can't validate their
+/// updates. It reports that.
 #[tokio::test(flavor = "multi_thread")]
 async fn update_without_stored_object_is_reported() {
     let log = log_of_all_kinds().await;
@@ -127,8 +135,9 @@ async fn update_without_stored_object_is_reported() {
     let run = log.audit(&["replay", "--allowed-images", "registry.example/", "old.log"]);
     assert_eq!(run.status, 0);
 
-    let expected = "3 records validated again: 3 as before, 0 would be accepted now, 0 would be rejected now, 0 rejected by \
-                    other rules\nnot validated: 1 update without what was stored (recorded by an earlier release)\n";
+    let expected = "3 records validated again: 3 as before, 0 would be accepted now, 0 would be \
+                    rejected now, 0 rejected by other rules\nnot validated: 1 update without what \
+                    was stored (recorded by an earlier release)\n";
     assert_eq!(run.out, expected);
 }
 

@@ -14,7 +14,11 @@ fn listed(log: &Logged, arguments: &[&str]) -> (Vec<String>, String) {
 fn values_can_use_commas_or_repeated_flags() {
     let log = Logged::sample();
     for (joined, apart, count) in [
-        (&["--rule", "ports,backup-store"][..], &["--rule", "ports", "--rule", "backup-store"][..], 2),
+        (
+            &["--rule", "ports,backup-store"][..],
+            &["--rule", "ports", "--rule", "backup-store"][..],
+            2,
+        ),
         (&["--rule", "[ports],labels"], &["--rule", "labels", "--rule", "[ports]"], 2),
         (&["-n", "bank,prod"], &["-n", "bank", "-n", "prod"], 6),
         (&["--name", "ledger,eve*"], &["--name", "ledger", "--name", "events"], 3),
@@ -34,7 +38,11 @@ fn user_name_with_commas_is_found() {
     let log = Logged::sample();
     std::fs::write(log.path("audit.log"), SAMPLE.replace("\"bob\"", "\"CN=bob,OU=etcd\"")).unwrap();
     assert_eq!(listed(&log, &["--user", "CN=bob,OU=etcd"]).0.len(), 2);
-    assert!(log.audit(&["list", "audit.log", "--user", "CN=bob,OU=other"]).err.contains("no record fits"));
+    assert!(
+        log.audit(&["list", "audit.log", "--user", "CN=bob,OU=other"])
+            .err
+            .contains("no record fits")
+    );
 }
 
 #[test]
@@ -47,8 +55,9 @@ fn a_warning_is_found_by_its_id() {
     let none = log.audit(&["list", "--rule", "even-replicas", "audit.log"]);
     assert_eq!(
         none.err,
-        "warning: no record fits: none of the 11 in the log is of those that the flags select; even-replicas is a \
-         warning, which rejects nothing: what was allowed is in the log only with --audit all\n"
+        "warning: no record fits: none of the 11 in the log is of those that the flags select; \
+         even-replicas is a warning, which rejects nothing: what was allowed is in the log only \
+         with --audit all\n"
     );
 
     let files = log.audit(&["list", "--rule", "duplicate-key", "audit.log"]);
@@ -93,7 +102,11 @@ fn invalid_time_is_rejected_with_a_remedy() {
         for time in ["5x", "-2h", "-n", "tomorrow"] {
             let run = log.audit(&["list", flag, time, "audit.log"]);
             assert_eq!(run.status, 2);
-            assert!(run.err.contains("write how long ago (90s, 2h, 7d)"), "{flag} {time}: {}", run.err);
+            assert!(
+                run.err.contains("write how long ago (90s, 2h, 7d)"),
+                "{flag} {time}: {}",
+                run.err
+            );
         }
     }
 }

@@ -14,7 +14,8 @@ fn a_report_is_never_written_over_the_log_on_standard_input() {
     let device = cfg!(target_os = "linux").then_some("/dev/stdin");
     for html in ["audit.log", "link", "hard"].into_iter().chain(device) {
         let stdin = File::open(log.path("audit.log")).unwrap();
-        let run = said(log.command(&["report", "--html", html, "-"]).stdin(stdin).output().unwrap());
+        let run =
+            said(log.command(&["report", "--html", html, "-"]).stdin(stdin).output().unwrap());
         assert_eq!(run.status, 2, "{html}: {}", run.err);
         assert!(run.err.contains(&format!("--html {html} is a log that is read")), "{}", run.err);
     }
@@ -27,7 +28,8 @@ fn a_report_is_never_written_over_the_log_on_standard_input() {
     assert_eq!((nowhere.status, nowhere.err.as_str()), (0, ""));
 }
 
-/// Otherwise the next rotation would treat the report as a log file, or lose a log file because of it.
+/// Otherwise the next rotation would treat the report as a log file, or lose a log file because of
+/// it.
 #[test]
 fn a_report_takes_no_name_that_the_log_uses() {
     let log = Logged::sample();
@@ -48,7 +50,8 @@ fn a_report_takes_no_name_that_the_log_uses() {
     }
 
     let stdin = File::open(log.path("audit.log")).unwrap();
-    let by_input = log.command(&["report", "--html", "audit.log.9", "-"]).stdin(stdin).output().unwrap();
+    let by_input =
+        log.command(&["report", "--html", "audit.log.9", "-"]).stdin(stdin).output().unwrap();
     assert_eq!(by_input.status.code(), Some(2));
 
     fs::rename(log.path("audit.log"), log.path("audit.log.2")).unwrap();
@@ -65,7 +68,8 @@ fn a_report_takes_no_name_that_the_log_uses() {
     }
 }
 
-/// With `>>` to the log itself, the command would read its own output the next time, and without end with `--follow`.
+/// With `>>` to the log itself, the command would read its own output the next time, and without
+/// end with `--follow`.
 #[test]
 fn output_is_never_appended_to_the_log() {
     let log = Logged::sample();
@@ -89,13 +93,13 @@ fn with_prefix(prefix: &str) -> String {
     SAMPLE.lines().flat_map(|line| [prefix, line, "\n"]).collect()
 }
 
-/// kubectl, stern and compose print such prefixes for several containers, and a kubelet writes one too.
+/// kubectl, stern and compose print such prefixes for several containers, and a kubelet writes one
+/// too.
 #[test]
 fn text_before_a_record_is_skipped_and_counted() {
     let log = Logged::sample();
     let whole = log.audit(&["list", "--output", "json", "audit.log"]).out;
-    let server = "{\"timestamp\":\"2026-11-29T16:00:00Z\",\"level\":\"INFO\",\"message\":\"listening\",\
-                  \"target\":\"etcd_warden::cli\"}\n";
+    let server = "{\"timestamp\":\"2026-11-29T16:00:00Z\",\"level\":\"INFO\",\"message\":\"listening\",\"target\":\"etcd_warden::cli\"}\n";
 
     for prefix in [
         "[pod/etcd-warden-7d4b9c-x2x/etcd-warden] ",
@@ -110,7 +114,8 @@ fn text_before_a_record_is_skipped_and_counted() {
         assert_eq!((run.status, &run.out), (0, &whole), "{prefix}: {}", run.err);
 
         let expected = format!(
-            "warning: 11 records stand behind other text, which is passed over: \"{}\" for instance\n",
+            "warning: 11 records stand behind other text, which is passed over: \"{}\" for \
+             instance\n",
             prefix.trim()
         );
         assert_eq!(run.err, expected);
@@ -136,8 +141,8 @@ fn a_foreign_line_with_a_brace_in_it_stays_foreign() {
     }
 }
 
-/// logrotate leaves such files. A user who asks for last week's records must learn that the command doesn't read
-/// them.
+/// logrotate leaves such files. A user who asks for last week's records must learn that the command
+/// doesn't read them.
 #[test]
 fn skipped_files_of_other_rotations_are_reported() {
     let log = Logged::sample();
@@ -151,7 +156,10 @@ fn skipped_files_of_other_rotations_are_reported() {
     assert!(warning.contains("zcat"), "{warning}");
 
     let warning = log.audit(&["list", "audit.log", "audit.log-20261122"]).err;
-    assert!(warning.starts_with("warning: audit.log.2.gz is next to the log, and not read: "), "{warning}");
+    assert!(
+        warning.starts_with("warning: audit.log.2.gz is next to the log, and not read: "),
+        "{warning}"
+    );
 }
 
 #[test]

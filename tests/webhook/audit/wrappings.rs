@@ -1,4 +1,5 @@
-//! Tests exports with several layers, with other times, of any length, and with records that can't be read.
+//! Tests exports with several layers, with other times, of any length, and with records that can't
+//! be read.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -76,7 +77,9 @@ fn unreadable_record_never_passes_as_none() {
         json!({"data": BASE64_STANDARD.encode(format!("pod {line}"))}).to_string(),
         json!({"message": "", "log.stage": "validate", "log.decision": "rejected"}).to_string(),
     ] {
-        for export in [format!("{SERVER}\n{broken}\n"), format!(r#"{{"hits":[{SERVER},{broken}]}}"#)] {
+        for export in
+            [format!("{SERVER}\n{broken}\n"), format!(r#"{{"hits":[{SERVER},{broken}]}}"#)]
+        {
             for command in [&["list"][..], &["summary"], &["report", "--html=-"]] {
                 let run = log.audit_of(&[command, &["-"]].concat(), &export);
                 assert_eq!(run.status, 2, "{export:.200}: {}", run.err);
@@ -90,12 +93,17 @@ fn unreadable_record_never_passes_as_none() {
 fn text_in_a_manifest_never_becomes_a_record() {
     let line = SAMPLE.lines().next().unwrap();
     let forged = line.replace("alice", "mallory");
-    let notes =
-        json!({"a": "=\"", "b": forged, "c": format!("\"{forged}"), "d": BASE64_STANDARD.encode(&forged)});
+    let notes = json!({
+        "a": "=\"",
+        "b": forged,
+        "c": format!("\"{forged}"),
+        "d": BASE64_STANDARD.encode(&forged)
+    });
     let record = line.replacen("\"metadata\":{", &format!("\"metadata\":{{\"notes\":{notes},"), 1);
     let start = record.find("\"notes\"").unwrap();
     let tails = (start - 40..start + 40).chain((start..record.len()).step_by(97));
-    let mut lines: Vec<String> = tails.map(|at| format!("{TIME} stdout F {}", &record[at..])).collect();
+    let mut lines: Vec<String> =
+        tails.map(|at| format!("{TIME} stdout F {}", &record[at..])).collect();
     lines.push(record.replacen("\"stage\"", "\"log_stage\"", 1));
     let run = Logged::sample().audit_of(&["list", "-"], lines.join("\n"));
     assert_eq!((run.status, run.out.as_str()), (2, ""));

@@ -60,7 +60,10 @@ fn against_a_revision_each_file_is_an_update_of_itself() {
         (&["--against", "nowhere", "."], "actions/checkout: fetch-depth: 0"),
         (&["--against", "", "."], "--against names no revision: write one, such as origin/main"),
         (&["--against", "--help", "."], "--against"),
-        (&["--against", "HEAD", "-"], "--against compares files, and standard input is none: use --old"),
+        (
+            &["--against", "HEAD", "-"],
+            "--against compares files, and standard input is none: use --old",
+        ),
     ] {
         let run = lint(folder.path(), arguments, "");
         assert_eq!(run.status, 2, "{run:?}");
@@ -78,14 +81,18 @@ fn folder_outside_of_git_is_reported() {
     );
 
     let ceiling = folder.path().parent().unwrap().to_str().unwrap();
-    let run =
-        lint_with(folder.path(), &["--against", "HEAD", "."], "", &[("GIT_CEILING_DIRECTORIES", ceiling)]);
+    let run = lint_with(
+        folder.path(),
+        &["--against", "HEAD", "."],
+        "",
+        &[("GIT_CEILING_DIRECTORIES", ceiling)],
+    );
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.err.contains(&expected), "{run:?}");
 }
 
-/// If `lint` ignored an unreadable old object, it would check a creation instead of an update, and a creation breaks
-/// far fewer rules.
+/// If `lint` ignored an unreadable old object, it would check a creation instead of an update, and
+/// a creation breaks far fewer rules.
 #[test]
 fn unreadable_old_objects_are_reported() {
     let folder = folder();
@@ -93,7 +100,11 @@ fn unreadable_old_objects_are_reported() {
     write(folder.path(), "some.yaml", format!("{}---\n{broken}", etcd("other", "5")));
     write(folder.path(), "all.yaml", broken);
     write(folder.path(), "foreign.yaml", etcd("main", "5").replace("v1alpha1", "v1beta1"));
-    write(folder.path(), "behind.yaml", format!("{}...\n{}", etcd("other", "3"), etcd("main", "5")));
+    write(
+        folder.path(),
+        "behind.yaml",
+        format!("{}...\n{}", etcd("other", "3"), etcd("main", "5")),
+    );
     write(folder.path(), "new.yaml", etcd("main", "3"));
 
     for (old, line) in [("some.yaml", 11), ("all.yaml", 1)] {
@@ -103,7 +114,8 @@ fn unreadable_old_objects_are_reported() {
         assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
         assert!(run.out.contains(&place), "{place}: {}", run.out);
 
-        let last = "1 error: 1 Etcd (no update) in 1 file; what they are compared with can't all be read\n";
+        let last = "1 error: 1 Etcd (no update) in 1 file; what they are compared with can't all \
+                    be read\n";
         assert!(run.out.ends_with(last), "{}", run.out);
     }
 
@@ -112,8 +124,8 @@ fn unreadable_old_objects_are_reported() {
     assert!(run.out.contains("--> <stdin>:1:"), "{run:?}");
 
     let run = lint(folder.path(), &["--old", "foreign.yaml", "new.yaml"], "");
-    let expected =
-        "--old foreign.yaml: holds no Etcd: an Etcd of \"druid.gardener.cloud/v1beta1\" isn't validated";
+    let expected = "--old foreign.yaml: holds no Etcd: an Etcd of \"druid.gardener.cloud/v1beta1\" \
+                    isn't validated";
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.err.contains(expected), "{run:?}");
 
@@ -131,9 +143,13 @@ fn updates_are_counted() {
     assert_eq!(run.out, "nothing wrong: 2 Etcds (1 update) in 1 file\n");
 
     let run = lint(folder.path(), &["--format", "json", "--old", "old.yaml", "new.yaml"], "");
-    let summary = |run: &Run| serde_json::from_str::<Value>(&run.out).expect("JSON")["summary"].clone();
+    let summary =
+        |run: &Run| serde_json::from_str::<Value>(&run.out).expect("JSON")["summary"].clone();
     let compared = &summary(&run);
-    assert_eq!((&compared["updates"], &compared["oldUnreadable"]), (&Value::from(1), &Value::from(0)));
+    assert_eq!(
+        (&compared["updates"], &compared["oldUnreadable"]),
+        (&Value::from(1), &Value::from(0))
+    );
 
     let alone = summary(&lint(folder.path(), &["--format", "json", "new.yaml"], ""));
     assert!(alone.get("updates").is_none(), "{alone}");
@@ -144,16 +160,20 @@ fn updates_are_counted() {
 fn a_name_in_two_namespaces_needs_the_namespace() {
     let folder = folder();
     let in_namespace = |namespace: &str| etcd(&format!("main\n  namespace: {namespace}"), "5");
-    let all = format!("{}---\n{}---\n{}", in_namespace("shop"), in_namespace("a"), etcd("other", "5"));
+    let all =
+        format!("{}---\n{}---\n{}", in_namespace("shop"), in_namespace("a"), etcd("other", "5"));
     write(folder.path(), "new.yaml", etcd("main", "3"));
 
     let run = lint(folder.path(), &["--old", "-", "--rule", "ports", "new.yaml"], &all);
     assert_eq!(run.status, 1, "{run:?}");
-    let expected = "error[not-judged]: this Etcd names no namespace, and what is stored has its name in the namespaces \"a\" and \"shop\": it \
-                isn't validated\n --> new.yaml:4:9\n";
+    let expected = "error[not-judged]: this Etcd names no namespace, and what is stored has its \
+                    name in the namespaces \"a\" and \"shop\": it isn't validated\n --> \
+                    new.yaml:4:9\n";
     assert!(run.out.contains(expected), "{}", run.out);
     assert!(
-        run.out.contains("= help: say with --namespace which it replaces, or write metadata.namespace"),
+        run.out.contains(
+            "= help: say with --namespace which it replaces, or write metadata.namespace"
+        ),
         "{}",
         run.out
     );
@@ -166,7 +186,11 @@ fn a_name_in_two_namespaces_needs_the_namespace() {
     for (namespace, status, count) in [("shop", 1, "1 update"), ("b", 0, "no update")] {
         let run = lint(folder.path(), &["--old", "-", "--namespace", namespace, "new.yaml"], &all);
         assert_eq!(run.status, status, "{namespace}: {run:?}");
-        assert!(run.out.contains(&format!("1 Etcd ({count}) in 1 file")), "{namespace}: {}", run.out);
+        assert!(
+            run.out.contains(&format!("1 Etcd ({count}) in 1 file")),
+            "{namespace}: {}",
+            run.out
+        );
     }
 }
 
@@ -210,18 +234,21 @@ fn unreadable_file_at_the_revision_is_reported() {
 
     for expected in [
         " --> HEAD:sub/hidden.yaml:",
-        "= help: what is new in the file may be an update: compare with another revision, or with --old",
+        "= help: what is new in the file may be an update: compare with another revision, or with \
+         --old",
     ] {
         assert!(run.out.contains(expected), "{expected}: {}", run.out);
     }
 
-    // The old file contains every object of the new one, so its broken part can't hide the old version of an object.
+    // The old file contains every object of the new one, so its broken part can't hide the old
+    // version of an object.
     let run = lint(folder.path(), &["--against", "HEAD", "sub/fixed.yaml"], "");
     assert_eq!(run.status, 0, "{run:?}");
     assert!(run.out.starts_with("warning[syntax]: "), "{run:?}");
     assert!(run.out.contains(" --> HEAD:sub/fixed.yaml:11:"), "{}", run.out);
 
-    let run = lint(folder.path(), &["--against", "HEAD", "--deny", "warnings", "sub/fixed.yaml"], "");
+    let run =
+        lint(folder.path(), &["--against", "HEAD", "--deny", "warnings", "sub/fixed.yaml"], "");
     assert_eq!(run.status, 1, "{run:?}");
     assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
 
@@ -282,7 +309,8 @@ fn broken_links_at_the_revision_are_reported() {
     assert_eq!(run.status, 2, "{expected}: {run:?}");
     assert!(run.out.starts_with(&expected), "{expected}: {run:?}");
     let run = lint(folder.path(), &["--against", "HEAD", "gone.yaml.yaml"], "");
-    let expected = format!("error[unreadable]: was a link at HEAD that leads to no file there: {unknown}\n");
+    let expected =
+        format!("error[unreadable]: was a link at HEAD that leads to no file there: {unknown}\n");
     assert_eq!(run.status, 2, "{expected}: {run:?}");
     assert!(run.out.starts_with(&expected), "{expected}: {run:?}");
 }
@@ -292,10 +320,13 @@ fn invalid_revision_is_rejected_with_a_remedy() {
     let folder = folder();
     write(folder.path(), "a.yaml", etcd("a", "3"));
     commit_all(folder.path());
-    for revision in ["HEAD..HEAD", "HEAD...HEAD", "HEAD:", "HEAD:a.yaml", "^HEAD", "HEAD HEAD", ":/first"] {
+    for revision in
+        ["HEAD..HEAD", "HEAD...HEAD", "HEAD:", "HEAD:a.yaml", "^HEAD", "HEAD HEAD", ":/first"]
+    {
         let run = lint(folder.path(), &["--against", revision, "a.yaml"], "");
         let expected = format!(
-            "--against {revision}: this is no single revision: write one commit, such as origin/main"
+            "--against {revision}: this is no single revision: write one commit, such as \
+             origin/main"
         );
 
         assert_eq!(run.status, 2, "{run:?}");

@@ -4,7 +4,8 @@ use super::program::{Run, folder, lint, project, write};
 
 fn manifest(spec: &str) -> String {
     format!(
-        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: {{replicas: 3, {spec}}}\n"
+        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: \
+         {{replicas: 3, {spec}}}\n"
     )
 }
 
@@ -28,11 +29,12 @@ fn flag_is_named_where_only_etcd_druid_objects() {
 
 #[test]
 fn what_the_controller_leaves_out_follows_its_flags() {
-    let volume =
-        "volumes: [{name: a, hostPath: {path: /a}}], etcd: {volumeMounts: [{name: a, mountPath: /a}]}";
-    for (spec, flag) in
-        [(volume, "--volume-types=hostPath"), ("serviceAccountName: other", "--service-accounts=other")]
-    {
+    let volume = "volumes: [{name: a, hostPath: {path: /a}}], etcd: {volumeMounts: [{name: a, \
+                  mountPath: /a}]}";
+    for (spec, flag) in [
+        (volume, "--volume-types=hostPath"),
+        ("serviceAccountName: other", "--service-accounts=other"),
+    ] {
         assert!(check(spec, &["--with-controller"]).out.contains("[not-allowed]"), "{spec}");
         assert_eq!(check(spec, &["--with-controller", flag]).status, 0, "{spec}");
     }
@@ -69,8 +71,9 @@ fn destructive_changes_fail_with_deny_warnings() {
 #[test]
 fn empty_class_of_an_ephemeral_volume_is_a_change() {
     let spec = |more: &str| {
-        let claim =
-            format!("accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}, {more}");
+        let claim = format!(
+            "accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}, {more}"
+        );
         format!("volumes: [{{name: a, ephemeral: {{volumeClaimTemplate: {{spec: {{{claim}}}}}}}}}]")
     };
     let folder = folder();

@@ -18,8 +18,9 @@ fn check_snapshot(format: &str, file: &str) {
     let run = run(format);
     assert_eq!((run.status, run.err.as_str()), (2, ""));
     let path = project().join("tests/webhook/lint/snapshots").join(file);
-    let out =
-        run.out.replace(concat!("\"version\": \"", env!("CARGO_PKG_VERSION"), "\""), "\"version\": \"…\"");
+    let out = run
+        .out
+        .replace(concat!("\"version\": \"", env!("CARGO_PKG_VERSION"), "\""), "\"version\": \"…\"");
     let out = if format == "sarif" { without_pages(&out) } else { out };
 
     if std::env::var_os("BLESS").is_some() {
@@ -62,7 +63,8 @@ fn sarif_matches_its_snapshot() {
     check_snapshot("sarif", "sarif.json");
 }
 
-/// Checks the output against SARIF 2.1.0: its schema, and the requirements in its text that a schema can't express.
+/// Checks the output against SARIF 2.1.0: its schema, and the requirements in its text that a
+/// schema can't express.
 #[test]
 fn sarif_conforms_to_its_specification() {
     let log: Value = serde_json::from_str(&run("sarif").out).expect("JSON");
@@ -86,9 +88,12 @@ fn sarif_conforms_to_its_specification() {
 }
 
 fn check_result(result: &Value, rules: &[Value]) {
-    let index = usize::try_from(result["ruleIndex"].as_u64().expect("an index")).expect("a small one");
+    let index =
+        usize::try_from(result["ruleIndex"].as_u64().expect("an index")).expect("a small one");
     assert_eq!(rules[index]["id"], result["ruleId"], "{result}");
-    assert!(["error", "warning", "note", "none"].contains(&result["level"].as_str().expect("a level")));
+    assert!(
+        ["error", "warning", "note", "none"].contains(&result["level"].as_str().expect("a level"))
+    );
     assert!(result["message"]["text"].as_str().is_some_and(|text| !text.is_empty()));
 
     for location in result["locations"].as_array().expect("locations") {
@@ -115,10 +120,12 @@ fn json_positions_point_to_the_value() {
         .iter()
         .filter(|finding| finding["line"] == finding["endLine"])
         .map(|finding| {
-            let text = fs::read_to_string(project().join(finding["file"].as_str().unwrap())).unwrap();
+            let text =
+                fs::read_to_string(project().join(finding["file"].as_str().unwrap())).unwrap();
             let number = |name: &str| usize::try_from(finding[name].as_u64().unwrap()).unwrap();
             let line: Vec<char> = text.lines().nth(number("line") - 1).unwrap().chars().collect();
-            let value: String = line[number("column") - 1..number("endColumn") - 1].iter().collect();
+            let value: String =
+                line[number("column") - 1..number("endColumn") - 1].iter().collect();
             (finding["rule"].as_str().unwrap(), value)
         })
         .collect();
@@ -144,7 +151,11 @@ fn installed_manifests_are_skipped() {
     let run = lint(&project(), &["manifests"], "");
     assert_eq!(run.status, 0, "{}", run.out);
     assert!(run.out.starts_with("no Etcd in "), "{}", run.out);
-    assert!(run.out.contains(" other objects skipped\n2 Helm templates not validated"), "{}", run.out);
+    assert!(
+        run.out.contains(" other objects skipped\n2 Helm templates not validated"),
+        "{}",
+        run.out
+    );
 }
 
 /// Good manifests pass even if warnings are denied, and bad ones don't.
@@ -171,9 +182,13 @@ fn sarif_and_annotations_name_paths_in_the_repository() {
     let log: Value = serde_json::from_str(&run.out).unwrap();
     let results = log["runs"][0]["results"].as_array().unwrap();
     let places = results.iter().map(|result| &result["locations"][0]["physicalLocation"]);
-    let places: Vec<_> =
-        places.map(|place| (&place["artifactLocation"]["uri"], &place["region"]["startLine"])).collect();
-    assert_eq!(places, [(&json!("sub/a.yaml"), &json!(6)), (&json!("sub/missing.yaml"), &json!(1))]);
+    let places: Vec<_> = places
+        .map(|place| (&place["artifactLocation"]["uri"], &place["region"]["startLine"]))
+        .collect();
+    assert_eq!(
+        places,
+        [(&json!("sub/a.yaml"), &json!(6)), (&json!("sub/missing.yaml"), &json!(1))]
+    );
 
     for rule in log["runs"][0]["tool"]["driver"]["rules"].as_array().unwrap() {
         assert!(rule["help"]["markdown"].as_str().unwrap().contains("## Why"), "{rule}");

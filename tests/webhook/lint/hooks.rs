@@ -53,7 +53,8 @@ fn real_hook_in_a_linked_worktree_finds_the_change() {
         ".git/hooks/pre-commit",
         format!("#!/bin/sh\n'{program}' lint {} >said; true\n", AGAINST.join(" ")),
     );
-    fs::set_permissions(top.join(".git/hooks/pre-commit"), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::set_permissions(top.join(".git/hooks/pre-commit"), fs::Permissions::from_mode(0o755))
+        .unwrap();
     git(top, &["worktree", "add", "-q", "linked"]);
     write(top, "linked/k8s/etcd.yaml", etcd("main", "3"));
 
@@ -68,8 +69,12 @@ fn paths_begin_at_the_top_where_git_fails() {
     let repository = repository();
     write(repository.path(), "k8s/a/bad.yaml", etcd("bad", "-1"));
     for variable in [("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1"), ("PATH", "/nowhere")] {
-        let run =
-            lint_with(&repository.path().join("k8s"), &["--format=github", "a/bad.yaml"], "", &[variable]);
+        let run = lint_with(
+            &repository.path().join("k8s"),
+            &["--format=github", "a/bad.yaml"],
+            "",
+            &[variable],
+        );
         assert!(run.out.contains("file=k8s/a/bad.yaml"), "{}", run.out);
     }
 }

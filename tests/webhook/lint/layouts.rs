@@ -6,7 +6,8 @@ use std::os::unix::fs::symlink;
 use super::compared::commit_all;
 use super::program::{etcd, folder, git, lint, write};
 
-const PATCH: &str = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {name: main}\nspec: {storageCapacity: 32Gi}\n";
+const PATCH: &str = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {name: \
+                     main}\nspec: {storageCapacity: 32Gi}\n";
 
 #[test]
 fn leftovers_are_skipped() {
@@ -58,10 +59,16 @@ fn unlocked_git_crypt_file_is_compared() {
 fn helm_templates_are_skipped_from_any_folder() {
     let folder = folder();
     write(folder.path(), "chart/Chart.yaml", "name: main\n");
-    write(folder.path(), "chart/templates/db/etcd.yaml", "{{- if .Values.etcd }}\nkind: Etcd\n{{- end }}\n");
-    for (from, path) in
-        [("chart/templates", "."), ("chart/templates/db", "etcd.yaml"), ("chart/templates/db", "..")]
-    {
+    write(
+        folder.path(),
+        "chart/templates/db/etcd.yaml",
+        "{{- if .Values.etcd }}\nkind: Etcd\n{{- end }}\n",
+    );
+    for (from, path) in [
+        ("chart/templates", "."),
+        ("chart/templates/db", "etcd.yaml"),
+        ("chart/templates/db", ".."),
+    ] {
         let run = lint(&folder.path().join(from), &[path], "");
         assert_eq!(run.status, 0, "{run:?}");
         assert!(run.out.contains("1 Helm template not validated"), "{run:?}");
@@ -101,7 +108,8 @@ fn base_may_lack_what_an_overlay_sets() {
 
     let inline = |kind: &str| {
         format!(
-            "patches:\n- target: {{kind: {kind}}}\n  patch: |-\n    - {{op: add, path: /spec/replicas, value: 3}}\n"
+            "patches:\n- target: {{kind: {kind}}}\n  patch: |-\n    - {{op: add, path: \
+             /spec/replicas, value: 3}}\n"
         )
     };
     let overlay = |rest: &str| {
@@ -134,7 +142,10 @@ fn files_can_be_named_as_for_kubectl() {
 
     let run = lint(folder.path(), &["-f", "a.yaml", "--filename=b.yaml", "c.yaml"], "");
     assert_eq!(run.out, "nothing wrong: 3 Etcds in 3 files\n");
-    assert_eq!(lint(folder.path(), &["-f", "-"], &etcd("a", "-1")).found(), ["error[replicas-range]"]);
+    assert_eq!(
+        lint(folder.path(), &["-f", "-"], &etcd("a", "-1")).found(),
+        ["error[replicas-range]"]
+    );
 }
 
 #[test]

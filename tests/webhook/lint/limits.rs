@@ -1,4 +1,5 @@
-//! Tests that a file past a limit gets a message that names it, and that large files within them are read.
+//! Tests that a file past a limit gets a message that names it, and that large files within them
+//! are read.
 
 use etcd_warden::diagnostics::Source;
 use etcd_warden::lint::{Lint, Stored};

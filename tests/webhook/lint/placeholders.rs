@@ -1,4 +1,5 @@
-//! Tests that a value that isn't known yet causes no rejection, and that the rest of its manifest is checked.
+//! Tests that a value that isn't known yet causes no rejection, and that the rest of its manifest
+//! is checked.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -43,14 +44,20 @@ fn errors(settings: &Settings, new: &Value, old: &Value) -> Vec<Finding> {
 /// Returns the valid manifests among the fixtures, and those with a value of `spec-values.yaml`.
 fn valid_cases(step: usize) -> Vec<Case> {
     let of_fixtures = fixtures().into_iter().filter_map(|Fixture { path, settings }| {
-        let request = manifest_request(&path).filter(|request| request.to_string().len() < 10_000)?;
-        Some(Case { settings: settings(), new: request["object"].clone(), old: request["oldObject"].clone() })
+        let request =
+            manifest_request(&path).filter(|request| request.to_string().len() < 10_000)?;
+        Some(Case {
+            settings: settings(),
+            new: request["object"].clone(),
+            old: request["oldObject"].clone(),
+        })
     });
     let all = [samples(|group| &group.values), samples(|group| &group.edges)].concat().concat();
     let of_values = all.iter().map(|sample| {
         let mut new = crate::support::reviews::etcd();
         new["spec"] = spec_with([sample]);
-        let settings = Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
+        let settings =
+            Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
         Case { settings, new, old: Value::Null }
     });
 
@@ -63,21 +70,29 @@ fn valid_cases(step: usize) -> Vec<Case> {
 
 /// Lists the JSON pointers of all values within a value, also of lists and objects.
 fn pointers(value: &Value, pointer: &str) -> Vec<String> {
-    let items =
-        value.as_array().into_iter().flatten().enumerate().map(|(index, item)| (index.to_string(), item));
+    let items = value
+        .as_array()
+        .into_iter()
+        .flatten()
+        .enumerate()
+        .map(|(index, item)| (index.to_string(), item));
     let fields = value
         .as_object()
         .into_iter()
         .flatten()
         .map(|(key, field)| (key.replace('~', "~0").replace('/', "~1"), field));
     let children = items.chain(fields).map(|(step, child)| (format!("{pointer}/{step}"), child));
-    children.flat_map(|(pointer, child)| pointers(child, &pointer).into_iter().chain([pointer])).collect()
+    children
+        .flat_map(|(pointer, child)| pointers(child, &pointer).into_iter().chain([pointer]))
+        .collect()
 }
 
-/// Returns what may decide which rules read a field of a manifest: its blocks, and what an update changes.
+/// Returns what may decide which rules read a field of a manifest: its blocks, and what an update
+/// changes.
 fn circumstances(case: &Case, all: &[String]) -> Vec<String> {
     let is_block = |at: &&String| at.starts_with("/spec") && at.matches('/').count() <= 3;
-    let is_changed = |at: &&String| !case.old.is_null() && case.new.pointer(at) != case.old.pointer(at);
+    let is_changed =
+        |at: &&String| !case.old.is_null() && case.new.pointer(at) != case.old.pointer(at);
     let changed = all.iter().filter(is_changed).map(|at| format!("changed {at}"));
     let kind = format!("{} {}", case.old.is_null(), case.old["status"]["conditions"][0]["status"]);
     all.iter().filter(is_block).cloned().chain(changed).chain([kind]).collect()
@@ -92,10 +107,12 @@ fn with(object: &Value, pointer: &str, placeholder: &str) -> Value {
 }
 
 impl Case {
-    /// Returns the errors that a placeholder causes at a place of the manifest, of the former object, or of both.
+    /// Returns the errors that a placeholder causes at a place of the manifest, of the former
+    /// object, or of both.
     fn errors_with(&self, pointer: &str, placeholder: &str) -> Vec<Finding> {
         let Self { settings, new, old } = self;
-        let (unknown_new, unknown_old) = (with(new, pointer, placeholder), with(old, pointer, placeholder));
+        let (unknown_new, unknown_old) =
+            (with(new, pointer, placeholder), with(old, pointer, placeholder));
         let mut found = errors(settings, &unknown_new, old);
         if old.pointer(pointer).is_some() {
             found.extend(errors(settings, new, &unknown_old));
@@ -117,7 +134,8 @@ impl Case {
     }
 }
 
-/// Tries each field at least once, and again with a chance in each other circumstance. `PLACEHOLDER_CHANCE=1` tries all.
+/// Tries each field at least once, and again with a chance in each other circumstance.
+/// `PLACEHOLDER_CHANCE=1` tries all.
 #[test]
 fn placeholder_in_any_field_causes_no_error() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
@@ -134,10 +152,13 @@ fn placeholder_in_any_field_causes_no_error() {
         for pointer in &all {
             let known = reported.entry(pointer.clone()).or_default();
             let (parent, name) = pointer.rsplit_once('/').unwrap();
-            let siblings =
-                case.new.pointer(parent).and_then(Value::as_object).map(|all| all.keys().cloned().collect());
-            let has_new_siblings =
-                known.insert(siblings.filter(|_| parent.matches('/').count() > 2).unwrap_or_default());
+            let siblings = case
+                .new
+                .pointer(parent)
+                .and_then(Value::as_object)
+                .map(|all| all.keys().cloned().collect());
+            let has_new_siblings = known
+                .insert(siblings.filter(|_| parent.matches('/').count() > 2).unwrap_or_default());
 
             let is_drawn = random.f64() < chance
                 && circumstances.iter().filter(|one| known.insert((*one).clone())).count() > 0;
@@ -146,15 +167,18 @@ fn placeholder_in_any_field_causes_no_error() {
             }
 
             let placeholder = match name {
-                // Kubernetes replaces `$(VALUE)` in the first two, and `a-` begins none of the others.
-                "value" | "subPathExpr" | "kind" | "apiVersion" | "metadata" | "name" | "namespace" => {
-                    PLACEHOLDERS[0]
-                }
+                // Kubernetes replaces `$(VALUE)` in the first two, and `a-` begins none of the
+                // others.
+                "value" | "subPathExpr" | "kind" | "apiVersion" | "metadata" | "name"
+                | "namespace" => PLACEHOLDERS[0],
                 _ => random.choice(PLACEHOLDERS).unwrap(),
             };
 
             for error in case.errors_with(pointer, placeholder) {
-                wrong.insert(format!("{pointer}: {} at {:?}", error.rule, error.field), error.message);
+                wrong.insert(
+                    format!("{pointer}: {} at {:?}", error.rule, error.field),
+                    error.message,
+                );
             }
         }
     }
@@ -165,7 +189,8 @@ fn placeholder_in_any_field_causes_no_error() {
 
 #[test]
 fn unknown_name_keeps_an_old_mistake_from_being_an_error() {
-    let with = |name: &str, more: &str| format!("{}  storageCapacity: -1Gi\n{more}", etcd(name, "3"));
+    let with =
+        |name: &str, more: &str| format!("{}  storageCapacity: -1Gi\n{more}", etcd(name, "3"));
     for (old, new) in [("main", "$NAME"), ("$NAME", "main")] {
         assert_eq!(compare(&with(old, ""), &with(new, ""), &[]).found(), ["warning[variable]"; 2]);
         let run = compare(&with(old, ""), &with(new, "  storageClass: A_B\n"), &[]);
@@ -176,8 +201,11 @@ fn unknown_name_keeps_an_old_mistake_from_being_an_error() {
 #[test]
 fn every_notation_gets_one_warning() {
     for placeholder in PLACEHOLDERS {
-        let run =
-            lint(folder().path(), &["-"], &format!("{}  storageClass: '{placeholder}'\n", etcd("main", "3")));
+        let run = lint(
+            folder().path(),
+            &["-"],
+            &format!("{}  storageClass: '{placeholder}'\n", etcd("main", "3")),
+        );
         assert_eq!((run.status, run.found()), (0, vec!["warning[variable]"]), "{run:?}");
     }
 }
@@ -186,8 +214,14 @@ fn every_notation_gets_one_warning() {
 fn rest_of_a_manifest_is_checked() {
     let variable = "warning[variable]";
     for (spec, expected) in [
-        (json!({"replicas": "$N", "storageClass": "Fast_SSD"}), &[variable, "error[references]"][..]),
-        (json!({"labels": {"app": "$A", "app.kubernetes.io/name": "a b"}}), &[variable, "error[labels]"]),
+        (
+            json!({"replicas": "$N", "storageClass": "Fast_SSD"}),
+            &[variable, "error[references]"][..],
+        ),
+        (
+            json!({"labels": {"app": "$A", "app.kubernetes.io/name": "a b"}}),
+            &[variable, "error[labels]"],
+        ),
         (json!({"annotations": {"a b": "$A", "script": "echo $HOME"}}), &["error[labels]"]),
         (json!({"etcd": {"settings": {"max-txn-op": "$N"}}}), &["error[etcd-settings]"]),
         (json!({"storageClass": "<class>"}), &["error[references]"]),
@@ -210,8 +244,11 @@ fn key_in_brackets_is_a_placeholder_with_a_vault_path() {
 #[test]
 fn rest_of_an_update_is_checked() {
     let variable = "warning[variable]";
-    let with = |replicas: &str, class: &str| format!("{}  storageClass: {class}\n", etcd("main", replicas));
-    let image = |image: &str| etcd("main", "3").replace("etcd: {}", &format!("etcd: {{image: '{image}'}}"));
+    let with = |replicas: &str, class: &str| {
+        format!("{}  storageClass: {class}\n", etcd("main", replicas))
+    };
+    let image =
+        |image: &str| etcd("main", "3").replace("etcd: {}", &format!("etcd: {{image: '{image}'}}"));
     for (old, new, expected) in [
         (with("5", "$CLASS"), with("3", "fast"), &["error[replicas-no-shrink]", variable][..]),
         (with("$N", "fast"), with("1", "slow"), &[variable, "error[storage-class-immutable]"]),
@@ -230,9 +267,10 @@ fn rest_of_an_update_is_checked() {
 #[test]
 fn sops_file_gets_one_warning() {
     for name in ["values", "spec", "all"] {
-        let text =
-            std::fs::read_to_string(project().join(format!("tests/webhook/lint/files/sops/{name}.yaml")))
-                .unwrap();
+        let text = std::fs::read_to_string(
+            project().join(format!("tests/webhook/lint/files/sops/{name}.yaml")),
+        )
+        .unwrap();
         let run = lint(folder().path(), &["-"], &format!("{text}---\n{text}"));
         assert_eq!((run.status, run.found()), (0, vec!["warning[variable]"]), "{run:?}");
         assert!(run.out.contains("lint the output of `sops -d`"), "{run:?}");
@@ -244,7 +282,11 @@ fn sops_file_gets_one_warning() {
         }
     }
 
-    let secret =
-        format!("apiVersion: {ENCRYPTED}\nkind: {ENCRYPTED}\ndata: {{a: '{ENCRYPTED}'}}\nsops: {{}}\n");
-    assert_eq!(lint(folder().path(), &["-"], &secret).out, "no Etcd in 1 file; 1 other object skipped\n");
+    let secret = format!(
+        "apiVersion: {ENCRYPTED}\nkind: {ENCRYPTED}\ndata: {{a: '{ENCRYPTED}'}}\nsops: {{}}\n"
+    );
+    assert_eq!(
+        lint(folder().path(), &["-"], &secret).out,
+        "no Etcd in 1 file; 1 other object skipped\n"
+    );
 }

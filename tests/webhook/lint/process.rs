@@ -56,7 +56,8 @@ fn unreadable_file_does_not_stop_the_others() {
         " --> a.yaml:2:7",
         "error[unreadable]: can't be read: No such file or directory",
         "--> absent.yaml",
-        "error[unreadable]: is UTF-16 without a byte order mark, which kubectl can't read: save it as UTF-8",
+        "error[unreadable]: is UTF-16 without a byte order mark, which kubectl can't read: save it \
+         as UTF-8",
         "error[replicas-range]: ",
         "3 of them not readable",
     ];
@@ -74,7 +75,8 @@ fn nothing_to_lint_is_an_error() {
     write(folder.path(), "empty/README.md", "# nothing\n");
     write(folder.path(), "full/a.yaml", etcd("a", "-1"));
 
-    let nothing = "error[unreadable]: contains no .yaml, .yml or .json file: nothing to lint\n--> empty\n";
+    let nothing =
+        "error[unreadable]: contains no .yaml, .yml or .json file: nothing to lint\n--> empty\n";
     let run = lint(folder.path(), &["empty"], "");
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.out.starts_with(nothing), "{run:?}");
@@ -106,8 +108,10 @@ fn broken_and_circular_links_are_reported() {
     let run = lint(folder.path(), &["in"], "");
     assert_eq!(run.status, 2);
     for expected in [
-        "error[unreadable]: is a link to gone.yaml, which isn't there: fix it, or remove it\n--> in/link.yaml\n",
-        "error[unreadable]: leads back to in, which contains it: remove the link, or name the files to lint\n--> in/up\n",
+        "error[unreadable]: is a link to gone.yaml, which isn't there: fix it, or remove it\n--> \
+         in/link.yaml\n",
+        "error[unreadable]: leads back to in, which contains it: remove the link, or name the \
+         files to lint\n--> in/up\n",
     ] {
         assert!(run.out.contains(expected), "{expected}: {}", run.out);
     }
@@ -136,10 +140,10 @@ fn unknown_id_is_reported_with_the_nearest_one() {
 /// One line of a megabyte, with more violations than `lint` shows.
 #[test]
 fn thousands_of_findings_in_one_line_are_shortened() {
-    let labels: Vec<String> = (0..2100).map(|number| format!("\"k{number}\":\"no label\"")).collect();
+    let labels: Vec<String> =
+        (0..2100).map(|number| format!("\"k{number}\":\"no label\"")).collect();
     let text = format!(
-        "{{\"apiVersion\":\"druid.gardener.cloud/v1alpha1\",\"kind\":\"Etcd\",\"metadata\":{{\"name\":\"a\",\"selfLink\":\
-         \"{}\"}},\"spec\":{{\"replicas\":3,\"etcd\":{{}},\"backup\":{{}},\"labels\":{{{}}}}}}}",
+        "{{\"apiVersion\":\"druid.gardener.cloud/v1alpha1\",\"kind\":\"Etcd\",\"metadata\":{{\"name\":\"a\",\"selfLink\":\"{}\"}},\"spec\":{{\"replicas\":3,\"etcd\":{{}},\"backup\":{{}},\"labels\":{{{}}}}}}}",
         "ä".repeat(500_000),
         labels.join(",")
     );
@@ -149,7 +153,9 @@ fn thousands_of_findings_in_one_line_are_shortened() {
     let run = lint(folder.path(), &["a.json"], "");
     assert_eq!((run.status, run.out.matches("error[labels]").count()), (1, 2000));
     assert!(run.out.len() < 2000 * 1500, "{} bytes", run.out.len());
-    assert!(run.out.contains("error[left-out]: 100 more violations of this object are not shown\n"));
+    assert!(
+        run.out.contains("error[left-out]: 100 more violations of this object are not shown\n")
+    );
 
     let last = "2001 errors: 1 Etcd in 1 file; 100 more violations not shown\n";
     assert!(run.out.ends_with(last), "{}", run.out.lines().last().unwrap_or_default());
@@ -161,11 +167,13 @@ fn thousands_of_findings_in_one_line_are_shortened() {
         ("json", "\"leftOut\": 100"),
         (
             "sarif",
-            "\"100 more violations of this object are not shown. Help: fix those that are, and lint again\"",
+            "\"100 more violations of this object are not shown. Help: fix those that are, and \
+             lint again\"",
         ),
         (
             "github",
-            "title=left-out::100 more violations of this object are not shown%0Ahelp: fix those that are",
+            "title=left-out::100 more violations of this object are not shown%0Ahelp: fix those \
+             that are",
         ),
     ] {
         let run = lint(folder.path(), &["--format", format, "a.json"], "");
@@ -185,7 +193,11 @@ fn folders_are_read_by_extension() {
         write(folder.path(), file, etcd("x", "3"));
     }
     let run = lint(folder.path(), &["."], "");
-    assert_eq!((run.status, run.out.as_str()), (0, "nothing wrong: 4 Etcds in 4 files\n"), "{run:?}");
+    assert_eq!(
+        (run.status, run.out.as_str()),
+        (0, "nothing wrong: 4 Etcds in 4 files\n"),
+        "{run:?}"
+    );
 }
 
 #[test]
@@ -207,7 +219,12 @@ fn colours_are_a_choice() {
         (&["-"], &[("CLICOLOR_FORCE", "1"), ("NO_COLOR", "1")], false),
     ] {
         let run = lint_with(folder.path(), arguments, &text, variables);
-        assert_eq!(run.out.contains('\u{1b}'), coloured, "{arguments:?} {variables:?}: {}", run.out);
+        assert_eq!(
+            run.out.contains('\u{1b}'),
+            coloured,
+            "{arguments:?} {variables:?}: {}",
+            run.out
+        );
     }
 }
 
@@ -233,7 +250,11 @@ fn file_with_several_names_is_validated_once() {
     let run = lint(folder.path(), &["-", "in/a.yaml", "-"], &etcd("c", "3"));
     assert_eq!(run.out, "nothing wrong: 2 Etcds in 2 files\n");
     let run = lint(folder.path(), &["gone.yaml", "./gone.yaml", "gone.yaml"], "");
-    assert!(run.out.ends_with("1 error: no Etcd in 1 file, 1 of them not readable\n"), "{}", run.out);
+    assert!(
+        run.out.ends_with("1 error: no Etcd in 1 file, 1 of them not readable\n"),
+        "{}",
+        run.out
+    );
 }
 
 #[test]
@@ -272,8 +293,16 @@ fn review_that_is_not_validated_is_always_reported() {
 #[test]
 fn skipped_objects_are_counted() {
     let folder = folder();
-    let kinds = ["List", "Ingress", "NetworkPolicy", "Gateway", "Endpoints", "AdmissionReview\nresponse: {}"];
-    let documents: String = kinds.iter().map(|kind| format!("kind: {kind}\n---\n").repeat(2)).collect();
+    let kinds = [
+        "List",
+        "Ingress",
+        "NetworkPolicy",
+        "Gateway",
+        "Endpoints",
+        "AdmissionReview\nresponse: {}",
+    ];
+    let documents: String =
+        kinds.iter().map(|kind| format!("kind: {kind}\n---\n").repeat(2)).collect();
     write(folder.path(), "a.yaml", documents + "a: 1\n---\nb: 1\n---\nkind: Pod\n");
     let run = lint(folder.path(), &["a.yaml"], "");
     assert_eq!(run.out, "no Etcd in 1 file; 15 other objects skipped\n");
@@ -282,7 +311,8 @@ fn skipped_objects_are_counted() {
 #[test]
 fn kustomize_patch_is_named_and_not_validated() {
     let folder = folder();
-    let patch = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {name: main}\nspec: {replicas: 3}\n";
+    let patch = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {name: main}\n\
+                 spec: {replicas: 3}\n";
     write(folder.path(), "patches/replicas.yaml", patch);
     write(folder.path(), "kustomization.yaml", "patches: [{path: patches/replicas.yaml}]\n");
 
@@ -301,7 +331,11 @@ fn kustomize_patch_is_named_and_not_validated() {
 fn helm_template_is_named_and_not_validated() {
     let folder = folder();
     write(folder.path(), "chart/Chart.yaml", "name: main\n");
-    write(folder.path(), "chart/templates/etcd.yaml", "{{- if .Values.etcd }}\nkind: Etcd\n{{- end }}\n");
+    write(
+        folder.path(),
+        "chart/templates/etcd.yaml",
+        "{{- if .Values.etcd }}\nkind: Etcd\n{{- end }}\n",
+    );
     for path in ["chart", "chart/templates/etcd.yaml"] {
         let run = lint(folder.path(), &[path], "");
         assert_eq!(run.status, 0, "{run:?}");

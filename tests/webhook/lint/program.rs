@@ -18,8 +18,10 @@ pub struct Run {
 impl Run {
     /// Returns level and rule of each finding in the text format, such as `error[type]`.
     pub fn found(&self) -> Vec<&str> {
-        let headings =
-            self.out.lines().filter(|line| line.starts_with("error[") || line.starts_with("warning["));
+        let headings = self
+            .out
+            .lines()
+            .filter(|line| line.starts_with("error[") || line.starts_with("warning["));
         headings.filter_map(|line| line.split(':').next()).collect()
     }
 }
@@ -35,7 +37,12 @@ pub fn lint(folder: &Path, arguments: &[&str], stdin: &str) -> Run {
 }
 
 /// Runs `etcd-warden lint` in a folder, with environment variables.
-pub fn lint_with(folder: &Path, arguments: &[&str], stdin: &str, variables: &[(&str, &str)]) -> Run {
+pub fn lint_with(
+    folder: &Path,
+    arguments: &[&str],
+    stdin: &str,
+    variables: &[(&str, &str)],
+) -> Run {
     let mut child = process::command(folder)
         .arg("lint")
         .args(arguments)
@@ -59,7 +66,8 @@ pub fn lint_with(folder: &Path, arguments: &[&str], stdin: &str, variables: &[(&
 /// Returns an Etcd as YAML in block style.
 pub fn etcd(name: &str, replicas: &str) -> String {
     format!(
-        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata:\n  name: {name}\nspec:\n  replicas: {replicas}\n  labels: {{}}\n  etcd: {{}}\n  backup: {{}}\n"
+        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata:\n  name: {name}\n\
+         spec:\n  replicas: {replicas}\n  labels: {{}}\n  etcd: {{}}\n  backup: {{}}\n"
     )
 }
 
@@ -77,7 +85,9 @@ pub fn write(folder: &Path, file: &str, text: impl AsRef<[u8]>) {
 
 /// Runs Git in a folder.
 pub fn git(folder: &Path, arguments: &[&str]) {
-    let settings = ["-c", "user.name=x", "-c", "user.email=x@example.com", "-c", "init.defaultBranch=main"];
-    let output = process::isolated("git", folder).args(settings).args(arguments).output().expect("git");
+    let settings =
+        ["-c", "user.name=x", "-c", "user.email=x@example.com", "-c", "init.defaultBranch=main"];
+    let output =
+        process::isolated("git", folder).args(settings).args(arguments).output().expect("git");
     assert!(output.status.success(), "git {arguments:?}: {output:?}");
 }

@@ -28,7 +28,8 @@ fn replace(former: Files<'_>, present: Files<'_>) -> Run {
 
 fn findings(run: &Run) -> Vec<String> {
     let document: Value = serde_json::from_str(&run.out).unwrap();
-    let shown = |finding: &Value| format!("{} {}", finding["file"], finding["rule"]).replace('"', "");
+    let shown =
+        |finding: &Value| format!("{} {}", finding["file"], finding["rule"]).replace('"', "");
     document["findings"].as_array().unwrap().iter().map(shown).collect()
 }
 
@@ -44,7 +45,11 @@ fn environments_are_told_apart() {
             &[("a/prod/etcd.yaml", "3"), ("a/staging/etcd.yaml", "1")],
             &["a/prod/etcd.yaml replicas-no-shrink"],
         ),
-        (both, &[("prod/db.yaml", "1"), ("staging/db.yaml", "3")], &["prod/db.yaml replicas-no-shrink"]),
+        (
+            both,
+            &[("prod/db.yaml", "1"), ("staging/db.yaml", "3")],
+            &["prod/db.yaml replicas-no-shrink"],
+        ),
         (both, &[("live/etcd.yaml", "5"), ("test/etcd.yaml", "1")], &[]),
         (both, &[("live/etcd.yaml", "3"), ("test/etcd.yaml", "1")], unclear),
         (both, &[("live/etcd.yaml", "1")], &unclear[..1]),
@@ -62,7 +67,11 @@ fn folder_with_many_files_is_moved() {
     let folder = folder();
     write(folder.path(), "old/etcd.yaml", etcd("main", "5"));
     for number in 0..4000 {
-        write(folder.path(), &format!("old/config-map-{number}.yaml"), "apiVersion: v1\nkind: ConfigMap\n");
+        write(
+            folder.path(),
+            &format!("old/config-map-{number}.yaml"),
+            "apiVersion: v1\nkind: ConfigMap\n",
+        );
     }
 
     commit_all(folder.path());
@@ -78,7 +87,8 @@ fn member(name: &str, host: &str) -> Value {
 
 fn joining(members: &[Value], endpoints: &[&str]) -> String {
     let block = json!({"members": members, "clientEndpoints": endpoints});
-    etcd("main", "3").replace("etcd: {}", &format!("etcd: {{bootstrapWithExistingCluster: {block}}}"))
+    etcd("main", "3")
+        .replace("etcd: {}", &format!("etcd: {{bootstrapWithExistingCluster: {block}}}"))
 }
 
 const ENDPOINTS: [&str; 2] = ["http://old-1.example:2379", "http://old-2.example:2379"];
@@ -96,7 +106,9 @@ fn migration_can_end() {
 
     let run = lint(folder.path(), &["--against", "HEAD", "--with-controller", "a.yaml"], "");
     assert_eq!(run.status, 0, "{run:?}");
-    for expected in ["warning[join-unknown]", "bootstrap-no-removal rejects", "one by one: old-1, old-2"] {
+    for expected in
+        ["warning[join-unknown]", "bootstrap-no-removal rejects", "one by one: old-1, old-2"]
+    {
         assert!(run.out.contains(expected), "{expected}: {}", run.out);
     }
 }
@@ -108,7 +120,11 @@ fn every_member_that_leaves_is_named() {
         "conditions": [{"type": "BootstrappedWithExistingCluster", "status": "True"}],
         "bootstrapWithExistingCluster": {"members": members},
     });
-    write(folder.path(), "stored.yaml", format!("{}status: {status}\n", joining(&members, &ENDPOINTS)));
+    write(
+        folder.path(),
+        "stored.yaml",
+        format!("{}status: {status}\n", joining(&members, &ENDPOINTS)),
+    );
 
     let renamed = [members[0].clone(), member("old2", "old-2")];
     for (new, said) in [
@@ -139,7 +155,14 @@ fn submodule_is_compared_with_the_commit_that_the_revision_records() {
     write(outer.path(), "README", "");
     commit_all(outer.path());
 
-    let add = ["-c", "protocol.file.allow=always", "submodule", "add", inner.path().to_str().unwrap(), "db"];
+    let add = [
+        "-c",
+        "protocol.file.allow=always",
+        "submodule",
+        "add",
+        inner.path().to_str().unwrap(),
+        "db",
+    ];
     git(outer.path(), &add);
     let against_head = || lint(outer.path(), &["--against", "HEAD", "--format", "json", "."], "");
     assert!(against_head().out.contains("\"updates\": 0"));
@@ -163,7 +186,11 @@ fn removed_and_renamed_etcds_fail_with_deny_warnings() {
     write(folder.path(), "apps/renamed.yaml", etcd("other", "3"));
 
     let run = |more: &[&str]| {
-        lint(folder.path(), &[&["--against=HEAD", "--deny=warnings", "--format=json"], more].concat(), "")
+        lint(
+            folder.path(),
+            &[&["--against=HEAD", "--deny=warnings", "--format=json"], more].concat(),
+            "",
+        )
     };
     let all = run(&["."]);
     assert_eq!(

@@ -1,4 +1,5 @@
-//! Tests files as editors and Windows save them, and with texts that an output format could interpret.
+//! Tests files as editors and Windows save them, and with texts that an output format could
+//! interpret.
 
 use serde_json::Value;
 
@@ -19,7 +20,9 @@ fn other_encodings_give_the_same_findings() {
     let expected = lint(folder.path(), &["--format", "json", "a.yaml"], "");
     assert!(expected.out.contains("replicas-range"), "{expected:?}");
 
-    for bytes in [utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes), windows_1252(&text)] {
+    for bytes in
+        [utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes), windows_1252(&text)]
+    {
         write(folder.path(), "a.yaml", bytes);
         assert_eq!(lint(folder.path(), &["--format", "json", "a.yaml"], "").out, expected.out);
     }
@@ -54,7 +57,8 @@ fn etcd_that_a_missing_separator_replaces_is_an_error() {
 #[test]
 fn aliases_of_a_long_value_are_refused() {
     let aliases = vec!["*long"; 200].join(", ");
-    let text = format!("{}  x: &long {}\n  y: [{aliases}]\n", etcd("main", "3"), "x".repeat(100_000));
+    let text =
+        format!("{}  x: &long {}\n  y: [{aliases}]\n", etcd("main", "3"), "x".repeat(100_000));
     let run = lint(folder().path(), &["-"], &text);
     assert_eq!(run.status, 2, "{}", run.status);
     assert!(run.out.contains("aliases repeat more than 16 MiB of text"), "{}", run.status);

@@ -49,7 +49,11 @@ fn etcd_that_is_gone_fails_with_deny_warnings() {
 fn old_alone_may_have_more_etcds() {
     let folder = folder();
     write(folder.path(), "all.yaml", placed("shop", "main", "3") + &placed("shop", "events", "3"));
-    let run = lint(folder.path(), &["--deny=warnings", "--old=all.yaml", "-"], &placed("shop", "main", "3"));
+    let run = lint(
+        folder.path(),
+        &["--deny=warnings", "--old=all.yaml", "-"],
+        &placed("shop", "main", "3"),
+    );
     assert_eq!((run.status, run.out.as_str()), (0, "nothing wrong: 1 Etcd (1 update) in 1 file\n"));
 
     let run = lint(folder.path(), &["--complete", "all.yaml"], "");
@@ -78,8 +82,8 @@ fn stream_that_may_be_cut_short_never_passes() {
 #[test]
 fn rendered_stream_does_not_show_whether_a_join_is_complete() {
     let block = "{members: [{name: a, peerUrls: ['http://a:1']}], clientEndpoints: ['http://a:2']}";
-    let old =
-        etcd("main", "3").replace("etcd: {}", &format!("etcd: {{bootstrapWithExistingCluster: {block}}}"));
+    let old = etcd("main", "3")
+        .replace("etcd: {}", &format!("etcd: {{bootstrapWithExistingCluster: {block}}}"));
     let run = compare(&old, &etcd("main", "3"), &[]);
     assert_eq!(run.status, 0, "{run:?}");
     assert!(run.found().contains(&"warning[join-unknown]"), "{run:?}");

@@ -24,14 +24,16 @@ pub struct Fixture {
 fn settings(flags: &str) -> fn() -> Settings {
     match flags.trim() {
         "" | "--enforcement warn" => Settings::default,
-        // The library has neither. `tests/webhook/audit/levels.rs` compares the commands with levels.
+        // The library has neither. `tests/webhook/audit/levels.rs` compares the commands with
+        // levels.
         flags if flags.starts_with("--rule-levels ") || flags.starts_with("--stored-etcds ") => {
             Settings::default
         }
         "--deletion-protection" => || Settings { deletion_protection: true, ..Settings::default() },
-        flags if flags.starts_with("--allowed-images ") => {
-            || Settings { allowed_images: vec!["registry.example/etcd/".into()], ..Settings::default() }
-        }
+        flags if flags.starts_with("--allowed-images ") => || Settings {
+            allowed_images: vec!["registry.example/etcd/".into()],
+            ..Settings::default()
+        },
         flags if flags.starts_with("--controller-user ") => || Settings {
             controller_user: Some("system:serviceaccount:etcd-warden:etcd-warden".into()),
             ..Settings::default()
@@ -42,11 +44,14 @@ fn settings(flags: &str) -> fn() -> Settings {
 
 pub fn fixtures() -> Vec<Fixture> {
     let mut found = Vec::new();
-    for folder in fs::read_dir(project().join("fixtures")).unwrap().map(|entry| entry.unwrap().path()) {
+    for folder in
+        fs::read_dir(project().join("fixtures")).unwrap().map(|entry| entry.unwrap().path())
+    {
         let flags = fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
         for path in fs::read_dir(&folder).into_iter().flatten().map(|entry| entry.unwrap().path()) {
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
-            if (name.starts_with("accepted-") || name.starts_with("rejected-")) && !name.contains(".answer.")
+            if (name.starts_with("accepted-") || name.starts_with("rejected-"))
+                && !name.contains(".answer.")
             {
                 found.push(Fixture { path, settings: settings(&flags) });
             }
@@ -58,8 +63,8 @@ pub fn fixtures() -> Vec<Fixture> {
     found
 }
 
-/// Returns whether the server allows a review, and the rules that the review breaks. Returns `None` if the server
-/// rejects the request itself.
+/// Returns whether the server allows a review, and the rules that the review breaks. Returns `None`
+/// if the server rejects the request itself.
 fn server(body: &[u8], settings: &Settings) -> Option<(bool, Ids)> {
     let outcome = review(Stage::Validate, body, &Policy::new(settings, Audited::All)).ok()?;
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
@@ -76,8 +81,8 @@ fn is_clean(linted: &Linted) -> bool {
     linted.report.findings.iter().all(|finding| finding.level != Level::Error)
 }
 
-/// Fixtures that the server rejects as requests, and `lint` accepts as files: an Etcd without a review, and texts
-/// that aren't valid JSON but that kubectl can read.
+/// Fixtures that the server rejects as requests, and `lint` accepts as files: an Etcd without a
+/// review, and texts that aren't valid JSON but that kubectl can read.
 const TAKEN: [&str; 5] = [
     "rejected-bare-etcd.json",
     "rejected-byte-order-mark.json",
@@ -124,8 +129,8 @@ fn every_review_gets_the_servers_verdict() {
     assert_eq!(taken, TAKEN);
 }
 
-/// Returns the review that reaches `/validate` in a cluster: with defaults, after mutation, and with the stored
-/// status.
+/// Returns the review that reaches `/validate` in a cluster: with defaults, after mutation, and
+/// with the stored status.
 fn review_in_cluster(request: &Value, settings: &Settings) -> Value {
     let mut request = request.clone();
     for name in ["object", "oldObject"] {
@@ -142,10 +147,11 @@ fn review_in_cluster(request: &Value, settings: &Settings) -> Value {
 
     request["userInfo"] = json!({});
     request["uid"] = json!("705ab4f5-6393-11e8-b7cc-42010a800002");
-    let body = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
-        .to_string();
-    let outcome =
-        review(Stage::Mutate, body.as_bytes(), &Policy::new(settings, Audited::All)).expect("a review");
+    let body =
+        json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
+            .to_string();
+    let outcome = review(Stage::Mutate, body.as_bytes(), &Policy::new(settings, Audited::All))
+        .expect("a review");
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
     json_patch::patch(&mut request["object"], &patch(&answer)).expect("a patch that fits");
     json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
@@ -153,7 +159,9 @@ fn review_in_cluster(request: &Value, settings: &Settings) -> Value {
 
 fn patch(answer: &Value) -> json_patch::Patch {
     use base64::Engine;
-    let Some(patch) = answer["response"]["patch"].as_str() else { return json_patch::Patch::default() };
+    let Some(patch) = answer["response"]["patch"].as_str() else {
+        return json_patch::Patch::default();
+    };
     let json = base64::engine::general_purpose::STANDARD.decode(patch).expect("base64");
     serde_json::from_slice(&json).expect("a patch")
 }
@@ -162,15 +170,17 @@ fn patch(answer: &Value) -> json_patch::Patch {
 pub fn manifest_request(path: &PathBuf) -> Option<Value> {
     let review: Value = serde_json::from_slice(&fs::read(path).unwrap()).ok()?;
     let request = review["request"].clone();
-    let is_etcd =
-        |object: &Value| object["kind"] == "Etcd" && object["apiVersion"] == "druid.gardener.cloud/v1alpha1";
+    let is_etcd = |object: &Value| {
+        object["kind"] == "Etcd" && object["apiVersion"] == "druid.gardener.cloud/v1alpha1"
+    };
     let operation = request["operation"].as_str()?;
     let is_update = operation == "UPDATE" && is_etcd(&request["oldObject"]);
     let is_of_objects = request["subResource"].as_str().unwrap_or_default().is_empty()
         && request["resource"]["resource"] == "etcds"
         && request["kind"]["kind"] == "Etcd";
 
-    // `kubectl apply` keeps the finalizers of other managers, so a manifest without finalizers removes none.
+    // `kubectl apply` keeps the finalizers of other managers, so a manifest without finalizers
+    // removes none.
     let finalizers = |name: &str| request[name]["metadata"]["finalizers"].is_array();
     let keeps_finalizers = !finalizers("oldObject") || finalizers("object");
     let is_asked = is_etcd(&request["object"]) && (is_update || operation == "CREATE");
@@ -183,15 +193,21 @@ fn every_object_gets_the_servers_verdict_as_a_manifest() {
     for Fixture { path, settings } in fixtures().into_iter().step_by(stride(10)) {
         let Some(request) = manifest_request(&path) else { continue };
         let reference = review_in_cluster(&request, &settings());
-        let Some((allowed, rules)) = server(reference.to_string().as_bytes(), &settings()) else { continue };
+        let Some((allowed, rules)) = server(reference.to_string().as_bytes(), &settings()) else {
+            continue;
+        };
 
         let namespace = request["namespace"].as_str();
-        // The API server rejects an unknown field before it asks the server. `scenarios::linted` compares that.
-        let mut lint =
-            Lint::new(settings(), Filter::new(&[], &[etcd_warden::lint::find("unknown-field").unwrap()]));
+        // The API server rejects an unknown field before it asks the server. `scenarios::linted`
+        // compares that.
+        let mut lint = Lint::new(
+            settings(),
+            Filter::new(&[], &[etcd_warden::lint::find("unknown-field").unwrap()]),
+        );
         lint.namespace = namespace.map(str::to_owned);
 
-        let old = request["oldObject"].as_object().map(|old| json!(old).to_string()).unwrap_or_default();
+        let old =
+            request["oldObject"].as_object().map(|old| json!(old).to_string()).unwrap_or_default();
         let stored = lint.stored(Source::new("old", old)).0;
         let json = request["object"].to_string();
         let yaml = serde_saphyr::to_string(&request["object"]).expect("YAML");

@@ -17,7 +17,11 @@ fn linted(object: &Value) -> Run {
 }
 
 fn crossplane(manifest: &Value) -> Value {
-    json!({"apiVersion": "kubernetes.crossplane.io/v1alpha2", "kind": "Object", "spec": {"forProvider": {"manifest": manifest}}})
+    json!({
+        "apiVersion": "kubernetes.crossplane.io/v1alpha2",
+        "kind": "Object",
+        "spec": {"forProvider": {"manifest": manifest}}
+    })
 }
 
 fn work(cluster: &str, manifest: &Value) -> Value {
@@ -30,7 +34,12 @@ fn work(cluster: &str, manifest: &Value) -> Value {
 }
 
 fn template(manifest: &Value) -> Value {
-    json!({"apiVersion": "template.openshift.io/v1", "kind": "Template", "objects": [manifest], "parameters": [{"name": "N"}]})
+    json!({
+        "apiVersion": "template.openshift.io/v1",
+        "kind": "Template",
+        "objects": [manifest],
+        "parameters": [{"name": "N"}]
+    })
 }
 
 #[test]
@@ -65,7 +74,8 @@ fn etcd_in_any_other_object_is_named() {
 
 #[test]
 fn references_and_patches_are_no_etcds() {
-    let reference = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "name": "main"});
+    let reference =
+        json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "name": "main"});
     for object in [
         json!({"kind": "VerticalPodAutoscaler", "spec": {"targetRef": reference}}),
         json!({"kind": "Kustomization", "spec": {"patches": [{"patch": etcd("main", "5")}]}}),
@@ -81,7 +91,10 @@ fn namesakes_in_different_wrappers_are_told_apart() {
     let both = format!("{eu}\n{us}");
     assert_eq!(compare(&both, &both, &[]).out, "nothing wrong: 2 Etcds (2 updates) in 1 file\n");
     assert_eq!(compare(&both, &us, &[]).found(), ["warning[etcd-removed]"]);
-    assert_eq!(compare(&eu, &work("eu", &inner(1)).to_string(), &[]).found(), ["error[replicas-no-shrink]"]);
+    assert_eq!(
+        compare(&eu, &work("eu", &inner(1)).to_string(), &[]).found(),
+        ["error[replicas-no-shrink]"]
+    );
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Writes a manifest in the many ways that users do: in block or flow style, with or without quotes, with comments,
-//! anchors or CRLF, or as JSON.
+//! Writes a manifest in the many ways that users do: in block or flow style, with or without
+//! quotes, with comments, anchors or CRLF, or as JSON.
 
 use serde_json::{Map, Value, json};
 use std::fmt::{Display, Write};
@@ -42,7 +42,8 @@ const SHARED: &str = "shared";
 
 /// Writes an object as YAML. The value at `target` must be a scalar.
 pub fn yaml(object: &Value, target: &[&str], seed: u64) -> Written {
-    let mut writer = Writer { out: String::new(), dice: Dice(seed | 1), target, value: 0..0, aliased: false };
+    let mut writer =
+        Writer { out: String::new(), dice: Dice(seed | 1), target, value: 0..0, aliased: false };
     writer.document(object);
     if writer.dice.one_in(4) {
         return with_crlf(&writer.out, &writer.value);
@@ -55,7 +56,8 @@ pub fn json(object: &Value, target: &[&str], seed: u64) -> Written {
     const HERE: &str = "\u{1}";
 
     let mut marked = object.clone();
-    let value = std::mem::replace(marked.pointer_mut(&pointer(target)).expect("a value"), json!(HERE));
+    let value =
+        std::mem::replace(marked.pointer_mut(&pointer(target)).expect("a value"), json!(HERE));
     let dice = &mut Dice(seed | 1);
     let text = match dice.roll(3) {
         0 => marked.to_string(),
@@ -63,9 +65,13 @@ pub fn json(object: &Value, target: &[&str], seed: u64) -> Written {
         _ => serde_json::to_string_pretty(&marked).unwrap().replace("  ", "\t"),
     };
 
-    let written = if value.is_string() && dice.one_in(2) { escaped(&value) } else { value.to_string() };
+    let written =
+        if value.is_string() && dice.one_in(2) { escaped(&value) } else { value.to_string() };
     let start = text.find(&json!(HERE).to_string()).expect("a mark");
-    Written { text: text.replace(&json!(HERE).to_string(), &written), value: start..start + written.len() }
+    Written {
+        text: text.replace(&json!(HERE).to_string(), &written),
+        value: start..start + written.len(),
+    }
 }
 
 fn pointer(target: &[&str]) -> String {
@@ -96,14 +102,24 @@ impl Writer<'_> {
 
         if self.dice.one_in(3) {
             self.out.push_str("x-shared: ");
-            self.scalar(object.pointer(&pointer(self.target)).expect("a value"), true, Some(SHARED));
+            self.scalar(
+                object.pointer(&pointer(self.target)).expect("a value"),
+                true,
+                Some(SHARED),
+            );
             self.out.push('\n');
             self.aliased = true;
         }
         self.map(object.as_object().expect("an object"), 0, &mut Vec::new(), false);
     }
 
-    fn map(&mut self, fields: &Map<String, Value>, indent: usize, path: &mut Vec<String>, inline: bool) {
+    fn map(
+        &mut self,
+        fields: &Map<String, Value>,
+        indent: usize,
+        path: &mut Vec<String>,
+        inline: bool,
+    ) {
         for (index, (key, value)) in fields.iter().enumerate() {
             if index > 0 || !inline {
                 self.own_line_comment();

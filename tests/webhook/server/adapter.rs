@@ -16,7 +16,11 @@ fn decisions(audit_log: &str) -> Vec<Value> {
     let mut decisions = Vec::new();
     for line in audit_log.lines() {
         let record: Value = serde_json::from_str(line).unwrap();
-        decisions.push(json!([record["decision"], record["enforcement"], record["violations"][0]["rule"]]));
+        decisions.push(json!([
+            record["decision"],
+            record["enforcement"],
+            record["violations"][0]["rule"]
+        ]));
     }
     decisions
 }
@@ -27,7 +31,9 @@ async fn adapter_decides_and_records_like_the_program() {
         let rules = Rules { enforcement, ..Rules::new(Settings::default(), Audited::All) };
         let adapter = start(|config| config.validate = Arc::new(rules));
         let program = serve(&["--audit=all", "--enforcement", flag]);
-        for (path, body) in [("/validate", accepted()), ("/mutate", rejected()), ("/validate", rejected())] {
+        for (path, body) in
+            [("/validate", accepted()), ("/mutate", rejected()), ("/validate", rejected())]
+        {
             let answer = post(adapter.addresses.https, &adapter.ca, path, &body).await;
             let expected = post(program.addresses.https, &program.ca, path, &body).await;
             assert_eq!(answer.allowed(), expected.allowed(), "{flag}, {path}");

@@ -1,4 +1,5 @@
-//! Tests that every rejection is in the audit log, and that no failure of the log changes a response.
+//! Tests that every rejection is in the audit log, and that no failure of the log changes a
+//! response.
 
 use std::collections::HashSet;
 use std::fs;
@@ -32,7 +33,8 @@ async fn other_decisions_are_written_before_the_answer_too() {
     use etcd_warden::admission::{Audited, Enforcement};
 
     let _clock = StoppedClock::new();
-    let rules = etcd_warden::server::Rules::new(etcd_warden::rules::Settings::default(), Audited::All);
+    let rules =
+        etcd_warden::server::Rules::new(etcd_warden::rules::Settings::default(), Audited::All);
     for (enforcement, path, review, decision) in [
         (Enforcement::Deny, "/mutate", rejected(), "found"),
         (Enforcement::Deny, "/validate", accepted(), "allowed"),
@@ -64,8 +66,10 @@ async fn only_rejections_are_written_before_the_answer() {
 
     drop(clock);
     client.post("/validate", &rejected()).await.unwrap();
-    until("it is written", async || server.metric("etcd_warden_audit_records_written_total").await == 2)
-        .await;
+    until("it is written", async || {
+        server.metric("etcd_warden_audit_records_written_total").await == 2
+    })
+    .await;
     assert!(records(&server.audit())[1]["durationMicros"].as_u64().unwrap() > 0);
 }
 
@@ -105,9 +109,12 @@ async fn a_full_disk_changes_no_answer() {
     let _clock = StoppedClock::new();
     for required in [false, true] {
         let rotation = Rotation { max_bytes: 1 << 20, max_files: 1 };
-        let server = start(|config| target(config, Target::File("/dev/full".into(), rotation), required));
+        let server =
+            start(|config| target(config, Target::File("/dev/full".into(), rotation), required));
         assert_eq!(server.probe("/readyz").await.status, 200);
-        assert!(!post(server.addresses.https, &server.ca, "/validate", &rejected()).await.allowed());
+        assert!(
+            !post(server.addresses.https, &server.ca, "/validate", &rejected()).await.allowed()
+        );
 
         let report = server.probe("/readyz?verbose").await;
         assert_eq!(report.status, if required { 503 } else { 200 });
@@ -136,7 +143,8 @@ async fn a_disk_that_hangs_stops_no_review() {
     let mut client = connect(server.addresses.https, &server.ca).await;
     let long = review_of(-1, "hangs", &"x".repeat(200 * 1024));
     let pass = async {
-        until("the write has begun", async || rustix::io::ioctl_fionread(&reader).unwrap() > 0).await;
+        until("the write has begun", async || rustix::io::ioctl_fionread(&reader).unwrap() > 0)
+            .await;
         tokio::time::advance(Duration::from_millis(900)).await;
         // It waits a second.
         server.until_in_flight("/validate").await;
@@ -144,7 +152,10 @@ async fn a_disk_that_hangs_stops_no_review() {
     };
 
     assert!(!tokio::join!(client.post("/validate", &long), pass).0.unwrap().allowed());
-    assert_eq!(server.metric("etcd_warden_audit_records_failed_total{reason=\"timeout\"}").await, 1);
+    assert_eq!(
+        server.metric("etcd_warden_audit_records_failed_total{reason=\"timeout\"}").await,
+        1
+    );
     assert_eq!(server.probe("/readyz").await.status, 503);
 
     for _ in 0..10 {
@@ -172,7 +183,8 @@ fn rustix_mkfifo(path: &std::path::Path) {
 async fn the_log_is_rotated_under_load() {
     let certificates = tempfile::tempdir().unwrap();
     let certs_dir = certificates.path().to_str().unwrap();
-    let mut server = serve(&["--audit-max-size=20000", "--audit-max-files=100", "--certs-dir", certs_dir]);
+    let mut server =
+        serve(&["--audit-max-size=20000", "--audit-max-files=100", "--certs-dir", certs_dir]);
     server.ca = certificates.path().join("ca.crt");
 
     let mut client = connect(server.addresses.https, &server.ca).await;
@@ -191,7 +203,8 @@ async fn the_log_is_rotated_under_load() {
     assert!(server.metric("etcd_warden_audit_rotations_total").await >= 1);
 }
 
-/// Sends rejected reviews until the server is killed. Returns the UIDs of those that the server answered.
+/// Sends rejected reviews until the server is killed. Returns the UIDs of those that the server
+/// answered.
 async fn reject_until_killed(
     number: usize,
     https: SocketAddr,
@@ -203,7 +216,9 @@ async fn reject_until_killed(
     let mut answered = Vec::new();
     loop {
         let uid = format!("{number}-{}", answered.len());
-        let Ok(answer) = client.post("/validate", &review_of(-1, &uid, "")).await else { return answered };
+        let Ok(answer) = client.post("/validate", &review_of(-1, &uid, "")).await else {
+            return answered;
+        };
         assert!(!answer.allowed());
         answered.push(uid);
         answers.fetch_add(1, Ordering::SeqCst);
@@ -219,11 +234,17 @@ async fn every_answered_rejection_survives_kill() {
     let answers = Arc::new(AtomicUsize::new(0));
     let clients: Vec<_> = (0..16)
         .map(|number| {
-            tokio::spawn(reject_until_killed(number, server.https, server.ca.clone(), Arc::clone(&answers)))
+            tokio::spawn(reject_until_killed(
+                number,
+                server.https,
+                server.ca.clone(),
+                Arc::clone(&answers),
+            ))
         })
         .collect();
 
-    until("there is load", async || answers.load(Ordering::SeqCst) > by_depth(200, 1000, 1000)).await;
+    until("there is load", async || answers.load(Ordering::SeqCst) > by_depth(200, 1000, 1000))
+        .await;
     server.child.kill().unwrap();
     let mut answered = Vec::new();
     for client in clients {
@@ -233,8 +254,10 @@ async fn every_answered_rejection_survives_kill() {
     server.child.wait().unwrap();
     let text = fs::read_to_string(&log).unwrap();
     let whole = &text[..=text.rfind('\n').unwrap()];
-    let written: HashSet<String> =
-        records(whole).into_iter().map(|record| record["uid"].as_str().unwrap().to_owned()).collect();
+    let written: HashSet<String> = records(whole)
+        .into_iter()
+        .map(|record| record["uid"].as_str().unwrap().to_owned())
+        .collect();
 
     for uid in &answered {
         assert!(written.contains(uid), "{uid} was answered");
@@ -263,7 +286,10 @@ async fn enforcement_warn_allows_and_records_violations() {
     assert_eq!(server.metric(&labels("rejected")).await, 0);
     server.until_audited(1).await;
     let record: serde_json::Value = serde_json::from_str(server.audit().trim()).unwrap();
-    assert_eq!((record["decision"].as_str(), record["enforcement"].as_str()), (Some("warned"), Some("warn")));
+    assert_eq!(
+        (record["decision"].as_str(), record["enforcement"].as_str()),
+        (Some("warned"), Some("warn"))
+    );
     assert_eq!(record["violations"][0]["rule"], "replicas-range");
     assert!(record["violations"][0]["fix"].is_string(), "{record}");
 }

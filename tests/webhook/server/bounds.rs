@@ -44,14 +44,19 @@ async fn wrong_paths_methods_and_types_get_a_remedy() {
     }
 
     for method in ["GET", "PUT", "DELETE", "PATCH", "OPTIONS"] {
-        let request = format!("{method} /validate HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
+        let request =
+            format!("{method} /validate HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
         client.send(request.as_bytes()).await.unwrap();
         let answer = client.answer().await.unwrap();
         check(&answer, 405, "POST");
         assert_eq!(answer.header("allow"), Some("POST"), "{method}");
     }
 
-    check(&client.post_as("/validate", "text/yaml", &accepted()).await.unwrap(), 415, "application/json");
+    check(
+        &client.post_as("/validate", "text/yaml", &accepted()).await.unwrap(),
+        415,
+        "application/json",
+    );
     let parameters = "application/json; charset=utf-8";
     assert!(client.post_as("/validate", parameters, &accepted()).await.unwrap().allowed());
 }
@@ -81,7 +86,11 @@ async fn strange_requests_do_not_harm_the_server() {
 async fn a_body_that_is_no_review_is_counted() {
     let server = serve(&[]);
     for body in ["", "no json", "{"] {
-        check(&post(server.addresses.https, &server.ca, "/validate", body).await, 400, "AdmissionReview");
+        check(
+            &post(server.addresses.https, &server.ca, "/validate", body).await,
+            400,
+            "AdmissionReview",
+        );
     }
     assert_eq!(server.metric("etcd_warden_malformed_total").await, 3);
 }
@@ -92,7 +101,8 @@ async fn body_with_too_large_length_is_not_read() {
     let mut client = connect(server.addresses.https, &server.ca).await;
     let length = BODY_BYTES + 1;
     let head = format!(
-        "POST /validate HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: {length}\r\nExpect: 100-continue\r\n\r\n"
+        "POST /validate HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: \
+         {length}\r\nExpect: 100-continue\r\n\r\n"
     );
     client.send(head.as_bytes()).await.unwrap();
     check(&client.answer().await.unwrap(), 413, "7340032");
@@ -140,7 +150,8 @@ async fn a_body_of_nearly_7_mib_is_validated() {
     let _clock = StoppedClock::new();
     let server = start(|_| {});
     let note = "x".repeat(BODY_BYTES - 2000);
-    let answer = post(server.addresses.https, &server.ca, "/validate", &review_of(-1, "long", &note)).await;
+    let answer =
+        post(server.addresses.https, &server.ca, "/validate", &review_of(-1, "long", &note)).await;
     assert_eq!((answer.status, answer.allowed()), (200, false));
 
     // If writing a record takes longer than the review may take, the server answers first.
@@ -182,10 +193,15 @@ async fn a_decision_past_the_deadline_is_a_rejection_with_504() {
     let validate = Arc::new(Gated(Arc::clone(&gate)));
     let server = start(|config| config.validate = validate);
 
-    // A long review is validated on a thread of its own. A short one would block a worker thread at the gate.
+    // A long review is validated on a thread of its own. A short one would block a worker thread at
+    // the gate.
     let body = review_of(1, "late", &"x".repeat(300 * 1024));
-    let post_late =
-        |path| gate.delay(Duration::from_millis(300), post(server.addresses.https, &server.ca, path, &body));
+    let post_late = |path| {
+        gate.delay(
+            Duration::from_millis(300),
+            post(server.addresses.https, &server.ca, path, &body),
+        )
+    };
     let answer = post_late("/validate?timeout=300ms").await;
     assert_eq!(answer.status, 200);
 
@@ -219,7 +235,8 @@ async fn a_panic_costs_one_answer() {
 async fn too_long_headers_get_431() {
     let server = serve(&[]);
     let mut long = connect(server.addresses.https, &server.ca).await;
-    let head = format!("POST /validate HTTP/1.1\r\nHost: a\r\nX-Long: {}\r\n\r\n", "x".repeat(256 * 1024));
+    let head =
+        format!("POST /validate HTTP/1.1\r\nHost: a\r\nX-Long: {}\r\n\r\n", "x".repeat(256 * 1024));
 
     // The server may close the connection before it has read everything.
     let _ = long.send(head.as_bytes()).await;
@@ -265,7 +282,8 @@ async fn truncated_body_ends_with_its_connection() {
     drop(stream);
 
     until("the request is over", async || {
-        server.metric("controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}").await == 0
+        server.metric("controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}").await
+            == 0
     })
     .await;
 }

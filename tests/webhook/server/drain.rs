@@ -20,25 +20,31 @@ const CLIENTS: usize = 64;
 
 /// State that the clients share while a server drains.
 struct Shared {
-    /// The server that is about to shut down. Clients connect to it until it asks them to close the connection.
+    /// The server that is about to shut down. Clients connect to it until it asks them to close the
+    /// connection.
     first: SocketAddr,
     second: SocketAddr,
     tls: Arc<rustls::ClientConfig>,
 }
 
-/// Sends reviews without a pause. Connects to the second server when the first one answers with `Connection: close`.
+/// Sends reviews without a pause. Connects to the second server when the first one answers with
+/// `Connection: close`.
 async fn client(shared: Arc<Shared>) {
-    let mut connection = connect_with(Arc::clone(&shared.tls), "localhost", shared.first).await.unwrap();
+    let mut connection =
+        connect_with(Arc::clone(&shared.tls), "localhost", shared.first).await.unwrap();
     loop {
-        let answer =
-            connection.post("/validate", &accepted()).await.expect("an accepted request is answered");
+        let answer = connection
+            .post("/validate", &accepted())
+            .await
+            .expect("an accepted request is answered");
         assert!(answer.allowed());
         if answer.closes() {
             break;
         }
     }
 
-    let mut connection = connect_with(Arc::clone(&shared.tls), "localhost", shared.second).await.unwrap();
+    let mut connection =
+        connect_with(Arc::clone(&shared.tls), "localhost", shared.second).await.unwrap();
     assert!(connection.post("/validate", &accepted()).await.unwrap().allowed());
 }
 
@@ -182,7 +188,8 @@ async fn request_beyond_the_grace_period_is_aborted() {
     gate.until_reached_by(1).await;
     drop(clock);
 
-    // This is the connection's first request, so the time that the server waits for it is limited too.
+    // This is the connection's first request, so the time that the server waits for it is limited
+    // too.
     server.shutdown.drain();
     let ended = timeout(SOON * 2, server.done).await.unwrap().unwrap();
     assert!(ended.is_err_and(|error| error.to_string().contains("--shutdown-grace")));

@@ -50,7 +50,8 @@ async fn handshake_times_out() {
     assert_eq!(raw(server.addresses.https, &[0x16, 0x03, 0x01]).await, b"");
     let failed = "etcd_warden_handshake_failures_total{reason=\"timeout\"}";
     until("the handshake has timed out", async || server.metric(failed).await == 1).await;
-    until("the connection is gone", async || server.metric("etcd_warden_connections").await == 0).await;
+    until("the connection is gone", async || server.metric("etcd_warden_connections").await == 0)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

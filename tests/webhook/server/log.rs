@@ -32,8 +32,9 @@ async fn full_log_stops_neither_reviews_nor_shutdown() {
     let server = spawn_with_log(directory.path(), full, &["--drain-time", "0s"]);
     until("lines are dropped and counted", async || {
         let metrics = plain(server.probes, "/metrics").await.body;
-        let dropped =
-            metrics.lines().find_map(|line| line.strip_prefix("etcd_warden_log_lines_dropped_total "));
+        let dropped = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("etcd_warden_log_lines_dropped_total "));
         dropped.unwrap().parse::<u64>().unwrap() > 0
     })
     .await;
@@ -51,7 +52,8 @@ async fn unread_log_stops_neither_reviews_nor_shutdown() {
 async fn sighup_of_a_log_rotation_is_survived() {
     let directory = tempfile::tempdir().unwrap();
     let log = directory.path().join("log");
-    let server = spawn_with_log(directory.path(), File::create(&log).unwrap(), &["--drain-time", "0s"]);
+    let server =
+        spawn_with_log(directory.path(), File::create(&log).unwrap(), &["--drain-time", "0s"]);
     for sent in 1..=2 {
         server.signal(Signal::HUP);
         until("it is logged", async || {
@@ -71,6 +73,10 @@ fn a_full_log_changes_no_exit_status() {
     for arguments in [["serve", "--log-level", "a=b=c"], ["audit", "list", "missing.log"]] {
         let full = File::options().write(true).open("/dev/full").unwrap();
         let mut command = crate::support::process::command(directory.path());
-        assert_eq!(command.args(arguments).stderr(full).status().unwrap().code(), Some(2), "{arguments:?}");
+        assert_eq!(
+            command.args(arguments).stderr(full).status().unwrap().code(),
+            Some(2),
+            "{arguments:?}"
+        );
     }
 }

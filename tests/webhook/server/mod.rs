@@ -1,7 +1,8 @@
 //! Tests the server over real sockets.
 //!
-//! `serve` starts the program. `start` runs a server in this process, through the released `Validator`: only there can a
-//! test stop the clock, replace the rules, or change a setting that has no flag.
+//! `serve` starts the program. `start` runs a server in this process, through the released
+//! `Validator`: only there can a test stop the clock, replace the rules, or change a setting that
+//! has no flag.
 
 mod adapter;
 mod audit;

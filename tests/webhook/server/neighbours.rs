@@ -1,4 +1,5 @@
-//! Tests `/mutate` among other tools: webhooks that repair an object, and clients that replace its annotations.
+//! Tests `/mutate` among other tools: webhooks that repair an object, and clients that replace its
+//! annotations.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -24,7 +25,9 @@ async fn mutate(server: &Process, review: &mut Value) {
 #[tokio::test(flavor = "multi_thread")]
 async fn finding_counts_only_after_the_other_webhooks() {
     let waits = &["--audit-log=audit.log", "--audit-after-mutation"][..];
-    for (flags, calls, recorded, counted) in [(&waits[..1], 3, 1, 0), (waits, 2, 0, 0), (waits, 3, 1, 1)] {
+    for (flags, calls, recorded, counted) in
+        [(&waits[..1], 3, 1, 0), (waits, 2, 0, 0), (waits, 3, 1, 1)]
+    {
         let directory = tempfile::tempdir().unwrap();
         let server = spawn(directory.path(), flags);
         let mut review: Value = serde_json::from_str(&rejected()).unwrap();
@@ -32,13 +35,19 @@ async fn finding_counts_only_after_the_other_webhooks() {
             mutate(&server, &mut review).await;
         }
 
-        let summary = command(directory.path()).args(["audit", "summary", "-o=json", "audit.log"]).output();
+        let summary =
+            command(directory.path()).args(["audit", "summary", "-o=json", "audit.log"]).output();
         let summary: Value = serde_json::from_slice(&summary.unwrap().stdout).unwrap();
-        assert_eq!(summary["decisions"]["found"].as_u64().unwrap_or_default(), recorded, "{flags:?}");
+        assert_eq!(
+            summary["decisions"]["found"].as_u64().unwrap_or_default(),
+            recorded,
+            "{flags:?}"
+        );
         assert_eq!(summary["records"], counted, "{flags:?}");
 
         let metrics = plain(server.probes, "/metrics").await.body;
-        let series = format!("etcd_warden_rule_violations_total{{rule=\"replicas-range\"}} {counted}\n");
+        let series =
+            format!("etcd_warden_rule_violations_total{{rule=\"replicas-range\"}} {counted}\n");
         assert!(metrics.contains(&series), "{flags:?}");
     }
 }

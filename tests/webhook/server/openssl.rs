@@ -42,13 +42,19 @@ const SERVE: [&str; 4] =
 /// Starts a server whose standard error is the file `log`.
 async fn spawn_logging(folder: &Path, flags: &[&str]) -> Process {
     let log = folder.join("log");
-    let child = command(folder).args(SERVE).args(flags).stderr(File::create(&log).unwrap()).spawn().unwrap();
+    let child = command(folder)
+        .args(SERVE)
+        .args(flags)
+        .stderr(File::create(&log).unwrap())
+        .spawn()
+        .unwrap();
     let address = |name: &str| {
         let text = fs::read_to_string(&log).unwrap();
         text.split_once(&format!("\"{name}\":\""))?.1.split_once('"')?.0.parse().ok()
     };
 
-    until("the server listens", async || address("https").is_some() && address("probes").is_some()).await;
+    until("the server listens", async || address("https").is_some() && address("probes").is_some())
+        .await;
     Process {
         child,
         https: address("https").unwrap(),
@@ -72,7 +78,11 @@ fn is_answered(server: &Process, folder: &Path, certificate: &str, version: &str
         "--max-time",
         "90",
     ]);
-    curl.args(["--cert", &format!("{certificate}.crt"), &format!("https://{}/validate", server.https)]);
+    curl.args([
+        "--cert",
+        &format!("{certificate}.crt"),
+        &format!("https://{}/validate", server.https),
+    ]);
     curl.output().unwrap().status.success()
 }
 
@@ -91,7 +101,8 @@ async fn certificates_work_or_the_log_names_the_cause() {
     ];
     let server = spawn_logging(folder, &flags).await;
     let log = || fs::read_to_string(folder.join("log")).unwrap();
-    until("the certificate has expired", async || !is_answered(&server, folder, "expired", "1.3")).await;
+    until("the certificate has expired", async || !is_answered(&server, folder, "expired", "1.3"))
+        .await;
     for version in ["1.2", "1.3"] {
         for name in ["plain", "policy", "listed", "pinned"] {
             assert!(is_answered(&server, folder, name, version), "{name}, {version}: {}", log());
@@ -109,9 +120,16 @@ async fn certificates_work_or_the_log_names_the_cause() {
             until(cause, async || log().contains(cause)).await;
         }
     }
-    assert_eq!(log().matches("TLS handshake failed").count(), 6, "each cause is logged once: {}", log());
+    assert_eq!(
+        log().matches("TLS handshake failed").count(),
+        6,
+        "each cause is logged once: {}",
+        log()
+    );
 
-    for (key, cause) in [("--tls-key=ca.key", "the key that belongs"), ("--tls-key=short.key", "2048")] {
+    for (key, cause) in
+        [("--tls-key=ca.key", "the key that belongs"), ("--tls-key=short.key", "2048")]
+    {
         let mut command = command(folder);
         command.args(SERVE).args([flags[0], key]);
         let error = String::from_utf8(command.output().unwrap().stderr).unwrap();

@@ -34,7 +34,8 @@ async fn long_review_without_a_place_gets_503_in_half_its_time() {
 
     let (https, ca) = (server.addresses.https, server.ca.clone());
     let review = long(review_of(1, "held", ""));
-    let held = tokio::spawn(async move { post(https, &ca, "/validate?timeout=30s", &review).await });
+    let held =
+        tokio::spawn(async move { post(https, &ca, "/validate?timeout=30s", &review).await });
     gate.until_reached_by(1).await;
 
     let mut client = connect(server.addresses.https, &server.ca).await;
@@ -42,13 +43,20 @@ async fn long_review_without_a_place_gets_503_in_half_its_time() {
     assert_eq!((answer.status, answer.header("retry-after")), (503, Some("1")));
     assert!(answer.body.contains("try again"));
     assert!(!answer.closes());
-    assert_eq!(client.post("/mutate", "no json").await.unwrap().status, 400, "a short one needs no room");
+    assert_eq!(
+        client.post("/mutate", "no json").await.unwrap().status,
+        400,
+        "a short one needs no room"
+    );
     assert!(server.metric("etcd_warden_shed_total").await >= 1);
 
     gate.open();
     assert!(held.await.unwrap().allowed());
     let next = long(accepted());
-    until("the place is free", async || client.post("/validate", &next).await.unwrap().status == 200).await;
+    until("the place is free", async || {
+        client.post("/validate", &next).await.unwrap().status == 200
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -36,7 +36,8 @@ async fn every_metric_is_there_before_the_first_review() {
         "certwatcher_read_certificate_total ",
         "certwatcher_read_certificate_errors_total 0",
         "etcd_warden_certificate_not_after_seconds ",
-        "etcd_warden_decisions_total{webhook=\"/validate\",operation=\"DELETE\",resource=\"etcds\",decision=\"rejected\"} 0",
+        "etcd_warden_decisions_total{webhook=\"/validate\",operation=\"DELETE\",resource=\"etcds\",decision=\"rejected\"} \
+         0",
         "etcd_warden_rule_violations_total{rule=\"",
         "etcd_warden_warnings_total{id=\"",
         "etcd_warden_body_bytes_count 0",
@@ -51,7 +52,11 @@ async fn every_metric_is_there_before_the_first_review() {
         "etcd_warden_ready 1",
         "etcd_warden_build_info{version=\"",
     ] {
-        assert!(metrics.body.lines().any(|line| line.starts_with(series)), "{series} in\n{}", metrics.body);
+        assert!(
+            metrics.body.lines().any(|line| line.starts_with(series)),
+            "{series} in\n{}",
+            metrics.body
+        );
     }
 }
 
@@ -92,7 +97,8 @@ async fn draining_server_is_not_ready() {
     assert!(!client.post("/validate", &accepted()).await.unwrap().closes());
 
     server.process.signal(Signal::TERM);
-    until("not ready", async || plain(server.addresses.probes, "/readyz").await.status == 503).await;
+    until("not ready", async || plain(server.addresses.probes, "/readyz").await.status == 503)
+        .await;
     assert!(server.probe("/readyz").await.body.contains("draining"));
     assert_eq!(server.metric("etcd_warden_ready").await, 0);
     assert_eq!(server.probe("/livez").await.status, 200);

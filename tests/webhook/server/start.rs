@@ -41,20 +41,32 @@ fn contradictory_flags_exit_with_2_and_a_remedy() {
         (&["--audit-max-size", "much"], &["100Mi"]),
         (&["--listen", "127.0.0.1:8080"], &["127.0.0.1:8080", "two ports"]),
         (&["--listen", "[::]:8080"], &["two ports"]),
-        (&["--listen", "localhost:9443"], &["--listen", "such as 127.0.0.1:9443", "names aren't looked up"]),
+        (
+            &["--listen", "localhost:9443"],
+            &["--listen", "such as 127.0.0.1:9443", "names aren't looked up"],
+        ),
         (&["--drain-time", "10"], &["10s"]),
         (&["--max-concurrent", "0"], &["1 to"]),
         (&["--tls-min-version", "1.1"], &["1.2", "1.3"]),
         (&["--certificates", "files"], &["--certificates files", "--tls-cert"]),
-        (&["--certificates", "directory", "--tls-cert", "x", "--tls-key", "y"], &["--certificates files"]),
-        (&["--certificates", "self-managed", "--tls-cert", "x", "--tls-key", "y"], &["--certificates files"]),
+        (
+            &["--certificates", "directory", "--tls-cert", "x", "--tls-key", "y"],
+            &["--certificates files"],
+        ),
+        (
+            &["--certificates", "self-managed", "--tls-cert", "x", "--tls-key", "y"],
+            &["--certificates files"],
+        ),
         (&["--certificates", "self-managed"], &["needs a cluster", "--kubeconfig"]),
         (
             &["--certificates", "self-managed", "--leaf-lifetime", "9000h"],
             &["--leaf-lifetime", "--ca-lifetime"],
         ),
         (&["--certificates", "self-managed", "--leaf-lifetime", "0s"], &["--leaf-lifetime", "24h"]),
-        (&["--certificates", "self-managed", "--ca-settle-time", "3000h"], &["--ca-settle-time", "a third"]),
+        (
+            &["--certificates", "self-managed", "--ca-settle-time", "3000h"],
+            &["--ca-settle-time", "a third"],
+        ),
         (&["--certificates", "mounted"], &["directory", "self-managed"]),
         (&["--enforcement", "never"], &["deny", "warn"]),
         (&["--log-level", "a=b=c"], &["--log-level", "debug"]),
@@ -91,7 +103,8 @@ fn variables_set_flags_unless_they_are_empty() {
 fn invalid_value_is_reported_with_its_variable() {
     let directory = tempfile::tempdir().unwrap();
     let run = |arguments: &[&str], variable: &str, value: &str| {
-        let output = command(directory.path()).args(arguments).env(variable, value).output().unwrap();
+        let output =
+            command(directory.path()).args(arguments).env(variable, value).output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
         String::from_utf8(output.stderr).unwrap()
     };
@@ -102,7 +115,10 @@ fn invalid_value_is_reported_with_its_variable() {
         ("ETCD_WARDEN_CONTROLLER", "si"),
     ] {
         let stderr = run(&["serve"], variable, value);
-        assert!(stderr.contains(&format!("tip: the value is that of the variable {variable}\n")), "{stderr}");
+        assert!(
+            stderr.contains(&format!("tip: the value is that of the variable {variable}\n")),
+            "{stderr}"
+        );
     }
 
     let stderr = run(&["serve", "--listen", "here"], "ETCD_WARDEN_LISTEN", "127.0.0.1:0");
@@ -116,9 +132,18 @@ fn unknown_variable_causes_a_warning() {
     let mut command = command(directory.path());
 
     // The program checks the variables first, and then exits since the certificate is missing.
-    command.args(with_free_ports(&["--tls-cert", "no.crt", "--tls-key", "no.key", "--log-format", "text"]));
+    command.args(with_free_ports(&[
+        "--tls-cert",
+        "no.crt",
+        "--tls-key",
+        "no.key",
+        "--log-format",
+        "text",
+    ]));
     command.env("ETCD_WARDEN_ENFORCMENT", "warn").env("ETCD_WARDEN_EMPTIED", "");
-    command.env("ETCD_WARDEN_SERVICE_HOST", "10.0.0.1").env("ETCD_WARDEN_PORT", "tcp://10.0.0.1:443");
+    command
+        .env("ETCD_WARDEN_SERVICE_HOST", "10.0.0.1")
+        .env("ETCD_WARDEN_PORT", "tcp://10.0.0.1:443");
 
     let stderr = String::from_utf8(command.output().unwrap().stderr).unwrap();
     let warnings: Vec<&str> =
@@ -150,7 +175,12 @@ fn missing_and_foreign_files_are_named() {
         &["no.crt", "check the path"],
     );
     fails(at, &with_free_ports(&["--client-ca", "no.ca"]), 1, &["no.ca"]);
-    fails(at, &with_free_ports(&["--audit-log", "no/audit.log"]), 1, &["no/audit.log", "--audit-log"]);
+    fails(
+        at,
+        &with_free_ports(&["--audit-log", "no/audit.log"]),
+        1,
+        &["no/audit.log", "--audit-log"],
+    );
     fs::remove_dir_all(at.join("certs")).unwrap();
     fs::create_dir(at.join("certs")).unwrap();
     fs::write(at.join("certs/tls.crt"), "mine").unwrap();

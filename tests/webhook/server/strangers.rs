@@ -1,6 +1,7 @@
 //! Tests that untrusted clients with many cheap connections can't cause the loss of a review.
 //!
-//! With a stopped clock, no timeout frees what they occupy. So an answer shows that they delay nothing.
+//! With a stopped clock, no timeout frees what they occupy. So an answer shows that they delay
+//! nothing.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -25,7 +26,8 @@ async fn api_server(https: SocketAddr, ca: &Path) -> Client {
 
 fn begun(length: usize) -> String {
     format!(
-        "POST /validate?timeout=30s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n{{"
+        "POST /validate?timeout=30s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n\
+         Content-Length: {length}\r\n\r\n{{"
     )
 }
 
@@ -119,7 +121,8 @@ async fn probe_is_answered_despite_many_connections() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_rejections_costs_no_review() {
-    // Reviews compete only on several threads, where the clock can't stop. So they get the longest deadline.
+    // Reviews compete only on several threads, where the clock can't stop. So they get the longest
+    // deadline.
     let server = serve(&["--max-concurrent=1"]);
     let over = Arc::new(AtomicBool::new(false));
     let flood: Vec<_> = (0..64)
@@ -145,7 +148,8 @@ async fn a_flood_of_rejections_costs_no_review() {
     }
 }
 
-/// If the server closed the connection with unread bytes, the connection would be reset and the response lost.
+/// If the server closed the connection with unread bytes, the connection would be reset and the
+/// response lost.
 #[tokio::test]
 async fn client_with_a_too_long_body_gets_413() {
     let _clock = StoppedClock::new();
@@ -160,12 +164,16 @@ async fn client_with_a_too_long_body_gets_413() {
 async fn a_head_of_40_kib_is_too_long() {
     let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
-    let head = format!("POST /none HTTP/1.1\r\nHost: a\r\nX-Long: {}\r\n\r\n", "x".repeat(40 * 1024));
+    let head =
+        format!("POST /none HTTP/1.1\r\nHost: a\r\nX-Long: {}\r\n\r\n", "x".repeat(40 * 1024));
 
     // The server may close the connection before it has read everything.
     let _ = client.send(head.as_bytes()).await;
     let answer = client.answer().await;
-    assert!(answer.as_ref().is_ok_and(|answer| answer.status == 431) || answer.is_err(), "{answer:?}");
+    assert!(
+        answer.as_ref().is_ok_and(|answer| answer.status == 431) || answer.is_err(),
+        "{answer:?}"
+    );
 }
 
 /// Validating all these values would take a gigabyte of memory.
@@ -176,7 +184,11 @@ async fn a_body_of_millions_of_values_is_not_validated() {
     let zeros = "0,".repeat(3_000_000);
     let crowded = review_of(1, "u", "").replace("\"etcd\":{}", &format!("\"x\":[{zeros}0]"));
     let answer = post(server.addresses.https, &server.ca, "/validate", &crowded).await;
-    assert_eq!((answer.status, answer.body.contains("more than 100000 values")), (400, true), "{answer:?}");
+    assert_eq!(
+        (answer.status, answer.body.contains("more than 100000 values")),
+        (400, true),
+        "{answer:?}"
+    );
 }
 
 #[tokio::test]
@@ -185,8 +197,9 @@ async fn forged_rejection_needs_little_space_in_the_audit_log() {
     let server = start(|_| {});
     let note = "x".repeat(5 * 1024 * 1024);
     let name = "n".repeat(100_000);
-    let long =
-        review_of(-1, "long", &note).replace("alice", &name).replace("\"main\"", &format!("\"{name}\""));
+    let long = review_of(-1, "long", &note)
+        .replace("alice", &name)
+        .replace("\"main\"", &format!("\"{name}\""));
     assert!(!post(server.addresses.https, &server.ca, "/validate", &long).await.allowed());
 
     let written = server.audit();
@@ -205,12 +218,19 @@ async fn a_crowd_costs_neither_kept_nor_new_connections_a_review() {
     let (https, tls) = (server.addresses.https, Arc::new(Options::new(&server.ca).config()));
     let crowd: Vec<_> = (0..500)
         .map(|number| {
-            tokio::spawn(strangers::stranger(number, https, Arc::clone(&tls), Duration::from_secs(1)))
+            tokio::spawn(strangers::stranger(
+                number,
+                https,
+                Arc::clone(&tls),
+                Duration::from_secs(1),
+            ))
         })
         .collect();
 
-    until("the server is full", async || server.metric("etcd_warden_connections_displaced_total").await > 0)
-        .await;
+    until("the server is full", async || {
+        server.metric("etcd_warden_connections_displaced_total").await > 0
+    })
+    .await;
     let mut kept = api_server(server.addresses.https, &server.ca).await;
     for _ in 0..12 {
         for client in [&mut kept, &mut api_server(server.addresses.https, &server.ca).await] {

@@ -1,4 +1,5 @@
-//! Tests TLS: versions, protocols, certificate chains, client certificates, and certificates that are replaced.
+//! Tests TLS: versions, protocols, certificate chains, client certificates, and certificates that
+//! are replaced.
 
 use std::fs;
 use std::sync::Arc;
@@ -90,7 +91,8 @@ async fn a_chain_is_served_with_its_intermediates() {
 async fn no_session_is_resumed() {
     let server = serve(&[]);
     for version in [&TLS12, &TLS13] {
-        let config = Arc::new(Options { versions: &[version], ..Options::new(&server.ca) }.config());
+        let config =
+            Arc::new(Options { versions: &[version], ..Options::new(&server.ca) }.config());
         for _ in 0..3 {
             let connecting = crate::support::client::connect_with(
                 Arc::clone(&config),
@@ -170,7 +172,8 @@ async fn replacing_the_secret_under_load_loses_no_request() {
     let mut volume = Volume::new(directory.path().join("secret"), &root.sign("server"));
     let at = volume.directory.clone();
     let mut server = start_in(directory, |config| {
-        config.tls.source = Source::Files { certificate: at.join("tls.crt"), key: at.join("tls.key") };
+        config.tls.source =
+            Source::Files { certificate: at.join("tls.crt"), key: at.join("tls.key") };
     });
     server.ca = server.directory.path().join("root.crt");
 
@@ -198,8 +201,8 @@ async fn replacing_the_secret_under_load_loses_no_request() {
     assert!(server.metric("certwatcher_read_certificate_total").await >= 50);
 }
 
-/// Sends reviews until `over` is set. Uses one connection for an even `number`, and new connections for an odd one.
-/// Any failure ends the test.
+/// Sends reviews until `over` is set. Uses one connection for an even `number`, and new connections
+/// for an odd one. Any failure ends the test.
 async fn load(
     number: usize,
     https: std::net::SocketAddr,
@@ -239,7 +242,11 @@ async fn certificate_from_memory_is_served_once_it_is_set() {
     server.ca = server.directory.path().join("root.crt");
     assert!(Options::new(&server.ca).connect(server.addresses.https).await.is_err());
     let ready = server.probe("/readyz").await;
-    assert_eq!((ready.status, ready.body.contains("no certificate is served yet")), (503, true), "{ready:?}");
+    assert_eq!(
+        (ready.status, ready.body.contains("no certificate is served yet")),
+        (503, true),
+        "{ready:?}"
+    );
 
     for name in ["first", "second"] {
         let pair = root.sign(name);
@@ -247,7 +254,9 @@ async fn certificate_from_memory_is_served_once_it_is_set() {
         until("it is served", async || {
             let identity = Some((identity.0.as_path(), identity.1.as_path()));
             let options = Options { identity, ..Options::new(&server.ca) };
-            let Ok(mut client) = options.connect(server.addresses.https).await else { return false };
+            let Ok(mut client) = options.connect(server.addresses.https).await else {
+                return false;
+            };
             shown(&client) == der(&pair) && answers(&mut client).await
         })
         .await;
@@ -299,6 +308,7 @@ async fn server_with_invalid_certificate_dates_is_not_ready() {
         let ready = server.probe("/readyz").await;
         assert_eq!((ready.status, ready.body.contains(why)), (503, true), "{ready:?}");
         root.sign("good").write(server.directory.path(), "own");
-        until("a good one makes it ready", async || server.probe("/readyz").await.status == 200).await;
+        until("a good one makes it ready", async || server.probe("/readyz").await.status == 200)
+            .await;
     }
 }

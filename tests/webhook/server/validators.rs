@@ -11,8 +11,8 @@ use etcd_warden::server::Validator;
 
 use crate::support::{SOON, until};
 
-/// Makes every long review wait until the gate is opened. Short reviews don't wait, since they would block a worker
-/// thread.
+/// Makes every long review wait until the gate is opened. Short reviews don't wait, since they
+/// would block a worker thread.
 #[derive(Default)]
 pub struct Gate {
     open: Mutex<bool>,
@@ -30,7 +30,8 @@ impl Gate {
 
     /// Waits until so many reviews have reached the gate.
     pub async fn until_reached_by(&self, count: usize) {
-        until("the review is at the gate", async || self.arrived.load(Ordering::SeqCst) >= count).await;
+        until("the review is at the gate", async || self.arrived.load(Ordering::SeqCst) >= count)
+            .await;
     }
 
     /// Sends a request, and advances the stopped clock once its review has reached the gate.
@@ -63,7 +64,12 @@ impl Validator for Gated {
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(stage, body, limit, &Policy::new(&Settings::default(), Audited::Rejections))
+        admission::timed_out(
+            stage,
+            body,
+            limit,
+            &Policy::new(&Settings::default(), Audited::Rejections),
+        )
     }
 }
 
@@ -77,6 +83,11 @@ impl Validator for Panicking {
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(stage, body, limit, &Policy::new(&Settings::default(), Audited::Rejections))
+        admission::timed_out(
+            stage,
+            body,
+            limit,
+            &Policy::new(&Settings::default(), Audited::Rejections),
+        )
     }
 }

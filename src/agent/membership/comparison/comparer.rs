@@ -1,4 +1,5 @@
-//! Runs an agent's comparison in the background, and repeats the comparison with backoff until the members are equal.
+//! Runs an agent's comparison in the background, and repeats the comparison with backoff until the
+//! members are equal.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -72,34 +73,39 @@ impl Comparer {
         {
             let comparison = ended.unwrap_or_else(|error| Comparison::undecided(error.to_string()));
             let repeats = self.last.as_ref().map_or(0, |last| last.repeats + 1);
-            let repeat_at =
-                Instant::now() + time_until_repeat(comparison.verdict, repeats, attempt.began.elapsed());
+            let repeat_at = Instant::now()
+                + time_until_repeat(comparison.verdict, repeats, attempt.began.elapsed());
             self.last = Some(FinishedComparison { comparison, repeats, repeat_at });
             self.running = None;
         }
 
-        self.last
-            .take_if(|last| last.comparison.verdict == Verdict::Equal && last.repeat_at <= Instant::now());
+        self.last.take_if(|last| {
+            last.comparison.verdict == Verdict::Equal && last.repeat_at <= Instant::now()
+        });
         let last = self.last.as_ref()?;
         Some(Comparison { occasion: self.occasion.clone(), ..last.comparison.clone() })
     }
 
-    /// Aborts a running comparison, and drops the last result: a person who asks again wants a new comparison.
+    /// Aborts a running comparison, and drops the last result: a person who asks again wants a new
+    /// comparison.
     pub(in crate::agent) fn reset(&mut self) {
         self.running = None;
         self.last = None;
     }
 
-    /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or a voter has left that may have been the obstacle.
+    /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or a
+    /// voter has left that may have been the obstacle.
     pub(in crate::agent) fn note_members(&mut self, members: &[Listed]) {
         let listed = members.iter().filter(|member| !member.learner);
         let voters: BTreeSet<MemberId> = listed.clone().map(|voter| voter.id).collect();
         let has_arrived = listed.clone().any(|voter| {
-            !voter.unhealthy && (self.unhealthy.contains(&voter.id) || !self.voters.contains(&voter.id))
+            !voter.unhealthy
+                && (self.unhealthy.contains(&voter.id) || !self.voters.contains(&voter.id))
         });
         let has_left = !self.voters.is_subset(&voters);
 
-        self.last.take_if(|last| has_arrived || (has_left && last.comparison.verdict != Verdict::Equal));
+        self.last
+            .take_if(|last| has_arrived || (has_left && last.comparison.verdict != Verdict::Equal));
         if has_arrived {
             self.reset();
         }
@@ -121,7 +127,8 @@ impl Comparer {
         self.running.as_ref().is_some_and(|attempt| !attempt.task.is_finished())
     }
 
-    /// Returns the progress of a running comparison, in steps of 10 percent: each change is a write of the report.
+    /// Returns the progress of a running comparison, in steps of 10 percent: each change is a write
+    /// of the report.
     pub(in crate::agent) fn percent(&self) -> Option<u64> {
         Some(self.running.as_ref()?.percent.load(Ordering::Relaxed) / 10 * 10)
     }
@@ -139,7 +146,8 @@ impl Comparer {
     }
 }
 
-/// Returns the time until the next comparison. The time doubles with each repeat, up to a factor of 128.
+/// Returns the time until the next comparison. The time doubles with each repeat, up to a factor
+/// of 128.
 fn time_until_repeat(verdict: Verdict, repeats: u32, took: Duration) -> Duration {
     let first = match verdict {
         Verdict::Equal => return PROOF_LIFETIME,
@@ -152,8 +160,10 @@ fn time_until_repeat(verdict: Verdict, repeats: u32, took: Duration) -> Duration
 impl ComparedMembers {
     pub(in crate::agent) async fn compare(mut self, percent: Arc<AtomicU64>) -> Comparison {
         self.proved.retain(|id| self.members.contains(id));
-        let progress = |done: u64, all: u64| percent.store(100 * done / all.max(1), Ordering::Relaxed);
-        let options = Options { allows_pause: self.allows_pause, proved: &self.proved, progress: &progress };
+        let progress =
+            |done: u64, all: u64| percent.store(100 * done / all.max(1), Ordering::Relaxed);
+        let options =
+            Options { allows_pause: self.allows_pause, proved: &self.proved, progress: &progress };
 
         let began = Instant::now();
         let mut comparison = match self.find_contacts().await {
@@ -209,8 +219,11 @@ mod tests {
         let mut comparer = Comparer::default();
         comparer.note_members(&list(&[true; 3]));
         let comparison = Comparison { verdict, ..Comparison::default() };
-        comparer.last =
-            Some(FinishedComparison { comparison, repeats: 0, repeat_at: Instant::now() + PROOF_LIFETIME });
+        comparer.last = Some(FinishedComparison {
+            comparison,
+            repeats: 0,
+            repeat_at: Instant::now() + PROOF_LIFETIME,
+        });
 
         for health in lists {
             comparer.note_members(&list(health));
@@ -220,12 +233,15 @@ mod tests {
 
     #[tokio::test]
     async fn restart_of_a_voter_ends_a_running_comparison() {
-        let list = |unhealthy| [Listed { id: MemberId(1), name: String::new(), learner: false, unhealthy }];
+        let list = |unhealthy| {
+            [Listed { id: MemberId(1), name: String::new(), learner: false, unhealthy }]
+        };
         let mut comparer = Comparer::default();
         comparer.note_members(&list(false));
         comparer.result(Some("another occasion"));
         let task = AbortOnDropHandle::new(tokio::spawn(std::future::pending()));
-        comparer.running = Some(RunningComparison { task, began: Instant::now(), percent: Arc::default() });
+        comparer.running =
+            Some(RunningComparison { task, began: Instant::now(), percent: Arc::default() });
 
         comparer.note_members(&list(false));
         comparer.note_members(&list(true));

@@ -5,12 +5,14 @@ use std::time::Duration;
 use crate::etcd_client::kv::prefix_range;
 use crate::etcd_client::scan::{Span, Summary};
 
-/// The most keys in a page. With values of etcd's default maximum, a member needs 384 MiB for such a page.
+/// The most keys in a page. With values of etcd's default maximum, a member needs 384 MiB for such
+/// a page.
 const KEYS_MAX: i64 = 256;
 const PAGE_BYTES: usize = 2 << 20;
 /// How much longer than the quickest page a page may occupy a disk or a link.
 const PAGE_TIME: Duration = Duration::from_millis(200);
-/// The most keys in a range. etcd counts all keys of a range, whatever the limit, and writes wait for the index meanwhile.
+/// The most keys in a range. etcd counts all keys of a range, whatever the limit, and writes wait
+/// for the index meanwhile.
 const COUNTED_MAX: i64 = 10_000;
 
 pub(super) struct Cursor {
@@ -27,7 +29,8 @@ impl Cursor {
     }
 
     pub(super) fn span(&self) -> Span {
-        let (key, range_end) = prefix_range(&self.from, self.from.get(..self.depth).unwrap_or(&self.from));
+        let (key, range_end) =
+            prefix_range(&self.from, self.from.get(..self.depth).unwrap_or(&self.from));
         Span { key, range_end, limit: self.limit }
     }
 
@@ -47,7 +50,8 @@ impl Cursor {
         };
 
         if page.in_range > COUNTED_MAX {
-            let shared = page.first.iter().zip(&page.last).take_while(|(one, other)| one == other).count();
+            let shared =
+                page.first.iter().zip(&page.last).take_while(|(one, other)| one == other).count();
             self.depth = shared.max(self.depth + 1);
         }
         self.from = [page.last.as_slice(), &[0]].concat();
@@ -103,15 +107,17 @@ mod tests {
     fn any_keys_are_read_once() {
         let mut random = fastrand::Rng::with_seed(1);
         for count in [0, 1, 300, 80_000] {
-            let mut key =
-                |_| (0..random.usize(1..14)).map(|_| [0, 1, 0xfe, 0xff][random.usize(..4)]).collect();
+            let mut key = |_| {
+                (0..random.usize(1..14)).map(|_| [0, 1, 0xfe, 0xff][random.usize(..4)]).collect()
+            };
             scan((0..count).map(&mut key).collect());
         }
     }
 
     #[test]
     fn counting_does_not_grow_with_the_square_of_the_keys() {
-        let key = |number| format!("/registry/pods/team-{}/web-{number}", number % 700).into_bytes();
+        let key =
+            |number| format!("/registry/pods/team-{}/web-{number}", number % 700).into_bytes();
         let counted = scan((0..200_000).map(key).collect());
         // Ranges without an end count each key 390 times.
         assert!(counted < 50 * 200_000, "{counted}");

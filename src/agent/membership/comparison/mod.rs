@@ -1,8 +1,10 @@
-//! Compares the keys of members while clients write. A comparison changes nothing, and stops no member.
+//! Compares the keys of members while clients write. A comparison changes nothing, and stops no
+//! member.
 //!
-//! etcd's own hash also covers the history, and works at the peer port. But a member answers nothing
-//! during the computation of that hash. So `ranges` reads the keys in small pages, and `sample` adds the hash
-//! only for a small database, or with a person's consent. `verdict` says what the answers prove.
+//! etcd's own hash also covers the history, and works at the peer port. But a member answers
+//! nothing during the computation of that hash. So `ranges` reads the keys in small pages, and
+//! `sample` adds the hash only for a small database, or with a person's consent. `verdict` says
+//! what the answers prove.
 
 mod comparer;
 mod cursor;
@@ -21,11 +23,12 @@ use crate::member::comparison::{Comparison, Scope, Verdict};
 pub(in crate::agent) use comparer::{ComparedMembers, Comparer};
 use verdict::Sample;
 
-/// Time before a bad hash is checked again. etcd commits a compaction to the database in batches, every 100 ms.
+/// Time before a bad hash is checked again. etcd commits a compaction to the database in batches,
+/// every 100 ms.
 const CONFIRMATION_DELAY: Duration = Duration::from_millis(500);
 
-/// How fast etcd hashes a database that isn't cached: etcd reads page by page, and a small cloud disk
-/// serves 3,000 reads a second.
+/// How fast etcd hashes a database that isn't cached: etcd reads page by page, and a small cloud
+/// disk serves 3,000 reads a second.
 const COLD_BYTES_PER_SECOND: u64 = 3000 * 4096;
 /// Hashing this much takes less than etcd's default election timeout, even if nothing is cached.
 const HARMLESS_BYTES: u64 = 8 << 20;
@@ -61,7 +64,8 @@ struct Round<'a> {
 
 impl<'a> Round<'a> {
     fn new(members: &[Contact], options: Options<'a>) -> Self {
-        let is_spared = |contact: &Contact| options.proved.iter().skip(1).any(|id| *id == contact.id());
+        let is_spared =
+            |contact: &Contact| options.proved.iter().skip(1).any(|id| *id == contact.id());
         let (spared, read) = members.iter().cloned().partition(is_spared);
         Self { read, spared, options }
     }
@@ -74,7 +78,8 @@ impl<'a> Round<'a> {
         }
 
         let clients = self.read.iter().flat_map(|contact| &contact.client);
-        let Some(bytes) = clients.map(|client| client.status.db_size_in_use.unsigned_abs()).max() else {
+        let Some(bytes) = clients.map(|client| client.status.db_size_in_use.unsigned_abs()).max()
+        else {
             return Comparison::undecided("no member answers at a client URL".to_owned());
         };
 
@@ -125,13 +130,17 @@ impl<'a> Round<'a> {
     }
 
     fn explain_unread(&self, comparison: &Comparison, bytes: u64) -> String {
-        let unread = self.read.iter().filter(|contact| comparison.group_of(&[contact.id()]).is_none());
+        let unread =
+            self.read.iter().filter(|contact| comparison.group_of(&[contact.id()]).is_none());
         let names: Vec<&str> = unread.clone().map(|contact| contact.member.name.as_str()).collect();
-        let fault =
-            unread.filter_map(|contact| contact.client.as_ref().err()).map(Fault::without_advice).next();
+        let fault = unread
+            .filter_map(|contact| contact.client.as_ref().err())
+            .map(Fault::without_advice)
+            .next();
 
         format!(
-            "not compared: etcd's hash would stop each member for up to {} s, and the keys of {} can't be read ({})",
+            "not compared: etcd's hash would stop each member for up to {} s, and the keys of {} \
+             can't be read ({})",
             bytes.div_ceil(COLD_BYTES_PER_SECOND),
             names.join(", "),
             fault.as_deref().unwrap_or("permission denied"),

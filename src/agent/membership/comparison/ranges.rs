@@ -1,6 +1,7 @@
 //! Reads the present keys of members in small serializable ranges, from one member at a time.
 //!
-//! Each page is read at the latest revision, so a compaction costs one page, however long the whole comparison takes.
+//! Each page is read at the latest revision, so a compaction costs one page, however long the whole
+//! comparison takes.
 
 use std::time::{Duration, Instant};
 
@@ -25,13 +26,15 @@ struct MemberReader<'a> {
     checksum: u32,
 }
 
-/// Returns a checksum of the keys of each member that lets this client read keys. With `is_patient`, waits for a member that fails, since beginning again would cost more.
+/// Returns a checksum of the keys of each member that lets this client read keys. With
+/// `is_patient`, waits for a member that fails, since beginning again would cost more.
 pub(super) async fn checksum_keys(
     members: &[Contact],
     is_patient: bool,
     progress: &(dyn Fn(u64, u64) + Sync),
 ) -> Result<Vec<Sample>, Fault> {
-    let mut samples: Vec<Sample> = members.iter().map(|contact| Sample::new(contact, Ok(None))).collect();
+    let mut samples: Vec<Sample> =
+        members.iter().map(|contact| Sample::new(contact, Ok(None))).collect();
     let first = highest_revision(members).await?;
     let behind = find_behind(members, first).await?;
     if !behind.is_empty() {
@@ -62,7 +65,9 @@ pub(super) async fn checksum_keys(
     }
 
     for sample in &mut samples {
-        let Some(reader) = readers.iter().find(|reader| reader.contact.id() == sample.id) else { continue };
+        let Some(reader) = readers.iter().find(|reader| reader.contact.id() == sample.id) else {
+            continue;
+        };
         let keys = KeyHash { revision, hash: reader.checksum, compacted: first };
         sample.hash = Ok(Some(Hashed::new(keys, revision)));
     }
@@ -102,7 +107,8 @@ async fn read_with_retries(
     read_from_each(readers, &cursor.span()).await
 }
 
-/// Reads one page at the first member's latest revision. Also returns the time of the slowest answer.
+/// Reads one page at the first member's latest revision. Also returns the time of the slowest
+/// answer.
 async fn read_from_each(
     readers: &[MemberReader<'_>],
     span: &Span,

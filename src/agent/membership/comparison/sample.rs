@@ -14,7 +14,8 @@ use crate::member::MemberId;
 use crate::member::comparison::Verdict;
 use crate::pb::etcdserverpb::StatusResponse;
 
-/// Time for a member to apply what the cluster has committed. If a member takes longer, the round decides nothing.
+/// Time for a member to apply what the cluster has committed. If a member takes longer, the round
+/// decides nothing.
 pub(super) const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -29,7 +30,8 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<Sample>, F
         None => hash_all(members, target, &behind).await,
     };
 
-    // A member whose client port is private may lag, or have lost writes. Only a difference at a revision that all members have is proof.
+    // A member whose client port is private may lag, or have lost writes. Only a difference at a
+    // revision that all members have is proof.
     let lowest = samples.iter().filter_map(Sample::latest).fold(target, i64::min);
     if behind.is_empty() && lowest < target {
         let earlier = hash_all(members, lowest, &behind).await;
@@ -50,7 +52,9 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<Sample>, F
     Ok(samples)
 }
 
-/// Hashes the latest revision if the cluster is idle. At exactly the compacted revision, etcd has no hash, or only the hash that was cached at the compaction. Without writes, no later revision comes.
+/// Hashes the latest revision if the cluster is idle. At exactly the compacted revision, etcd has
+/// no hash, or only the hash that was cached at the compaction. Without writes, no later revision
+/// comes.
 async fn hash_if_idle(
     members: &[Contact],
     target: i64,
@@ -70,7 +74,9 @@ async fn hash_if_idle(
     Ok((is_compacted || !has_grown || are_comparable(&fresh)).then_some(fresh))
 }
 
-/// Whether a hash is that of revision 0. In a request, revision 0 means the latest revision. But after a compaction at revision 0, etcd 3.5 and later answer with the hash that was cached then, which covers no key.
+/// Whether a hash is that of revision 0. In a request, revision 0 means the latest revision. But
+/// after a compaction at revision 0, etcd 3.5 and later answer with the hash that was cached then,
+/// which covers no key.
 const fn is_of_revision_zero(keys: KeyHash, latest: i64) -> bool {
     const HASH_OF_NO_KEYS: u32 = 1_084_519_789;
     keys.hash == HASH_OF_NO_KEYS && keys.compacted <= 0 && latest > 1
@@ -80,7 +86,8 @@ pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, Fault> 
     Ok(revisions(members).await?.into_values().max().unwrap_or(Hashed::LATEST))
 }
 
-/// Finds the members that lack a revision which another member has shown, although they have applied that revision's Raft entry.
+/// Finds the members that lack a revision which another member has shown, although they have
+/// applied that revision's Raft entry.
 pub(super) async fn find_behind(members: &[Contact], revision: i64) -> Result<Revisions, Fault> {
     let voter = members.iter().filter(|contact| !contact.member.is_learner).find_map(endpoint);
     let Some(voter) = voter else { return Ok(Revisions::new()) };

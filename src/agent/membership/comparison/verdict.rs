@@ -38,7 +38,8 @@ impl Sample {
         Some(self.hashed()?.latest)
     }
 
-    /// Returns the member's name, with the id if the name is etcd's default, which several members may have.
+    /// Returns the member's name, with the id if the name is etcd's default, which several members
+    /// may have.
     fn title(&self) -> String {
         match self.name.as_str() {
             "default" => format!("default ({})", self.id),
@@ -54,8 +55,9 @@ impl Sample {
 /// Whether no request has failed, and all hashes cover the same revisions.
 pub(super) fn are_comparable(samples: &[Sample]) -> bool {
     let hashes: Vec<KeyHash> = samples.iter().filter_map(Sample::keys).collect();
-    let cover_the_same =
-        |[one, other]: &[KeyHash; 2]| one.revision == other.revision && one.compacted == other.compacted;
+    let cover_the_same = |[one, other]: &[KeyHash; 2]| {
+        one.revision == other.revision && one.compacted == other.compacted
+    };
     samples.iter().all(|sample| sample.hash.is_ok()) && hashes.array_windows().all(cover_the_same)
 }
 
@@ -64,8 +66,12 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
     let hashed = all_groups.iter().filter(|group| group.first.keys().is_some());
     let groups: Vec<Vec<MemberId>> = hashed.map(Group::ids).collect();
     let answers = all_groups.iter().map(Group::describe).collect::<Vec<_>>().join("; ");
-    let result =
-        |verdict, message| Comparison { verdict, groups: groups.clone(), message, ..Comparison::default() };
+    let result = |verdict, message| Comparison {
+        verdict,
+        groups: groups.clone(),
+        message,
+        ..Comparison::default()
+    };
 
     let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
     let have_different_hashes = are_comparable(samples) && groups.len() > 1;
@@ -92,7 +98,10 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
     let Some(KeyHash { revision, .. }) = samples.iter().find_map(Sample::keys) else {
         return Comparison::undecided("no member has answered".to_owned());
     };
-    result(Verdict::Equal, format!("{} agreed at revision {revision}", counted(samples.len(), "member")))
+    result(
+        Verdict::Equal,
+        format!("{} agreed at revision {revision}", counted(samples.len(), "member")),
+    )
 }
 
 /// Returns what the present keys and etcd's hashes prove together.
@@ -138,8 +147,10 @@ impl Group<'_> {
     fn describe(&self) -> String {
         let names = self.names();
         let Some(Hashed { keys, latest }) = self.first.hashed() else {
-            let revision =
-                self.first.stuck_at.map(|revision| format!(" at revision {revision}, behind the others"));
+            let revision = self
+                .first
+                .stuck_at
+                .map(|revision| format!(" at revision {revision}, behind the others"));
             return format!("{names}{}", revision.as_deref().unwrap_or(" without a hash"));
         };
 
@@ -184,7 +195,8 @@ mod tests {
     fn lag_or_a_compaction_decides_nothing() {
         check(sample(3, 8, 40, 56), Verdict::Undecided, "revisions 40 to 56");
         check(sample(3, 8, -1, 55), Verdict::Undecided, "m3 at revision 55");
-        let future = Err(Fault::of_answer("http://m3", "mvcc: required revision is a future revision"));
+        let future =
+            Err(Fault::of_answer("http://m3", "mvcc: required revision is a future revision"));
         check(Sample { hash: future, ..sample(3, 0, 0, 0) }, Verdict::Undecided, "future");
     }
 
@@ -192,6 +204,9 @@ mod tests {
     fn missing_hash_neither_agrees_nor_hides_a_difference() {
         let without = Sample { hash: Ok(None), ..sample(3, 0, 0, 0) };
         check(without.clone(), Verdict::NoHash, "no hash of m3");
-        assert_eq!(decide(&[sample(1, 7, 0, 9), sample(2, 8, 0, 9), without]).verdict, Verdict::Different);
+        assert_eq!(
+            decide(&[sample(1, 7, 0, 9), sample(2, 8, 0, 9), without]).verdict,
+            Verdict::Different
+        );
     }
 }

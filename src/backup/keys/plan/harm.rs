@@ -12,7 +12,8 @@ use crate::backup::keys::place::ControlPlane;
 use crate::backup::keys::state::{Keys, Version};
 use crate::text::{escaped, in_shell, printable};
 
-/// Controllers write to the specs of these resources, and the API server forbids reverting such a write.
+/// Controllers write to the specs of these resources, and the API server forbids reverting such a
+/// write.
 const NEVER_REVERTED: [&str; 7] = ["pods", "jobs", "csinodes", NODES, VOLUMES, CLAIMS, DEFINITIONS];
 
 const RESTART_ADVICE: &str = "restart kube-controller-manager, and add --controllers-restarted";
@@ -40,13 +41,17 @@ impl TooLate {
             _ => return None,
         };
 
-        let began =
-            version.intact.as_ref().filter(|intact| !intact.0.is_terminating()).map(|intact| intact.1);
+        let began = version
+            .intact
+            .as_ref()
+            .filter(|intact| !intact.0.is_terminating())
+            .map(|intact| intact.1);
         Some(Self { what, name: name.clone(), began })
     }
 }
 
-/// Fails if a selected namespace was already being deleted at the earlier moment. The objects that were gone by then would be missing from the plan unnoticed.
+/// Fails if a selected namespace was already being deleted at the earlier moment. The objects that
+/// were gone by then would be missing from the plan unnoticed.
 pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), TooLate> {
     from.values()
         .filter(|version| filter.takes_plane_of(version.object.as_deref()))
@@ -73,12 +78,13 @@ impl Cluster<'_> {
         rules.iter().find_map(|rule| rule(self, step, object)).map(|why| escaped(&why))
     }
 
-    /// Refuses an object without a control plane, since every other rule looks at the objects of the same control plane.
+    /// Refuses an object without a control plane, since every other rule looks at the objects of
+    /// the same control plane.
     #[allow(clippy::unused_self, reason = "it is a row of the table")]
     fn unknown_place(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         object.plane.is_none().then(|| {
-            "its key doesn't show to which control plane it belongs, so its namespace, owners and disks can't be checked: \
-             create it from its manifest"
+            "its key doesn't show to which control plane it belongs, so its namespace, owners and \
+             disks can't be checked: create it from its manifest"
                 .to_owned()
         })
     }
@@ -92,8 +98,8 @@ impl Cluster<'_> {
         let is_known = self.options.encryption_keys.iter().any(|name| encryption.is_called(name))
             || self.is_in_use(object, &encryption.key);
         (!is_known).then(|| format!(
-            "no running object of its kind uses its encryption key, and without that key all lists of them fail: if the API \
-             server still has it, add --api-server-key {}",
+            "no running object of its kind uses its encryption key, and without that key all lists \
+             of them fail: if the API server still has it, add --api-server-key {}",
             in_shell(encryption.name())
         ))
     }
@@ -117,19 +123,25 @@ impl Cluster<'_> {
         if let Some(definition) = definition {
             let is_gone = matches!(definition.details(), Details::Definition { versions, .. } if !versions.contains(version));
             return is_gone.then(|| {
-                format!("it is stored as {version}, which its CRD no longer has: create it from its manifest")
+                format!(
+                    "it is stored as {version}, which its CRD no longer has: create it from its \
+                     manifest"
+                )
             });
         }
 
         let api = object.api_version();
-        // Kubernetes stores these two resources as v1beta1 long after it has stopped serving v1beta1.
+        // Kubernetes stores these two resources as v1beta1 long after it has stopped serving
+        // v1beta1.
         let is_stable = [DEFINITIONS, API_SERVICES].contains(&&*object.resource)
             || !(version.contains("alpha") || version.contains("beta"));
-        let is_known = is_stable || self.options.api_versions.contains(&api) || self.is_in_use(object, &api);
+        let is_known =
+            is_stable || self.options.api_versions.contains(&api) || self.is_in_use(object, &api);
 
         (!is_known).then(|| format!(
-            "no running object of its kind is stored as {api}, and if that version was removed, all lists of them fail: create it \
-             from its manifest, or if the API server still has that version, add --api-server-version {}",
+            "no running object of its kind is stored as {api}, and if that version was removed, \
+             all lists of them fail: create it from its manifest, or if the API server still has \
+             that version, add --api-server-version {}",
             in_shell(&api)
         ))
     }
@@ -137,12 +149,15 @@ impl Cluster<'_> {
     fn unchecked_change(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let live = self.states.live.get(step.change.key)?.object.as_deref();
         let is_alike = live.is_some_and(|live| {
-            (&live.uid, &live.version, live.is_json) == (&object.uid, &object.version, object.is_json)
+            (&live.uid, &live.version, live.is_json)
+                == (&object.uid, &object.version, object.is_json)
         });
         let why = match object.resource.as_str() {
             // Secrets and `ConfigMaps` have neither a status nor a generation.
             "secrets" | "configmaps" if is_alike || object.uid.is_none() => return None,
-            resource if NEVER_REVERTED.contains(&resource) => "the API server must check such a change",
+            resource if NEVER_REVERTED.contains(&resource) => {
+                "the API server must check such a change"
+            }
             _ if !is_alike || object.uid.is_none() => {
                 "it is encrypted or in another format, so its status can't be kept"
             }
@@ -152,11 +167,13 @@ impl Cluster<'_> {
     }
 
     fn taken_address(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
-        let mut others = self.live_objects(object, SERVICES, "").filter(|(key, _)| *key != step.change.key);
+        let mut others =
+            self.live_objects(object, SERVICES, "").filter(|(key, _)| *key != step.change.key);
         let unknown = || "Services are encrypted, so its address can't be checked".to_owned();
         let why = match &object.details {
             Details::Service { addresses, node_ports, .. } => others.find_map(|(_, other)| {
-                let Details::Service { addresses: used, node_ports: open, .. } = &other.details else {
+                let Details::Service { addresses: used, node_ports: open, .. } = &other.details
+                else {
                     return Some(unknown());
                 };
 
@@ -178,16 +195,21 @@ impl Cluster<'_> {
 
     fn endangered_disk(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let why = match &object.details {
-            Details::None if object.resource == VOLUMES => "it is encrypted, so its PVC can't be checked",
-            Details::Volume { claim: None, is_retained: false, .. } if step.later != Later::Nothing => {
+            Details::None if object.resource == VOLUMES => {
+                "it is encrypted, so its PVC can't be checked"
+            }
+            Details::Volume { claim: None, is_retained: false, .. }
+                if step.later != Later::Nothing =>
+            {
                 "it was unbound, and may have been used since"
             }
             Details::Set { ordinals, prunes: true, .. } => {
                 let start = format!("{}/{}-", object.namespace, object.name);
-                let ordinal = |pod: &Object| pod.name.get(object.name.len() + 1..)?.parse::<u64>().ok();
+                let ordinal =
+                    |pod: &Object| pod.name.get(object.name.len() + 1..)?.parse::<u64>().ok();
                 let mut pods = self.live_objects(object, "pods", &start).map(|(_, pod)| pod);
-                let pod =
-                    pods.find(|pod| ordinal(pod).is_some_and(|ordinal| !ordinals.contains(&ordinal)))?;
+                let pod = pods
+                    .find(|pod| ordinal(pod).is_some_and(|ordinal| !ordinals.contains(&ordinal)))?;
 
                 return Some(format!(
                     "it would scale in, and delete the PVCs of {}: apply its manifest instead",
@@ -200,14 +222,20 @@ impl Cluster<'_> {
     }
 
     fn repeated_work(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
-        let last =
-            self.states.trail.deleted.get(step.change.key).filter(|last| last.uid() == object.uid.as_deref());
+        let last = self
+            .states
+            .trail
+            .deleted
+            .get(step.change.key)
+            .filter(|last| last.uid() == object.uid.as_deref());
         let why = match last {
             _ if object.uid.is_none() && ["jobs", "cronjobs"].contains(&&*object.resource) => {
                 "it is encrypted, and may have finished"
             }
             _ if !object.details.is_unfinished() => return None,
-            Some(last) if last.details().is_unfinished() && step.later == Later::Nothing => return None,
+            Some(last) if last.details().is_unfinished() && step.later == Later::Nothing => {
+                return None;
+            }
             Some(_) => "it has run on since that moment",
             None => "it may have finished since that moment",
         };
@@ -217,14 +245,16 @@ impl Cluster<'_> {
     fn missing_owner(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none())?;
         Some(format!(
-            "its owner, the {} {}, was already gone, so Kubernetes would delete it again: choose an earlier --from",
+            "its owner, the {} {}, was already gone, so Kubernetes would delete it again: choose \
+             an earlier --from",
             owner.kind, owner.name
         ))
     }
 
-    /// The garbage collector remembers the UIDs of deleted owners until it restarts. That memory applies whenever the collector
-    /// examines a dependent: a dependent that isn't deleted yet, a dependent that loses another owner, and an owner of a kind
-    /// that the collector doesn't watch yet.
+    /// The garbage collector remembers the UIDs of deleted owners until it restarts. That memory
+    /// applies whenever the collector examines a dependent: a dependent that isn't deleted yet, a
+    /// dependent that loses another owner, and an owner of a kind that the collector doesn't watch
+    /// yet.
     fn remembered_deletion(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         if self.options.controllers_restarted {
             return None;
@@ -235,7 +265,8 @@ impl Cluster<'_> {
             && let Some(dependent) = self.live_dependents.get(&scoped(object, uid))
         {
             return Some(format!(
-                "the garbage collector is about to delete {}, which it owns: run this again afterwards, or {RESTART_ADVICE}",
+                "the garbage collector is about to delete {}, which it owns: run this again \
+                 afterwards, or {RESTART_ADVICE}",
                 printable(dependent)
             ));
         }
@@ -248,7 +279,8 @@ impl Cluster<'_> {
             .find(|owner| self.owner_key(object, owner).is_some_and(|key| self.was_deleted(key)))?;
 
         (object.owners.len() > 1 || is_unwatched).then(|| format!(
-            "the garbage collector remembers its owner, the {} {}, as deleted, and could delete it too: {RESTART_ADVICE}",
+            "the garbage collector remembers its owner, the {} {}, as deleted, and could delete it \
+             too: {RESTART_ADVICE}",
             owner.kind, owner.name
         ))
     }

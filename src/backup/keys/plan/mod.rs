@@ -1,6 +1,7 @@
 //! Decides what an undo writes, and in which order.
 //!
-//! The rules are about what Kubernetes' controllers would do next. The rules look only within an object's control plane, and refuse an object without a control plane.
+//! The rules are about what Kubernetes' controllers would do next. The rules look only within an
+//! object's control plane, and refuse an object without a control plane.
 
 mod harm;
 mod needs;
@@ -47,7 +48,8 @@ impl Options {
         // The resource of an opaque value isn't known yet.
         version.object.as_ref().is_some_and(|object| object.uid.is_none())
             || [ADDRESSES, DEFINITIONS, ENDPOINTS, VOLUMES].contains(&resource)
-            || (filter.may_take(key, version) && (self.transient || skipped::short_lived(resource).is_none()))
+            || (filter.may_take(key, version)
+                && (self.transient || skipped::short_lived(resource).is_none()))
     }
 }
 
@@ -85,7 +87,8 @@ pub(crate) struct Plan<'k> {
     pub(crate) steps: Vec<UndoStep<'k>>,
     /// Number of selected changes that the options don't ask for.
     pub(crate) kept: usize,
-    /// The selected keys that were created after the earlier moment and then deleted, and that have no step.
+    /// The selected keys that were created after the earlier moment and then deleted, and that have
+    /// no step.
     pub(crate) omitted: Vec<&'k [u8]>,
 }
 
@@ -101,15 +104,20 @@ pub(crate) struct States<'k> {
 }
 
 /// Plans the way back from `to` to `from`.
-pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -> Result<Plan<'k>, TooLate> {
+pub(crate) fn plan<'k>(
+    states: States<'k>,
+    filter: &Filter,
+    options: &Options,
+) -> Result<Plan<'k>, TooLate> {
     let States { from, to, live, trail: Trail { deleted, replaced, loss, start, .. } } = states;
     harm::check_moment(from, filter)?;
 
-    let (mut changes, kept): (Vec<_>, Vec<_>) = filter.compare(from, to).into_iter().partition(|change| {
-        change.was_deleted()
-            || change.is_being_deleted()
-            || if change.before.is_some() { options.changed } else { options.created }
-    });
+    let (mut changes, kept): (Vec<_>, Vec<_>) =
+        filter.compare(from, to).into_iter().partition(|change| {
+            change.was_deleted()
+                || change.is_being_deleted()
+                || if change.before.is_some() { options.changed } else { options.created }
+        });
 
     let further: BTreeSet<_> = changes
         .iter()
@@ -117,8 +125,10 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
         .filter_map(Change::object)
         .flat_map(|object| companions(object, filter))
         .collect();
-    let further =
-        further.iter().filter(|key| !to.contains_key(*key)).filter_map(|key| from.get_key_value(key));
+    let further = further
+        .iter()
+        .filter(|key| !to.contains_key(*key))
+        .filter_map(|key| from.get_key_value(key));
     changes.extend(further.map(|(key, before)| Change { key, before: Some(before), after: None }));
 
     let cluster = Cluster::new(states, options);
@@ -129,7 +139,9 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
             verdict: Verdict::Write,
             later: Later::from_change(&change, deleted),
             was_replaced: replaced.contains(change.key),
-            may_be_outdated: change.before.is_some_and(|old| loss.may_be_outdated(old.mod_revision, *start)),
+            may_be_outdated: change
+                .before
+                .is_some_and(|old| loss.may_be_outdated(old.mod_revision, *start)),
             needs: Vec::new(),
         };
 
@@ -195,10 +207,13 @@ impl<'k> UndoStep<'k> {
     /// Whether the step restores a `CronJob` that may have run since, and would repeat that run.
     pub(super) fn skips_missed_runs(&self) -> bool {
         self.later != Later::Nothing
-            && self.object().is_some_and(|object| object.resource == "cronjobs" && object.uid.is_some())
+            && self
+                .object()
+                .is_some_and(|object| object.resource == "cronjobs" && object.uid.is_some())
     }
 
-    /// Whether the step writes an older value than the last value, for an object that no controller replaces.
+    /// Whether the step writes an older value than the last value, for an object that no controller
+    /// replaces.
     pub(crate) fn is_outdated(&self) -> bool {
         matches!(self.later, Later::Written(_)) && !self.object().is_some_and(is_replaceable)
     }
@@ -212,7 +227,8 @@ impl<'k> UndoStep<'k> {
 
         let written = match self.later {
             Later::Written(revision) if self.is_outdated() => Some(format!(
-                "was written at revision {revision}, before its deletion: --last-values restores that value"
+                "was written at revision {revision}, before its deletion: --last-values restores \
+                 that value"
             )),
             _ => None,
         };
@@ -224,15 +240,18 @@ impl<'k> UndoStep<'k> {
             ),
             (
                 self.was_replaced,
-                "a later object of this name was deleted, too: to restore that one, choose a later moment",
+                "a later object of this name was deleted, too: to restore that one, choose a later \
+                 moment",
             ),
             (
                 self.later == Later::Hidden,
-                "returns without its later writes, which are encrypted and may have begun its deletion",
+                "returns without its later writes, which are encrypted and may have begun its \
+                 deletion",
             ),
             (
                 self.may_be_outdated && self.later == Later::Unknown,
-                "may be outdated, or may have been deleted on purpose: the file has lost later changes",
+                "may be outdated, or may have been deleted on purpose: the file has lost later \
+                 changes",
             ),
             (self.skips_missed_runs(), "skips the runs that were due until now"),
             (
@@ -243,16 +262,20 @@ impl<'k> UndoStep<'k> {
 
         written
             .into_iter()
-            .chain(others.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()))
+            .chain(
+                others.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()),
+            )
             .collect()
     }
 
     /// Returns the verdict that follows from the step's own key, regardless of other objects.
     fn judge_key(&self, live: Option<&Version>, options: &Options) -> Verdict {
         let change = &self.change;
-        let is_as_after = matches!((live, change.after), (Some(live), Some(after)) if live.is_still(after));
-        let newer =
-            |live: &Version| Verdict::Conflict(format!("was written at revision {}", live.mod_revision));
+        let is_as_after =
+            matches!((live, change.after), (Some(live), Some(after)) if live.is_still(after));
+        let newer = |live: &Version| {
+            Verdict::Conflict(format!("was written at revision {}", live.mod_revision))
+        };
         let refused = |why: &str| Verdict::Refused(why.to_owned());
 
         let Some(old) = change.before.map(Version::restorable) else {
@@ -267,26 +290,33 @@ impl<'k> UndoStep<'k> {
         };
 
         match live {
-            Some(live) if live.has_intent_of(old) && [0, old.lease].contains(&live.lease) => Verdict::Done,
+            Some(live) if live.has_intent_of(old) && [0, old.lease].contains(&live.lease) => {
+                Verdict::Done
+            }
             Some(live)
                 if live.is_terminating()
-                    && change
-                        .object()
-                        .is_some_and(|object| [NAMESPACES, CLAIMS, VOLUMES].contains(&&*object.resource)) =>
+                    && change.object().is_some_and(|object| {
+                        [NAMESPACES, CLAIMS, VOLUMES].contains(&&*object.resource)
+                    }) =>
             {
                 refused(
-                    "is being deleted: run this again when it is gone. To keep a disk, first give its PV the reclaim policy Retain",
+                    "is being deleted: run this again when it is gone. To keep a disk, first give \
+                     its PV the reclaim policy Retain",
                 )
             }
             Some(live) if live.is_terminating() => {
                 refused("is being deleted: run this again when it is gone")
             }
-            // An earlier run has restored the object, and the object's controller has written since.
-            Some(live) if change.was_deleted() && old.uid().is_some() && live.uid() == old.uid() => {
+            // An earlier run has restored the object, and the object's controller has written
+            // since.
+            Some(live)
+                if change.was_deleted() && old.uid().is_some() && live.uid() == old.uid() =>
+            {
                 Verdict::Done
             }
             Some(live)
-                if change.was_deleted() && !(options.changed && is_as_after && old.object.is_none()) =>
+                if change.was_deleted()
+                    && !(options.changed && is_as_after && old.object.is_none()) =>
             {
                 self.overtaken(&format!("was created again, at revision {}", live.create_revision))
             }
@@ -309,7 +339,8 @@ impl<'k> Plan<'k> {
         let limits = [
             (
                 objects().next().is_some(),
-                "These writes bypass admission, quotas and Kubernetes' audit log, and bring back nothing outside of etcd.",
+                "These writes bypass admission, quotas and Kubernetes' audit log, and bring back \
+                 nothing outside of etcd.",
             ),
             (
                 objects().any(|object| object.resource == SERVICES),
@@ -317,7 +348,8 @@ impl<'k> Plan<'k> {
             ),
             (
                 objects().any(|object| object.uid.is_none()),
-                "An encrypted object doesn't show its owners or a pending deletion: check that it stays. One with a finalizer may stay only without --last-values.",
+                "An encrypted object doesn't show its owners or a pending deletion: check that it \
+                 stays. One with a finalizer may stay only without --last-values.",
             ),
         ];
         limits.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()

@@ -1,4 +1,5 @@
-//! Finds the objects that an object depends on, and checks that each dependency exists or is written.
+//! Finds the objects that an object depends on, and checks that each dependency exists or is
+//! written.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -7,7 +8,8 @@ use super::{Options, States, Steps, Verdict};
 use crate::backup::keys::details::Details;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::names::{
-    ADDRESSES, CLAIMS, ENDPOINTS, LOGICAL_CLUSTERS, NAMESPACES, NODES, REPLICA_SETS, SERVICES, VOLUMES,
+    ADDRESSES, CLAIMS, ENDPOINTS, LOGICAL_CLUSTERS, NAMESPACES, NODES, REPLICA_SETS, SERVICES,
+    VOLUMES,
 };
 use crate::backup::keys::object::{Object, Owner};
 use crate::backup::keys::place::ControlPlane;
@@ -16,7 +18,8 @@ use crate::text::printable;
 
 pub(super) const DERIVED: &str = "its controller maintains it";
 
-/// Whether Kubernetes would create an equivalent of an object, if an undo didn't restore the object.
+/// Whether Kubernetes would create an equivalent of an object, if an undo didn't restore the
+/// object.
 pub(super) fn is_replaceable(object: &Object) -> bool {
     match object.resource.as_str() {
         REPLICA_SETS | "controllerrevisions" => object.controller().is_some(),
@@ -25,10 +28,11 @@ pub(super) fn is_replaceable(object: &Object) -> bool {
     }
 }
 
-pub(super) const RETAIN: &str =
-    "Kubernetes could delete its disk. To keep that, create the PV yourself with the reclaim policy Retain";
+pub(super) const RETAIN: &str = "Kubernetes could delete its disk. To keep that, create the PV \
+                                 yourself with the reclaim policy Retain";
 
-/// The kinds whose controllers adopt existing objects, each with the resource of the adopted objects.
+/// The kinds whose controllers adopt existing objects, each with the resource of the adopted
+/// objects.
 const ADOPTIONS: [(&str, &str); 4] = [
     ("Deployment", REPLICA_SETS),
     ("StatefulSet", "controllerrevisions"),
@@ -46,11 +50,13 @@ pub(in crate::backup::keys) struct Need {
 /// What a needed key is to an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::backup::keys) enum Role {
-    /// The object's namespace, CRD, node, Service, workspace or `APIBinding`, or a PVC of a StatefulSet. Any object of that name will do.
+    /// The object's namespace, CRD, node, Service, workspace or `APIBinding`, or a PVC of a
+    /// StatefulSet. Any object of that name will do.
     Place,
     /// An owner, with its UID.
     Owner(String),
-    /// An owner that is written later, and then adopts the object. If the owner came first, its controller would begin without the rollout history, or with empty PVCs.
+    /// An owner that is written later, and then adopts the object. If the owner came first, its
+    /// controller would begin without the rollout history, or with empty PVCs.
     Adopter(String),
     /// The `IPAddress` of a Service.
     Address,
@@ -60,14 +66,16 @@ pub(in crate::backup::keys) enum Role {
     Volume,
 }
 
-/// A UID or a name, which means something only in its control plane. A copy of a cluster has the same UIDs.
+/// A UID or a name, which means something only in its control plane. A copy of a cluster has the
+/// same UIDs.
 type Scoped<'k> = (Option<&'k ControlPlane>, &'k str);
 
 pub(super) const fn scoped<'k>(object: &'k Object, word: &'k str) -> Scoped<'k> {
     (object.plane.as_ref(), word)
 }
 
-/// Returns the API server and the resource of an object. The workspaces of kcp share their encryption keys and API versions.
+/// Returns the API server and the resource of an object. The workspaces of kcp share their
+/// encryption keys and API versions.
 pub(super) fn storage(object: &Object) -> (Option<&str>, &str) {
     (object.plane.as_ref().map(|plane| &*plane.prefix), &object.resource)
 }
@@ -82,7 +90,8 @@ pub(super) struct Cluster<'k> {
     opaque: HashMap<Scoped<'k>, Vec<(&'k [u8], &'k Object)>>,
     /// The key of kcp's `APIBinding` for a resource, at the earlier moment or now.
     bindings: HashMap<Scoped<'k>, &'k [u8]>,
-    /// For each [`storage`] of the running cluster, the encryption keys and the API versions that are in use.
+    /// For each [`storage`] of the running cluster, the encryption keys and the API versions that
+    /// are in use.
     pub(super) formats: HashMap<(Option<&'k str>, &'k str), HashSet<String>>,
     /// For the UID of an owner, the key of a present dependent that no controller would replace.
     pub(super) live_dependents: HashMap<Scoped<'k>, &'k [u8]>,
@@ -94,7 +103,8 @@ fn objects(keys: &Keys) -> impl Iterator<Item = (&[u8], &Object)> {
     keys.iter().filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
 }
 
-/// Returns the keys that are restored together with an object, even if the filter doesn't select these keys.
+/// Returns the keys that are restored together with an object, even if the filter doesn't select
+/// these keys.
 pub(super) fn companions(object: &Object, filter: &Filter) -> Vec<Vec<u8>> {
     let has_own_endpoints = matches!(object.details, Details::Service { has_selector: false, .. });
     // With only a part of its objects, a CRD would seem complete.
@@ -132,17 +142,25 @@ impl<'k> Cluster<'k> {
             formats: HashMap::new(),
             live_dependents: HashMap::new(),
             former_owners: objects(states.from)
-                .flat_map(|(_, object)| object.owners.iter().map(|owner| scoped(object, &owner.uid)))
+                .flat_map(|(_, object)| {
+                    object.owners.iter().map(|owner| scoped(object, &owner.uid))
+                })
                 .collect(),
         };
 
         for (key, object) in objects(states.from).chain(objects(states.live)) {
             match &object.uid {
                 Some(uid) => _ = cluster.by_uid.insert(scoped(object, uid), key),
-                None => cluster.opaque.entry(scoped(object, &object.name)).or_default().push((key, object)),
+                None => cluster
+                    .opaque
+                    .entry(scoped(object, &object.name))
+                    .or_default()
+                    .push((key, object)),
             }
             if let Details::Binding { resources } = &object.details {
-                cluster.bindings.extend(resources.iter().map(|resource| (scoped(object, resource), key)));
+                cluster
+                    .bindings
+                    .extend(resources.iter().map(|resource| (scoped(object, resource), key)));
             }
         }
 
@@ -152,8 +170,8 @@ impl<'k> Cluster<'k> {
                 .as_ref()
                 .map_or_else(|| object.api_version(), |encryption| encryption.key.clone());
             cluster.formats.entry(storage(object)).or_default().insert(format);
-            let is_derived =
-                matches!(object.details, Details::Pod { .. } | Details::Derived) || is_replaceable(object);
+            let is_derived = matches!(object.details, Details::Pod { .. } | Details::Derived)
+                || is_replaceable(object);
             if !object.is_terminating && !is_derived {
                 cluster
                     .live_dependents
@@ -164,7 +182,8 @@ impl<'k> Cluster<'k> {
         cluster
     }
 
-    /// Returns the running cluster's objects of a resource, in the control plane of `object`, by the start of `NAMESPACE/NAME`.
+    /// Returns the running cluster's objects of a resource, in the control plane of `object`, by
+    /// the start of `NAMESPACE/NAME`.
     pub(super) fn live_objects(
         &self,
         object: &Object,
@@ -172,8 +191,11 @@ impl<'k> Cluster<'k> {
         start: &str,
     ) -> impl Iterator<Item = (&'k [u8], &'k Object)> + use<'k> {
         let prefix = object.key_of(resource, start);
-        let found =
-            self.states.live.range(prefix.clone()..).take_while(move |(key, _)| key.starts_with(&prefix));
+        let found = self
+            .states
+            .live
+            .range(prefix.clone()..)
+            .take_while(move |(key, _)| key.starts_with(&prefix));
         found.filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
     }
 
@@ -206,7 +228,9 @@ impl<'k> Cluster<'k> {
     }
 
     pub(super) fn needs(&self, object: &Object) -> Vec<Need> {
-        let exists = |key: &Vec<u8>| self.states.from.contains_key(key) || self.states.live.contains_key(key);
+        let exists = |key: &Vec<u8>| {
+            self.states.from.contains_key(key) || self.states.live.contains_key(key)
+        };
 
         let mut places = vec![object.key_of(NAMESPACES, &object.namespace)];
         places.extend(object.definition());
@@ -218,7 +242,8 @@ impl<'k> Cluster<'k> {
         }
         places.extend(self.bindings.get(&scoped(object, &object.resource)).map(|key| key.to_vec()));
 
-        let mut needs: Vec<_> = places.into_iter().filter(exists).map(|key| (key, Role::Place)).collect();
+        let mut needs: Vec<_> =
+            places.into_iter().filter(exists).map(|key| (key, Role::Place)).collect();
         for owner in &object.owners {
             let is_adopted = object.owners.len() == 1
                 && ADOPTIONS.contains(&(&owner.kind, &object.resource))
@@ -228,7 +253,9 @@ impl<'k> Cluster<'k> {
                     .and_then(|key| self.states.from.get(key)?.object.as_deref())
                     .is_some_and(|owner| owner.custom().is_none());
             let role = if is_adopted { Role::Adopter } else { Role::Owner };
-            needs.extend(self.owner_key(object, owner).map(|key| (key.to_vec(), role(owner.uid.clone()))));
+            needs.extend(
+                self.owner_key(object, owner).map(|key| (key.to_vec(), role(owner.uid.clone()))),
+            );
         }
 
         let bound = bound_keys(object).into_iter();
@@ -243,8 +270,9 @@ impl<'k> Cluster<'k> {
             Details::Set { templates, ordinals, .. }
                 if !self.states.live.contains_key(&object.namesake(&object.resource)) =>
             {
-                let claims =
-                    templates.iter().flat_map(|template| self.former_claims(object, template, ordinals));
+                let claims = templates
+                    .iter()
+                    .flat_map(|template| self.former_claims(object, template, ordinals));
                 needs.extend(claims.map(|key| (key, Role::Place)));
             }
             Details::Pod { node, .. } if !node.is_empty() => {
@@ -256,7 +284,8 @@ impl<'k> Cluster<'k> {
         needs.into_iter().map(|(key, role)| Need { key, role }).collect()
     }
 
-    /// Returns the PVCs that a StatefulSet would replace by empty PVCs, except the PVCs that can only be written after the StatefulSet.
+    /// Returns the PVCs that a StatefulSet would replace by empty PVCs, except the PVCs that can
+    /// only be written after the StatefulSet.
     fn former_claims(&self, set: &Object, template: &str, ordinals: &Range<u64>) -> Vec<Vec<u8>> {
         let prefix = set.key_of(CLAIMS, &format!("{}/{template}-{}-", set.namespace, set.name));
         let found = self
@@ -277,7 +306,8 @@ impl<'k> Cluster<'k> {
     /// Returns the writes that lack a dependency, each with its verdict.
     pub(super) fn unmet(&self, steps: &Steps<'_>) -> Vec<(Vec<u8>, Verdict)> {
         let writes = || steps.values().filter(|step| step.verdict == Verdict::Write);
-        let needed: HashSet<&[u8]> = writes().flat_map(|step| &step.needs).map(|need| &*need.key).collect();
+        let needed: HashSet<&[u8]> =
+            writes().flat_map(|step| &step.needs).map(|need| &*need.key).collect();
         let unmet = writes().filter_map(|step| {
             let key = step.change.key;
             let object = step.object()?;
@@ -285,8 +315,10 @@ impl<'k> Cluster<'k> {
                 return Some((key.to_vec(), Verdict::LeftOut(DERIVED)));
             }
 
-            let (need, what) =
-                step.needs.iter().find_map(|need| Some((need, self.describe_lack(object, need, steps)?)))?;
+            let (need, what) = step
+                .needs
+                .iter()
+                .find_map(|need| Some((need, self.describe_lack(object, need, steps)?)))?;
             let advice = if matches!(need.role, Role::Claim(_)) {
                 format!(". Without it, {RETAIN}")
             } else {
@@ -334,12 +366,15 @@ impl<'k> Cluster<'k> {
                 Some("was given away")
             }
             (Role::Claim(uid), _) if other.uid() != Some(uid) => Some("has another UID"),
-            (Role::Claim(_), Details::Claim { volume }) if !["", &object.name].contains(&&**volume) => {
+            (Role::Claim(_), Details::Claim { volume })
+                if !["", &object.name].contains(&&**volume) =>
+            {
                 Some("is bound to another PV")
             }
-            (Role::Volume, _) if other.is_ending() => {
-                Some("is about to lose its disk: give it the reclaim policy Retain now, and run this again")
-            }
+            (Role::Volume, _) if other.is_ending() => Some(
+                "is about to lose its disk: give it the reclaim policy Retain now, and run this \
+                 again",
+            ),
             (Role::Volume, Details::Volume { claim: Some((_, uid)), .. })
                 if Some(uid) != object.uid.as_ref() =>
             {
@@ -349,7 +384,8 @@ impl<'k> Cluster<'k> {
         }
     }
 
-    /// Whether an object of the running cluster is being deleted: by itself, with its namespace, or with all of its owners.
+    /// Whether an object of the running cluster is being deleted: by itself, with its namespace, or
+    /// with all of its owners.
     fn is_doomed(&self, version: &'k Version, steps: &Steps<'_>) -> bool {
         let mut open: Vec<&Object> = version.object.as_deref().into_iter().collect();
         let mut seen = HashSet::new();
@@ -359,14 +395,17 @@ impl<'k> Cluster<'k> {
                 continue;
             }
 
-            let returns =
-                |owner| self.owner_key(object, owner).is_some_and(|key| written(steps, key).is_some());
+            let returns = |owner| {
+                self.owner_key(object, owner).is_some_and(|key| written(steps, key).is_some())
+            };
             if object.owners.is_empty() || object.owners.iter().any(returns) {
                 return false;
             }
 
             let owners = object.owners.iter().filter(|owner| seen.insert(&owner.uid));
-            open.extend(owners.filter_map(|owner| self.live_owner(object, owner)?.object.as_deref()));
+            open.extend(
+                owners.filter_map(|owner| self.live_owner(object, owner)?.object.as_deref()),
+            );
         }
 
         version.object.is_some()
@@ -375,5 +414,10 @@ impl<'k> Cluster<'k> {
 
 /// Returns the version that a key is going to get.
 fn written<'k>(steps: &Steps<'k>, key: &[u8]) -> Option<&'k Version> {
-    steps.get(key).filter(|step| step.verdict == Verdict::Write)?.change.before.map(Version::restorable)
+    steps
+        .get(key)
+        .filter(|step| step.verdict == Verdict::Write)?
+        .change
+        .before
+        .map(Version::restorable)
 }

@@ -1,6 +1,9 @@
-//! Orders the writes. Each object follows its dependencies, or a controller would delete the object.
+//! Orders the writes. Each object follows its dependencies, or a controller would delete the
+//! object.
 //!
-//! The exception is a namespace, which comes last unless the namespace owns an object. Until the namespace exists, no controller can create a namesake of an object that is still to come, such as the `ServiceAccount` `default` or a Deployment's `ReplicaSet`.
+//! The exception is a namespace, which comes last unless the namespace owns an object. Until the
+//! namespace exists, no controller can create a namesake of an object that is still to come, such
+//! as the `ServiceAccount` `default` or a Deployment's `ReplicaSet`.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,16 +14,23 @@ use crate::backup::keys::names::{ADDRESSES, CLAIMS, NAMESPACES, VOLUMES};
 const DEPTH_MAX: usize = 16;
 
 pub(super) fn sorted(steps: Steps<'_>) -> Vec<UndoStep<'_>> {
-    let needs = || steps.values().flat_map(|step| step.needs.iter().map(move |need| (step.change.key, need)));
-    let owners: HashSet<&[u8]> =
-        needs().filter(|(_, need)| matches!(need.role, Role::Owner(_))).map(|(_, need)| &*need.key).collect();
+    let needs = || {
+        steps.values().flat_map(|step| step.needs.iter().map(move |need| (step.change.key, need)))
+    };
+    let owners: HashSet<&[u8]> = needs()
+        .filter(|(_, need)| matches!(need.role, Role::Owner(_)))
+        .map(|(_, need)| &*need.key)
+        .collect();
 
     let mut ranks: HashMap<&[u8], usize> =
         steps.iter().filter_map(|(key, step)| Some((*key, initial_rank(step, &owners)?))).collect();
     for _ in 0..DEPTH_MAX {
         for (key, need) in needs().filter(|(_, need)| need.role != Role::Volume) {
-            let (earlier, later) =
-                if matches!(need.role, Role::Adopter(_)) { (key, &*need.key) } else { (&*need.key, key) };
+            let (earlier, later) = if matches!(need.role, Role::Adopter(_)) {
+                (key, &*need.key)
+            } else {
+                (&*need.key, key)
+            };
             let after = ranks.get(earlier).map_or(0, |rank| rank + 1);
             if let Some(rank) = ranks.get_mut(later) {
                 *rank = after.max(*rank);
@@ -28,7 +38,8 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<UndoStep<'_>> {
         }
     }
 
-    // An address comes just before its Service, and a PV just after its PVC, because a controller would act on either object alone.
+    // An address comes just before its Service, and a PV just after its PVC, because a controller
+    // would act on either object alone.
     let mut neighbours: HashMap<Vec<u8>, (&[u8], i8)> = HashMap::new();
     for (key, need) in needs() {
         match need.role {

@@ -1,4 +1,5 @@
-//! Decides which keys are left to expire, or to Kubernetes. Kubernetes' controllers rely on being the only writer of derived objects.
+//! Decides which keys are left to expire, or to Kubernetes. Kubernetes' controllers rely on being
+//! the only writer of derived objects.
 
 use super::needs::{Cluster, DERIVED};
 use crate::backup::keys::details::Details;
@@ -21,7 +22,9 @@ impl Cluster<'_> {
     pub(super) fn left_out(&self, change: &Change<'_>) -> Option<&'static str> {
         let version = change.before.map(Version::restorable).or(change.after)?;
         let object = version.object.as_deref();
-        if object.is_some_and(|object| object.resource == "ranges") || change.key == b"compact_rev_key" {
+        if object.is_some_and(|object| object.resource == "ranges")
+            || change.key == b"compact_rev_key"
+        {
             return Some("the API server maintains it");
         }
 
@@ -31,8 +34,7 @@ impl Cluster<'_> {
             return transient;
         }
 
-        let is_status =
-            matches!((change.before, change.after), (Some(old), Some(new)) if old.has_intent_of(new));
+        let is_status = matches!((change.before, change.after), (Some(old), Some(new)) if old.has_intent_of(new));
         if self.is_derived(change, object?) {
             Some(DERIVED)
         } else {
@@ -47,12 +49,15 @@ impl Cluster<'_> {
             "endpointslices" => object.uid.is_none(),
             ENDPOINTS => {
                 let key = object.namesake(SERVICES);
-                let mut services =
-                    [self.states.from, self.states.live].into_iter().filter_map(|keys| keys.get(&key));
-                services
-                    .any(|service| !matches!(service.details(), Details::Service { has_selector: false, .. }))
+                let mut services = [self.states.from, self.states.live]
+                    .into_iter()
+                    .filter_map(|keys| keys.get(&key));
+                services.any(|service| {
+                    !matches!(service.details(), Details::Service { has_selector: false, .. })
+                })
             }
-            // These objects are a history of rollouts, which is restored only together with its controller.
+            // These objects are a history of rollouts, which is restored only together with its
+            // controller.
             REPLICA_SETS | "controllerrevisions" => object.controller().is_some_and(|controller| {
                 !change.was_deleted() || self.live_owner(object, controller).is_some()
             }),
@@ -68,8 +73,12 @@ fn transient(object: &Object) -> Option<&'static str> {
         (Details::Pod { .. }, Some(_)) => Some("its controller creates a new Pod"),
         // Provisioners start such Pods to erase a disk.
         (Details::Pod { runs_once: true, .. }, _) => Some("a Pod that runs once"),
-        (Details::Job { .. }, Some(controller)) if controller.kind == "CronJob" => Some("a Job of a CronJob"),
-        (Details::Job { is_finished: true, expires: true }, _) => Some("a finished Job that expires"),
+        (Details::Job { .. }, Some(controller)) if controller.kind == "CronJob" => {
+            Some("a Job of a CronJob")
+        }
+        (Details::Job { is_finished: true, expires: true }, _) => {
+            Some("a finished Job that expires")
+        }
         _ => short_lived(&object.resource),
     }
 }

@@ -1,4 +1,5 @@
-//! Finds the writes that would rely on what a damaged file has lost. A key that such a file lacks may well have existed.
+//! Finds the writes that would rely on what a damaged file has lost. A key that such a file lacks
+//! may well have existed.
 
 use super::UndoStep;
 use super::needs::Cluster;
@@ -16,13 +17,15 @@ impl Cluster<'_> {
         }
 
         if step.change.before.is_none() {
-            let why = "may have been in the lost end of the file: if it is new, delete it with etcdctl";
+            let why =
+                "may have been in the lost end of the file: if it is new, delete it with etcdctl";
             return loss.lacks_end().then(|| why.to_owned());
         }
         if step.may_be_outdated && !step.change.was_deleted() {
             return Some(
-                "its present value may be the one that the file has lost: compare it with backup get"
-                    .to_owned(),
+                "its present value may be the one that the file has lost: compare it with backup \
+                 get"
+                .to_owned(),
             );
         }
 
@@ -32,18 +35,24 @@ impl Cluster<'_> {
             Some(owner) => escaped(&format!("its owner, the {} {}", owner.kind, owner.name)),
             None => printable(&self.find_missing(step, object)?),
         };
-        Some(format!("needs {what}, which the readable part of the file lacks: apply their manifests"))
+        Some(format!(
+            "needs {what}, which the readable part of the file lacks: apply their manifests"
+        ))
     }
 
     /// Returns a needed key that neither the file nor the cluster has.
     fn find_missing(&self, step: &UndoStep<'_>, object: &Object) -> Option<Vec<u8>> {
-        let is_missing =
-            |key: &Vec<u8>| !self.states.from.contains_key(key) && !self.states.live.contains_key(key);
-        let namespace = (!object.namespace.is_empty()).then(|| object.key_of(NAMESPACES, &object.namespace));
+        let is_missing = |key: &Vec<u8>| {
+            !self.states.from.contains_key(key) && !self.states.live.contains_key(key)
+        };
+        let namespace =
+            (!object.namespace.is_empty()).then(|| object.key_of(NAMESPACES, &object.namespace));
 
         // A kind of an aggregated API server has no CRD.
         let definition = match object.definition() {
-            Some(key) if self.live_objects(object, &object.resource, "").next().is_none() => Some(key),
+            Some(key) if self.live_objects(object, &object.resource, "").next().is_none() => {
+                Some(key)
+            }
             _ => None,
         };
 
@@ -58,9 +67,9 @@ impl Cluster<'_> {
         }
 
         let claims = templates.iter().flat_map(|template| {
-            ordinals
-                .clone()
-                .map(move |ordinal| format!("{}/{template}-{}-{ordinal}", object.namespace, object.name))
+            ordinals.clone().map(move |ordinal| {
+                format!("{}/{template}-{}-{ordinal}", object.namespace, object.name)
+            })
         });
         claims.map(|claim| object.key_of(CLAIMS, &claim)).find(is_missing)
     }

@@ -32,7 +32,8 @@ impl Later {
     }
 }
 
-/// Puts the last versions of deleted keys into the earlier moment, if the options ask for last values or only a status differs.
+/// Puts the last versions of deleted keys into the earlier moment, if the options ask for last
+/// values or only a status differs.
 pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) {
     for (key, last) in deleted {
         let old = from.get(key);
@@ -40,7 +41,8 @@ pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) 
         let is_wanted = (options.last_values && !may_hide_deletion(last))
             || old.is_some_and(|old| old.has_intent_of(last));
 
-        // A version that is being deleted shows that the moment is too late, and must stay for that check.
+        // A version that is being deleted shows that the moment is too late, and must stay for that
+        // check.
         if is_wanted && !old.is_some_and(Version::is_ending) {
             let mut last = last.clone();
             // A lease that the key got afterwards may be the mistake.
@@ -50,7 +52,8 @@ pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) 
     }
 }
 
-/// Whether an opaque object may have a `deletionTimestamp`. Secrets and `ConfigMaps` rarely have finalizers, and their deletion deletes nothing else.
+/// Whether an opaque object may have a `deletionTimestamp`. Secrets and `ConfigMaps` rarely have
+/// finalizers, and their deletion deletes nothing else.
 fn may_hide_deletion(last: &Version) -> bool {
     let is_opaque = last.object.as_ref().is_some_and(|object| {
         object.uid.is_none() && !["secrets", "configmaps"].contains(&&*object.resource)

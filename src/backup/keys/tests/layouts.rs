@@ -1,4 +1,5 @@
-//! The keys are written by hand, in the forms that the documentation and the storage tests of each API server show.
+//! The keys are written by hand, in the forms that the documentation and the storage tests of each
+//! API server show.
 
 use serde_json::{Value, json};
 
@@ -18,7 +19,11 @@ const IDENTITY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef01234567
 fn stored_object_with(key: &str, what: &str, more: &Value) -> Stored {
     let [api, kind, path] = what.split(' ').collect::<Vec<_>>()[..] else { panic!("{what}") };
     let (namespace, name) = path.split_once('/').unwrap_or(("", path));
-    let mut value = json!({"apiVersion": api, "kind": kind, "metadata": {"namespace": namespace, "name": name, "uid": what}});
+    let mut value = json!({
+        "apiVersion": api,
+        "kind": kind,
+        "metadata": {"namespace": namespace, "name": name, "uid": what}
+    });
     json_patch::merge(&mut value, more);
     pair(key, value.to_string().as_bytes(), 2)
 }
@@ -39,7 +44,10 @@ fn read(stored: &[Stored]) -> Vec<String> {
         let plane = it.plane.as_ref().map_or_else(|| "?".to_owned(), ToString::to_string);
         format!("{plane} {} {}", it.kind, it.namespace).trim_end().to_owned()
     };
-    stored.iter().map(|(key, _)| keys[key].object.as_deref().map(describe).unwrap_or_default()).collect()
+    stored
+        .iter()
+        .map(|(key, _)| keys[key].object.as_deref().map(describe).unwrap_or_default())
+        .collect()
 }
 
 fn undo(from: &[Stored], live: &[Stored], filter: &Filter) -> Vec<String> {
@@ -52,7 +60,8 @@ fn kind(word: &str) -> Filter {
 
 #[test]
 fn any_prefix_and_any_name_is_read_encrypted_or_not() {
-    const WORDS: [&str; 8] = ["registry", "namespaces", "secrets", "core", "apps", "services", "jobs", "a"];
+    const WORDS: [&str; 8] =
+        ["registry", "namespaces", "secrets", "core", "apps", "services", "jobs", "a"];
 
     let pairs = WORDS.iter().flat_map(|first| WORDS.map(|second| format!("/{first}/{second}")));
     let others = ["", "/kubernetes.io", "/example.com", "/a/b.c/d"].map(str::to_owned);
@@ -70,7 +79,9 @@ fn any_prefix_and_any_name_is_read_encrypted_or_not() {
 
             let plane = if prefix.is_empty() { "/" } else { &prefix };
             let expected = objects.map(|(.., kind, path)| {
-                format!("{plane} {kind} {}", path.split_once('/').map_or("", |it| it.0)).trim_end().to_owned()
+                format!("{plane} {kind} {}", path.split_once('/').map_or("", |it| it.0))
+                    .trim_end()
+                    .to_owned()
             });
 
             for encrypted in ["", "Secret", "Namespace Node Secret Service Deployment", "all"] {
@@ -92,10 +103,13 @@ fn any_prefix_and_any_name_is_read_encrypted_or_not() {
 #[test]
 fn prefix_inside_another_is_a_control_plane_of_its_own() {
     for inner in ["/registry/a", "/registry/a.example"] {
-        let keys = ["persistentvolumes/disk", "secrets/shop/a", "services/specs/default/kubernetes"];
-        let stored = ["/registry", inner].map(|prefix| keys.map(|key| sealed(&format!("{prefix}/{key}"))));
+        let keys =
+            ["persistentvolumes/disk", "secrets/shop/a", "services/specs/default/kubernetes"];
+        let stored =
+            ["/registry", inner].map(|prefix| keys.map(|key| sealed(&format!("{prefix}/{key}"))));
         let kinds = ["PersistentVolume", "Secret shop", "Service default"];
-        let expected = ["/registry", inner].map(|prefix| kinds.map(|kind| format!("{prefix} {kind}")));
+        let expected =
+            ["/registry", inner].map(|prefix| kinds.map(|kind| format!("{prefix} {kind}")));
         assert_eq!(read(&stored.concat()), expected.concat());
     }
 }
@@ -104,8 +118,9 @@ fn prefix_inside_another_is_a_control_plane_of_its_own() {
 fn volume_needs_the_claim_of_its_own_control_plane() {
     let claim = "v1 PersistentVolumeClaim shop/data";
     let spec = json!({"spec": {"claimRef": {"namespace": "shop", "name": "data", "uid": claim}}});
-    let [own, other] = ["a", "b"]
-        .map(|it| stored_object(&format!("/registry/{it}/persistentvolumeclaims/shop/data"), claim));
+    let [own, other] = ["a", "b"].map(|it| {
+        stored_object(&format!("/registry/{it}/persistentvolumeclaims/shop/data"), claim)
+    });
     let from = [
         stored_object_with("/registry/a/persistentvolumes/disk", "v1 PersistentVolume disk", &spec),
         own,
@@ -143,12 +158,16 @@ fn openshift_is_one_control_plane_with_two_prefixes() {
         stored_object("/kubernetes.io/namespaces/shop", "v1 Namespace shop"),
         stored_object("/openshift.io/routes/shop/web", "route.openshift.io/v1 Route shop/web"),
         stored_object("/openshift.io/useridentities/jane", "user.openshift.io/v1 Identity jane"),
-        stored_object("/openshift.io/oauth/clients/console", "oauth.openshift.io/v1 OAuthClient console"),
+        stored_object(
+            "/openshift.io/oauth/clients/console",
+            "oauth.openshift.io/v1 OAuthClient console",
+        ),
         sealed("/openshift.io/oauth/accesstokens/sha256~a"),
         sealed("/openshift.io/routes/shop/api"),
     ];
 
-    let kinds = ["Namespace", "Route shop", "Identity", "OAuthClient", "accesstokens", "routes shop"];
+    let kinds =
+        ["Namespace", "Route shop", "Identity", "OAuthClient", "accesstokens", "routes shop"];
     assert_eq!(read(&from), kinds.map(|kind| format!("/kubernetes.io {kind}")));
     let options = Options { encryption_keys: vec!["vault".to_owned()], ..Options::default() };
     for word in ["route", "routes.route.openshift.io"] {
@@ -161,7 +180,8 @@ fn openshift_is_one_control_plane_with_two_prefixes() {
 #[test]
 fn aggregated_server_belongs_to_the_cluster_that_names_it() {
     let shoot = stored_object("/garden/core.example/shoots/shop/a", "core.example/v1 Shoot shop/a");
-    let [a, b] = ["a", "b"].map(|it| stored_object(&format!("/{it}/namespaces/shop"), "v1 Namespace shop"));
+    let [a, b] =
+        ["a", "b"].map(|it| stored_object(&format!("/{it}/namespaces/shop"), "v1 Namespace shop"));
     let service = stored_object_with(
         "/b/apiregistration.k8s.io/apiservices/v1.core.example",
         "apiregistration.k8s.io/v1 APIService v1.core.example",
@@ -174,7 +194,8 @@ fn aggregated_server_belongs_to_the_cluster_that_names_it() {
 }
 
 fn workspace(name: &str) -> [Stored; 8] {
-    let binding = json!({"status": {"boundResources": [{"group": "b.example", "resource": "gadgets"}]}});
+    let binding =
+        json!({"status": {"boundResources": [{"group": "b.example", "resource": "gadgets"}]}});
     let key = |resource: &str, path: &str| format!("{resource}/{name}/{path}");
     [
         stored_object(
@@ -192,8 +213,14 @@ fn workspace(name: &str) -> [Stored; 8] {
             "apiextensions.k8s.io/v1 CustomResourceDefinition widgets.a.example",
             &json!({"spec": {"versions": [{"name": "v1"}]}}),
         ),
-        stored_object(&key("a.example/widgets/customresources", "shop/a"), "a.example/v1 Widget shop/a"),
-        stored_object(&key(&format!("b.example/gadgets/{IDENTITY}"), "shop/a"), "b.example/v1 Gadget shop/a"),
+        stored_object(
+            &key("a.example/widgets/customresources", "shop/a"),
+            "a.example/v1 Widget shop/a",
+        ),
+        stored_object(
+            &key(&format!("b.example/gadgets/{IDENTITY}"), "shop/a"),
+            "b.example/v1 Gadget shop/a",
+        ),
         stored_object(&key("core/configmaps", "shop/web"), "v1 ConfigMap shop/web"),
         sealed(&key("core/secrets", "shop/web")),
     ]
@@ -206,7 +233,8 @@ fn each_workspace_of_kcp_is_a_control_plane() {
     assert_eq!(read(&own[7..]), ["/registry@one Secret shop"]);
 
     let from = [own.clone(), other.clone()].concat();
-    let keeping = |count: usize, filter: &Filter| undo(&from, &[&own[..count], &other].concat(), filter);
+    let keeping =
+        |count: usize, filter: &Filter| undo(&from, &[&own[..count], &other].concat(), filter);
     assert_eq!(keeping(2, &kind("secrets")), ["core/secrets/one/shop/web"]);
     assert_eq!(
         keeping(2, &kind("widgets.a.example")),
@@ -215,13 +243,18 @@ fn each_workspace_of_kcp_is_a_control_plane() {
             "a.example/widgets/customresources/one/shop/a"
         ]
     );
-    assert!(keeping(2, &kind("gadgets"))[0].contains("apibindings/customresources/one/b, which is missing"));
+    assert!(
+        keeping(2, &kind("gadgets"))[0]
+            .contains("apibindings/customresources/one/b, which is missing")
+    );
     assert!(keeping(1, &kind("cm"))[0].contains("core/namespaces/one/shop, which is missing"));
     assert!(
-        keeping(0, &kind("ns"))[0].contains("logicalclusters/customresources/one/cluster, which is missing")
+        keeping(0, &kind("ns"))[0]
+            .contains("logicalclusters/customresources/one/cluster, which is missing")
     );
 
-    let whole = undo(&from, &[], &Filter { planes: vec!["/registry@one".to_owned()], ..Filter::default() });
+    let whole =
+        undo(&from, &[], &Filter { planes: vec!["/registry@one".to_owned()], ..Filter::default() });
     assert_eq!(whole.len(), 8, "{whole:?}");
     assert!(whole[0].ends_with("one/cluster"), "{whole:?}");
 }
@@ -249,8 +282,9 @@ fn applications_copy_of_an_object_is_an_ordinary_key() {
         undo(&[stored_object("/cache/17", "v1 Pod shop/web")], &[], &Filter::default()),
         ["/cache/17"]
     );
-    let [old, new] =
-        [1, 2].map(|status| stored_object_with("/cache/17", "v1 Pod shop/web", &json!({"status": status})));
+    let [old, new] = [1, 2].map(|status| {
+        stored_object_with("/cache/17", "v1 Pod shop/web", &json!({"status": status}))
+    });
     assert!(!old.1.has_intent_of(&new.1));
     let by_prefix = Filter { prefix: b"/cache/".to_vec(), ..Filter::default() };
     assert_eq!(by_prefix.scope(&Keys::from([old])), b"/cache/");
@@ -270,13 +304,20 @@ fn custom_resource_is_not_called_like_a_built_in_one() {
 
 #[test]
 fn name_of_an_encryption_key_may_have_colons() {
-    let read =
-        |name: &str| Encryption::read(format!("k8s:enc:aescbc:v1:{name}:07:\u{1}").as_bytes()).unwrap();
+    let read = |name: &str| {
+        Encryption::read(format!("k8s:enc:aescbc:v1:{name}:07:\u{1}").as_bytes()).unwrap()
+    };
     for name in ["key", "aescbckey-2026-03-01T10:05:00Z", "aescbckey-2026-03-01T10:05:00+05:30"] {
-        assert_eq!((read(name).key, read(name).is_called(name)), (format!("aescbc:v1:{name}"), true));
+        assert_eq!(
+            (read(name).key, read(name).is_called(name)),
+            (format!("aescbc:v1:{name}"), true)
+        );
     }
     assert!(!read("aescbckey-2026-03-01T10:05:00Z").is_called("aescbckey-2026-03-01T10"));
-    assert_eq!(["a:bc", "a:b", "a:bd"].map(|name| read("a:bc").is_called(name)), [true, false, false]);
+    assert_eq!(
+        ["a:bc", "a:b", "a:bd"].map(|name| read("a:bc").is_called(name)),
+        [true, false, false]
+    );
 
     let secret = |minute| {
         let value = format!("k8s:enc:aescbc:v1:aescbckey-2026-03-01T10:{minute}:00Z:\u{1}");
@@ -297,11 +338,16 @@ fn alpha_version_needs_a_survivor_or_the_flag() {
     let from = [workload("a", "v1alpha2")];
 
     for live in [vec![], vec![workload("b", "v1")]] {
-        assert!(undo(&from, &live, &shop())[0].ends_with("--api-server-version scheduling.k8s.io/v1alpha2"));
+        assert!(
+            undo(&from, &live, &shop())[0]
+                .ends_with("--api-server-version scheduling.k8s.io/v1alpha2")
+        );
     }
 
     assert_eq!(undo(&from, &[workload("b", "v1alpha2")], &shop()), ["workloads/shop/a"]);
-    let options =
-        Options { api_versions: vec!["scheduling.k8s.io/v1alpha2".to_owned()], ..Options::default() };
+    let options = Options {
+        api_versions: vec!["scheduling.k8s.io/v1alpha2".to_owned()],
+        ..Options::default()
+    };
     assert_eq!(planned(&from, &[], &shop(), &options), ["workloads/shop/a"]);
 }

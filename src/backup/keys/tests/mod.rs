@@ -27,17 +27,27 @@ fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
 /// An object whose UID is its key, unless `more` has another.
 #[allow(clippy::needless_pass_by_value, reason = "objects are written where they are used")]
 fn object(key: &str, more: Value) -> (Vec<u8>, Version) {
-    let namespace =
-        key.split('/').find(|segment| ["shop", "other"].contains(segment) && !key.starts_with("namespaces"));
+    let namespace = key
+        .split('/')
+        .find(|segment| ["shop", "other"].contains(segment) && !key.starts_with("namespaces"));
     let (first, second) = key.split_once('/').unwrap();
-    let (group, kind) = match BUILT_IN.iter().find(|it| key.starts_with(&format!("{}/", it.resource))) {
-        Some(it) => (it.group, it.kind),
-        None if first.contains('.') => (first, second.split('/').next().unwrap()),
-        None => ("", "Thing"),
-    };
+    let (group, kind) =
+        match BUILT_IN.iter().find(|it| key.starts_with(&format!("{}/", it.resource))) {
+            Some(it) => (it.group, it.kind),
+            None if first.contains('.') => (first, second.split('/').next().unwrap()),
+            None => ("", "Thing"),
+        };
 
     let api = format!("{group}/v1");
-    let mut value = json!({"apiVersion": api.trim_start_matches('/'), "kind": kind, "metadata": {"name": key.rsplit('/').next(), "namespace": namespace.unwrap_or_default(), "uid": key}});
+    let mut value = json!({
+        "apiVersion": api.trim_start_matches('/'),
+        "kind": kind,
+        "metadata": {
+            "name": key.rsplit('/').next(),
+            "namespace": namespace.unwrap_or_default(),
+            "uid": key
+        }
+    });
     json_patch::merge(&mut value, &more);
     let revision = if more["metadata"]["uid"].is_string() { 9 } else { 2 };
     pair(key, value.to_string().as_bytes(), revision)
@@ -70,10 +80,12 @@ fn planned(
     filter: &Filter,
     options: &Options,
 ) -> Vec<String> {
-    let (mut from, mut live): (Keys, Keys) = (from.iter().cloned().collect(), live.iter().cloned().collect());
+    let (mut from, mut live): (Keys, Keys) =
+        (from.iter().cloned().collect(), live.iter().cloned().collect());
     Layout::apply(&mut [&mut from, &mut live], filter.is_about_objects());
     let trail = Trail::default();
-    let plan = plan(States { from: &from, to: &live, live: &live, trail: &trail }, filter, options).unwrap();
+    let plan = plan(States { from: &from, to: &live, live: &live, trail: &trail }, filter, options)
+        .unwrap();
     let lines = plan.steps.iter().map(|step| {
         let key = printable(step.change.key).replace("/registry/", "");
         match &step.verdict {
@@ -89,8 +101,12 @@ fn planned(
 #[track_caller]
 fn refuses(from: &[(Vec<u8>, Version)], live: &[(Vec<u8>, Version)], words: &str) {
     let namespace = [plain("namespaces/shop")];
-    let lines =
-        planned(&[&namespace, from].concat(), &[&namespace, live].concat(), &shop(), &Options::default());
+    let lines = planned(
+        &[&namespace, from].concat(),
+        &[&namespace, live].concat(),
+        &shop(),
+        &Options::default(),
+    );
     assert!(lines.iter().all(|line| line.contains(": ")), "{lines:#?}");
     assert!(lines.iter().any(|line| line.contains(words)), "{lines:#?}");
 }
@@ -121,10 +137,19 @@ fn owners_come_first_and_the_namespace_last() {
 
 #[test]
 fn what_would_do_harm_or_not_last_is_refused() {
-    let web = [service("services/specs/shop/web", "10.0.0.7", 30007), plain("ipaddresses/10.0.0.7")];
-    refuses(&web, &[service("services/specs/other/db", "10.0.0.7", 0)], "other/db has its address 10.0.0.7");
+    let web =
+        [service("services/specs/shop/web", "10.0.0.7", 30007), plain("ipaddresses/10.0.0.7")];
+    refuses(
+        &web,
+        &[service("services/specs/other/db", "10.0.0.7", 0)],
+        "other/db has its address 10.0.0.7",
+    );
     refuses(&web, &[service("services/specs/other/db", "10.0.0.8", 30007)], "node port 30007");
-    refuses(&web, &[object("ipaddresses/10.0.0.7", json!({"metadata": {"uid": "new"}}))], "was given away");
+    refuses(
+        &web,
+        &[object("ipaddresses/10.0.0.7", json!({"metadata": {"uid": "new"}}))],
+        "was given away",
+    );
     refuses(&web, &[terminating("namespaces/shop")], "is being deleted");
     refuses(&[], &[terminating("namespaces/shop")], "first give its PV the reclaim policy Retain");
     refuses(&[terminating("things/shop/a")], &[], "choose an earlier --from");
@@ -134,11 +159,19 @@ fn what_would_do_harm_or_not_last_is_refused() {
         owned("things/shop/b", "things/shop/a"),
         owned("things/shop/c", "things/shop/b"),
     ];
-    refuses(&family, &[object("things/shop/a", json!({"metadata": {"uid": "new"}}))], "has a new UID");
+    refuses(
+        &family,
+        &[object("things/shop/a", json!({"metadata": {"uid": "new"}}))],
+        "has a new UID",
+    );
 
     let key = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
     let definition = object(key, json!({"spec": {"versions": [{"name": "v1"}]}}));
-    refuses(&[definition, plain("a.example/widgets/shop/a")], &[], "widgets.a.example, which is missing");
+    refuses(
+        &[definition, plain("a.example/widgets/shop/a")],
+        &[],
+        "widgets.a.example, which is missing",
+    );
     refuses(
         &[pair("services/specs/shop/web", b"k8s:enc:aesgcm:v1:a:", 2)],
         &[pair("services/specs/other/web", b"k8s:enc:aesgcm:v1:a:", 2)],
@@ -150,7 +183,10 @@ fn volume(policy: &str, phase: &str) -> (Vec<u8>, Version) {
     let claim = json!({"namespace": "shop", "name": "data", "uid": CLAIM});
     object(
         "persistentvolumes/disk",
-        json!({"spec": {"claimRef": claim, "persistentVolumeReclaimPolicy": policy}, "status": {"phase": phase}}),
+        json!({
+            "spec": {"claimRef": claim, "persistentVolumeReclaimPolicy": policy},
+            "status": {"phase": phase}
+        }),
     )
 }
 
@@ -186,7 +222,10 @@ fn volume_returns_only_after_its_own_claim() {
         "data-db-0, which isn't brought back",
     );
     refuses(&[claim], &[], "persistentvolumes/disk, which was already gone");
-    assert_eq!(planned(&[volume("Retain", "Released")], &[], &volumes, &options), ["persistentvolumes/disk"]);
+    assert_eq!(
+        planned(&[volume("Retain", "Released")], &[], &volumes, &options),
+        ["persistentvolumes/disk"]
+    );
 }
 
 #[test]
@@ -201,7 +240,9 @@ fn what_the_garbage_collector_would_take_is_refused() {
         object("things/shop/c", json!({"metadata": {"ownerReferences": owners}})),
     ];
 
-    assert!(planned(&from, &[], &shop(), &Options::default())[2].ends_with("--controllers-restarted"));
+    assert!(
+        planned(&from, &[], &shop(), &Options::default())[2].ends_with("--controllers-restarted")
+    );
     let restarted = Options { controllers_restarted: true, ..Options::default() };
     assert_eq!(planned(&from, &[], &shop(), &restarted)[2], "things/shop/c");
 }
@@ -210,8 +251,16 @@ fn what_the_garbage_collector_would_take_is_refused() {
 fn custom_resource_needs_an_intact_crd_with_its_version() {
     let key = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
     let widget = object("a.example/widgets/shop/a", json!({"apiVersion": "a.example/v1"}));
-    refuses(&[terminating(key), widget.clone()], &[], "the CRD widgets.a.example was already being deleted");
-    refuses(&[widget], &[object(key, json!({"spec": {"versions": [{"name": "v2"}]}}))], "it is stored as v1");
+    refuses(
+        &[terminating(key), widget.clone()],
+        &[],
+        "the CRD widgets.a.example was already being deleted",
+    );
+    refuses(
+        &[widget],
+        &[object(key, json!({"spec": {"versions": [{"name": "v2"}]}}))],
+        "it is stored as v1",
+    );
 }
 
 #[test]
@@ -230,7 +279,8 @@ fn reverted_object_keeps_its_status_and_exact_numbers() {
 
 #[test]
 fn last_value_is_no_successor_and_no_hidden_deletion() {
-    let keys = Keys::from([plain(CLAIM), pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:intact", 2)]);
+    let keys =
+        Keys::from([plain(CLAIM), pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:intact", 2)]);
     let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2, ..State::default() });
     trail.delete(plain(CLAIM).0);
     let mut marked = pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:terminating", 2);
@@ -242,19 +292,26 @@ fn last_value_is_no_successor_and_no_hidden_deletion() {
     }
 
     let mut chosen = keys.clone();
-    choose_values(&mut chosen, &trail.deleted, &Options { last_values: true, ..Options::default() });
+    choose_values(
+        &mut chosen,
+        &trail.deleted,
+        &Options { last_values: true, ..Options::default() },
+    );
     assert_eq!(chosen, keys);
 }
 
 #[test]
 fn last_value_of_a_replica_set_is_from_before_the_deletion_of_its_namespace() {
-    const KEYS: [&str; 3] = ["replicasets/shop/web", "replicasets/other/web", "configmaps/shop/web"];
+    const KEYS: [&str; 3] =
+        ["replicasets/shop/web", "replicasets/other/web", "configmaps/shop/web"];
 
     let scaled = |key, replicas: u8| object(key, json!({"spec": {"replicas": replicas}}));
     let all = |replicas| KEYS.map(|key| scaled(key, replicas));
     let mut keys = Keys::from(all(2));
     let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2, ..State::default() });
-    for (key, version) in [&all(4)[..], &[terminating("namespaces/shop")], &all(7), &all(8)].concat() {
+    for (key, version) in
+        [&all(4)[..], &[terminating("namespaces/shop")], &all(7), &all(8)].concat()
+    {
         trail.put(key, version);
     }
     for key in keys.keys() {
@@ -267,7 +324,8 @@ fn last_value_of_a_replica_set_is_from_before_the_deletion_of_its_namespace() {
 
 #[test]
 fn encrypted_object_needs_a_key_that_is_in_use() {
-    let sealed = |key, name: &str| pair(key, format!("k8s:enc:aesgcm:v1:{name}:\u{1}:").as_bytes(), 2);
+    let sealed =
+        |key, name: &str| pair(key, format!("k8s:enc:aesgcm:v1:{name}:\u{1}:").as_bytes(), 2);
     let from = [sealed("secrets/shop/a", "old")];
     refuses(
         &from,
@@ -297,7 +355,8 @@ fn transient_keys_are_written_only_on_request() {
     ];
 
     let writes = |transient| {
-        let lines = planned(&from, &[], &Filter::default(), &Options { transient, ..Options::default() });
+        let lines =
+            planned(&from, &[], &Filter::default(), &Options { transient, ..Options::default() });
         lines.into_iter().filter(|line| !line.contains(": ")).collect::<Vec<_>>()
     };
     assert_eq!((writes(false), writes(true).len()), (vec!["pods/shop/b".to_owned()], 5));
@@ -321,5 +380,8 @@ fn moment_within_the_deletion_of_a_namespace_is_refused() {
 
 #[test]
 fn binary_keys_stay_harmless_and_different() {
-    assert_eq!(printable(b"a\x1b[2J\xff\n\\xff \xe2\x80\xae\xc3\xa4"), r"a\u{1b}[2J\xff\n\\xff \u{202e}ä");
+    assert_eq!(
+        printable(b"a\x1b[2J\xff\n\\xff \xe2\x80\xae\xc3\xa4"),
+        r"a\u{1b}[2J\xff\n\\xff \u{202e}ä"
+    );
 }

@@ -76,7 +76,8 @@ async fn print_changes(
     let later = read.later.as_ref().unwrap_or(earlier);
     let changes = filter.compare(&earlier.state.keys, &later.state.keys);
 
-    let written = changes.iter().filter_map(|change| Some((change.key, change.before?.mod_revision)));
+    let written =
+        changes.iter().filter_map(|change| Some((change.key, change.before?.mod_revision)));
     if let Some(suspect) = describe_suspect(opened.source.file(), written) {
         warn(&suspect);
     }
@@ -141,7 +142,8 @@ impl Args {
         let file = match source {
             Source::File(file) => file,
             Source::Store(_) if self.other.is_some() || self.running.etcd.is_some() => {
-                let why = "a store is compared with itself: choose --from and --to, or save a moment with backup export";
+                let why = "a store is compared with itself: choose --from and --to, or save a \
+                           moment with backup export";
                 return Err(usage(why));
             }
             Source::Store(store) => {
@@ -161,7 +163,8 @@ impl Args {
                     && let Some(later) = &read.later
                 {
                     warn(&format!(
-                        "the backup ends at {later}. Later writes may not be uploaded yet; backup undo --dry-run sees them"
+                        "the backup ends at {later}. Later writes may not be uploaded yet; backup \
+                         undo --dry-run sees them"
                     ));
                 }
 
@@ -176,8 +179,11 @@ impl Args {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {
                 let later = MomentKeys::in_file(other, to.unwrap_or(Target::Latest), reader)?;
-                let written =
-                    later.state.keys.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
+                let written = later
+                    .state
+                    .keys
+                    .iter()
+                    .map(|(key, version)| (key.as_slice(), version.mod_revision));
                 if let Some(suspect) = describe_suspect(Some(other), written) {
                     warn(&suspect);
                 }
@@ -189,9 +195,12 @@ impl Args {
             }
         };
 
-        if continuity::compare(&read.earlier.state, &later.state.keys, later.state.revision).is_err() {
+        if continuity::compare(&read.earlier.state, &later.state.keys, later.state.revision)
+            .is_err()
+        {
             warn(&format!(
-                "{later} doesn't follow from {}: it is older or of another cluster, or a file is damaged",
+                "{later} doesn't follow from {}: it is older or of another cluster, or a file is \
+                 damaged",
                 read.earlier
             ));
         }

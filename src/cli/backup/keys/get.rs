@@ -6,7 +6,9 @@ use std::os::unix::ffi::OsStringExt as _;
 
 use serde_json::json;
 
-use super::print::{count_keys, keyed, kind, print_document, print_line, print_table, version_json};
+use super::print::{
+    count_keys, keyed, kind, print_document, print_line, print_table, version_json,
+};
 use super::read::Read;
 use super::{Common, OUTPUT, OpenedSource};
 use crate::backup::keys::filter::Filter;
@@ -83,8 +85,13 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     let filter = read
         .resolve(&filter, None)
         .map_err(|failure| opened.or_earlier(failure, target, &filter, "--revision "))?;
-    let found: Vec<_> =
-        read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
+    let found: Vec<_> = read
+        .earlier
+        .state
+        .keys
+        .iter()
+        .filter(|(key, version)| filter.takes(key, version))
+        .collect();
     let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
     print_keys(&args, &found, &read, values)?;
 
@@ -108,14 +115,21 @@ fn print_keys(
             warn(&format!("{} may be outdated", printable(key)));
         }
         let value = values.get(version).map_err(failed)?;
-        return if stdout().is_terminal() { print_line(&printable(&value)) } else { print_as_is(&value) };
+        return if stdout().is_terminal() {
+            print_line(&printable(&value))
+        } else {
+            print_as_is(&value)
+        };
     }
 
     if args.common.output != Output::Text {
         let items = found.iter().map(|(key, version)| {
             let mut item = keyed(key, version_json(version, args.values.then_some(values))?);
             if !state.loss.is_empty() {
-                json_patch::merge(&mut item, &json!({"mayBeOutdated": state.may_be_outdated(version)}));
+                json_patch::merge(
+                    &mut item,
+                    &json!({"mayBeOutdated": state.may_be_outdated(version)}),
+                );
             }
             Ok(item)
         });
@@ -126,7 +140,13 @@ fn print_keys(
     let rows = found.iter().map(|(key, version)| {
         let note = if state.may_be_outdated(version) { "may be outdated" } else { "" };
         let size = size(version.size as u64);
-        [version.mod_revision.to_string(), size, kind(Some(version)), note.to_owned(), printable(key)]
+        [
+            version.mod_revision.to_string(),
+            size,
+            kind(Some(version)),
+            note.to_owned(),
+            printable(key),
+        ]
     });
     print_table(["REVISION", "SIZE", "KIND", "NOTE", "KEY"], rows, |at| match found.get(at) {
         Some((_, version)) if args.values => {

@@ -9,20 +9,31 @@ use crate::backup::timeline::Target;
 use crate::cli::Failure;
 
 impl OpenedSource {
-    /// Says when the selected keys were deleted, if the source is a file that is read at its last revision. `flag` precedes the revision in the advice.
-    pub(super) fn describe_deletions(&self, moment: Target, filter: &Filter, flag: &str) -> Option<String> {
+    /// Says when the selected keys were deleted, if the source is a file that is read at its last
+    /// revision. `flag` precedes the revision in the advice.
+    pub(super) fn describe_deletions(
+        &self,
+        moment: Target,
+        filter: &Filter,
+        flag: &str,
+    ) -> Option<String> {
         let file = self.source.file()?;
         if moment != Target::Latest {
             return None;
         }
 
-        let reader = Reader { values: &self.values, reads: &|key| filter.needs(key), keeps: &|_, _| false };
-        let Ok(Some(Deletions { keys, first, last })) = Deletions::find(reader, file, filter) else {
+        let reader =
+            Reader { values: &self.values, reads: &|key| filter.needs(key), keeps: &|_, _| false };
+        let Ok(Some(Deletions { keys, first, last })) = Deletions::find(reader, file, filter)
+        else {
             return None;
         };
 
-        let when =
-            if first == last { format!("revision {first}") } else { format!("revisions {first} to {last}") };
+        let when = if first == last {
+            format!("revision {first}")
+        } else {
+            format!("revisions {first} to {last}")
+        };
         let verb = if keys == 1 { "was" } else { "were" };
 
         Some(format!(

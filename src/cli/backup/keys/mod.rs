@@ -43,7 +43,8 @@ struct Common {
     /// Only these Kubernetes namespaces and their objects, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = WHICH)]
     in_namespace: Vec<String>,
-    /// Only the objects of these control planes, separated by commas: an API server's --etcd-prefix, PREFIX@WORKSPACE for kcp, or all
+    /// Only the objects of these control planes, separated by commas: an API server's
+    /// --etcd-prefix, PREFIX@WORKSPACE for kcp, or all
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = WHICH)]
     control_plane: Vec<String>,
     /// Output format
@@ -65,7 +66,8 @@ impl OpenedSource {
             (Some(from), _) => Ok(from),
             (None, Source::File(_)) => Ok(Target::Latest),
             (None, Source::Store(_)) => Err(usage(
-                "a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds one",
+                "a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds \
+                 one",
             )),
         }
     }
@@ -81,8 +83,13 @@ impl Common {
             self.source.etcd().is_some() || running.is_some_and(|running| running.etcd.is_some());
         if !names_etcd && let Some(namespace) = self.source.store.cluster.namespace() {
             return Err(Failure::Usage(format!(
-                "--namespace is that of an Etcd, and this command names none: to select Kubernetes objects, write --in-namespace {namespace}{}",
-                if running.is_some() { ". If the running cluster is an Etcd, add --etcd NAME" } else { "" }
+                "--namespace is that of an Etcd, and this command names none: to select Kubernetes \
+                 objects, write --in-namespace {namespace}{}",
+                if running.is_some() {
+                    ". If the running cluster is an Etcd, add --etcd NAME"
+                } else {
+                    ""
+                }
             )));
         }
 
@@ -96,7 +103,13 @@ impl Common {
         let prefix = self.prefix.clone().unwrap_or_default().into_vec();
         let takes_all = self.control_plane.iter().any(|word| word == "all");
         let planes = if takes_all { Vec::new() } else { words(&self.control_plane) };
-        Filter { key: None, prefix, kinds: words(&self.kind), namespaces: words(&self.in_namespace), planes }
+        Filter {
+            key: None,
+            prefix,
+            kinds: words(&self.kind),
+            namespaces: words(&self.in_namespace),
+            planes,
+        }
     }
 }
 
@@ -111,7 +124,8 @@ struct RunningArgs {
 }
 
 impl RunningArgs {
-    /// Returns the name of the Etcd that is the running cluster, or `None` if flags name the endpoints.
+    /// Returns the name of the Etcd that is the running cluster, or `None` if flags name the
+    /// endpoints.
     fn name<'a>(&'a self, source: &'a KeysSource) -> Option<&'a str> {
         match &self.etcd {
             Some(name) => Some(name),
@@ -127,14 +141,25 @@ impl RunningArgs {
             let named = cluster.connect(name).await?;
             let etcd = named.etcd().await?;
             let clients = as_root(&named, &etcd).await?;
-            let tunnel =
-                Tunnel::open(cluster.kubectl(), &named, &etcd, etcdctl::ordinal(&etcd, None)?, &clients)
-                    .await?;
+            let tunnel = Tunnel::open(
+                cluster.kubectl(),
+                &named,
+                &etcd,
+                etcdctl::ordinal(&etcd, None)?,
+                &clients,
+            )
+            .await?;
             (vec![tunnel.endpoint.clone()], Some(tunnel))
         } else {
             let dialler = self.access.dialler()?;
             let urls = self.access.urls().await?;
-            (urls.iter().map(|url| dialler.dial(url)).collect::<Result<_, _>>().map_err(failed)?, None)
+            (
+                urls.iter()
+                    .map(|url| dialler.dial(url))
+                    .collect::<Result<_, _>>()
+                    .map_err(failed)?,
+                None,
+            )
         };
 
         let running = Running::find(endpoints).await.map_err(|faults| {

@@ -32,10 +32,15 @@ fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
 fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Failure> {
     let rows = steps.iter().map(|step| {
         let (action, _) = describe_action(step);
-        [action.to_owned(), kind(step.change.before.or(step.change.after)), printable(step.change.key)]
+        [
+            action.to_owned(),
+            kind(step.change.before.or(step.change.after)),
+            printable(step.change.key),
+        ]
     });
 
-    let omitted_rows = omitted.iter().map(|(key, _)| ["omit".to_owned(), String::new(), printable(key)]);
+    let omitted_rows =
+        omitted.iter().map(|(key, _)| ["omit".to_owned(), String::new(), printable(key)]);
     print_table(["ACTION", "KIND", "KEY"], rows.chain(omitted_rows), |at| {
         let lines = match steps.get(at) {
             Some(step) if step.verdict == Verdict::Write => step.notes(),
@@ -43,7 +48,11 @@ fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(),
                 let (_, reason) = describe_action(step);
                 vec![reason.to_owned()]
             }
-            None => omitted.get(at - steps.len()).map(|(_, why)| (*why).to_owned()).into_iter().collect(),
+            None => omitted
+                .get(at - steps.len())
+                .map(|(_, why)| (*why).to_owned())
+                .into_iter()
+                .collect(),
         };
         Ok(lines.iter().flat_map(|line| ["  ", line, "\n"]).collect())
     })
@@ -58,7 +67,9 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     let omitted: Vec<_> = plan
         .omitted
         .iter()
-        .map(|&key| (key, if existed_earlier(read, key) { UNREADABLE_REASON } else { OMITTED_REASON }))
+        .map(|&key| {
+            (key, if existed_earlier(read, key) { UNREADABLE_REASON } else { OMITTED_REASON })
+        })
         .collect();
     print_steps(&[&writes[..], &failing].concat(), &omitted)?;
 
@@ -82,7 +93,8 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
 
     if !skipped.is_empty() {
         print_line(
-            "--output json lists skipped keys. --transient writes those that expire or are created again.",
+            "--output json lists skipped keys. --transient writes those that expire or are created \
+             again.",
         )?;
     }
 
@@ -97,7 +109,8 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     let outdated = writes.iter().filter(|step| step.is_outdated()).count() + created;
     if outdated > 0 {
         print_line(&format!(
-            "Written between that moment and their deletion: {}. Add --last-values to keep those writes.",
+            "Written between that moment and their deletion: {}. Add --last-values to keep those \
+             writes.",
             count_keys(outdated)
         ))?;
     }
@@ -105,7 +118,8 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     let unknown = writes.iter().filter(|step| step.later == Later::Unknown).count();
     if read.trail.has_gap {
         print_line(
-            "Some later revisions are compacted or out of reach, so keys that were created and deleted in them are missing.",
+            "Some later revisions are compacted or out of reach, so keys that were created and \
+             deleted in them are missing.",
         )?;
     }
 
@@ -121,7 +135,10 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
 
 /// Whether a deleted key already existed at the earlier moment.
 fn existed_earlier(read: &Read, key: &[u8]) -> bool {
-    read.trail.deleted.get(key).is_some_and(|last| last.create_revision <= read.earlier.state.revision)
+    read.trail
+        .deleted
+        .get(key)
+        .is_some_and(|last| last.create_revision <= read.earlier.state.revision)
 }
 
 pub(super) fn print_result(plan: &Plan<'_>, planned: &[Verdict]) -> Result<(), Failure> {
@@ -142,8 +159,11 @@ pub(super) fn print_plan_json(
     read: &Read,
 ) -> Result<(), Failure> {
     let head = json!({
-        "from": read.earlier.to_json(), "to": read.later.as_ref().map(MomentKeys::to_json), "kept": plan.kept,
-        "historyComplete": !read.trail.has_gap, "omitted": plan.omitted.iter().map(|key| keyed(key, json!({}))).collect::<Vec<_>>(),
+        "from": read.earlier.to_json(),
+        "to": read.later.as_ref().map(MomentKeys::to_json),
+        "kept": plan.kept,
+        "historyComplete": !read.trail.has_gap,
+        "omitted": plan.omitted.iter().map(|key| keyed(key, json!({}))).collect::<Vec<_>>(),
     });
 
     let items = plan.steps.iter().zip(planned).map(|(step, planned)| {
@@ -152,7 +172,10 @@ pub(super) fn print_plan_json(
         Ok(keyed(
             step.change.key,
             json!({
-                "change": step.change.word(), "action": action, "reason": reason, "written": is_written,
+                "change": step.change.word(),
+                "action": action,
+                "reason": reason,
+                "written": is_written,
                 "notes": if *planned == Verdict::Write { step.notes() } else { Vec::new() },
             }),
         ))

@@ -21,8 +21,12 @@ pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result
     });
     let object = version.object.as_ref().map(|object| {
         json!({
-            "kind": object.kind, "namespace": object.namespace, "name": object.name, "uid": object.uid,
-            "terminating": object.is_terminating, "encryptionKey": object.encryption.as_ref().map(|encryption| &encryption.key),
+            "kind": object.kind,
+            "namespace": object.namespace,
+            "name": object.name,
+            "uid": object.uid,
+            "terminating": object.is_terminating,
+            "encryptionKey": object.encryption.as_ref().map(|encryption| &encryption.key),
             "controlPlane": object.plane.as_ref().map(ToString::to_string),
         })
     });
@@ -35,7 +39,10 @@ pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result
 
 /// Adds `key` and `keyBase64` to the fields of an item.
 pub(super) fn keyed(key: &[u8], mut fields: Value) -> Value {
-    json_patch::merge(&mut fields, &json!({"key": printable(key), "keyBase64": BASE64_STANDARD.encode(key)}));
+    json_patch::merge(
+        &mut fields,
+        &json!({"key": printable(key), "keyBase64": BASE64_STANDARD.encode(key)}),
+    );
     fields
 }
 
@@ -46,7 +53,8 @@ pub(super) fn kind(version: Option<&Version>) -> String {
         .unwrap_or_default()
 }
 
-/// Prints an object with the fields of `head`, and with the items as `keys`. Only one item is in memory at a time.
+/// Prints an object with the fields of `head`, and with the items as `keys`. Only one item is in
+/// memory at a time.
 pub(super) fn print_document(
     output: Output,
     head: &Value,
@@ -59,28 +67,32 @@ pub(super) fn print_document(
     }
 
     let head = head.to_string();
-    let items =
-        items.enumerate().map(|(at, item)| Ok(format!("{}\n{}", if at == 0 { "" } else { "," }, item?)));
+    let items = items
+        .enumerate()
+        .map(|(at, item)| Ok(format!("{}\n{}", if at == 0 { "" } else { "," }, item?)));
     let head = format!("{},\"keys\":[", head.strip_suffix('}').unwrap_or_default());
     print_all([Ok(head)].into_iter().chain(items).chain([Ok("\n]}\n".to_owned())]))
 }
 
-/// Prints texts until standard output is closed. A closed output is no failure, so that an undo continues.
+/// Prints texts until standard output is closed. A closed output is no failure, so that an undo
+/// continues.
 fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result<(), Failure> {
     let mut out = BufWriter::new(stdout().lock());
     let printed = texts.try_for_each(|text| written(out.write_all(text?.as_bytes())));
     ignore_closed_output(printed.and_then(|()| written(out.flush())))
 }
 
-/// Prints a table without its empty columns. `below` gets the index of a row, and returns the text that follows the row.
+/// Prints a table without its empty columns. `below` gets the index of a row, and returns the text
+/// that follows the row.
 pub(in crate::cli::backup) fn print_table<const N: usize>(
     headings: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
     below: impl Fn(usize) -> Result<String, Failure>,
 ) -> Result<(), Failure> {
     let rows: Vec<[String; N]> = rows.collect();
-    let is_used: [bool; N] =
-        std::array::from_fn(|at| rows.iter().any(|row| row.get(at).is_some_and(|cell| !cell.is_empty())));
+    let is_used: [bool; N] = std::array::from_fn(|at| {
+        rows.iter().any(|row| row.get(at).is_some_and(|cell| !cell.is_empty()))
+    });
 
     let all = [headings.map(str::to_owned)].into_iter().chain(rows);
     let all: Vec<Vec<String>> = all.map(|row| keep_used_cells(row, is_used)).collect();

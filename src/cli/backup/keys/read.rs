@@ -42,13 +42,17 @@ enum Origin {
 }
 
 impl MomentKeys {
-    pub(super) fn in_file(file: &SnapshotFile, target: Target, reader: Reader<'_>) -> Result<Self, Failure> {
+    pub(super) fn in_file(
+        file: &SnapshotFile,
+        target: Target,
+        reader: Reader<'_>,
+    ) -> Result<Self, Failure> {
         let revision = match target {
             Target::Latest => None,
             Target::Revision(revision) => Some(revision),
             Target::Time(_) | Target::Before(_) => {
-                let why =
-                    "a snapshot file has no times and no indices: leave the moment out, or give a revision";
+                let why = "a snapshot file has no times and no indices: leave the moment out, or \
+                           give a revision";
                 return Err(usage(why));
             }
         };
@@ -65,7 +69,10 @@ impl MomentKeys {
             .read(reader, prefix, &|done, all| show_items("reading the cluster's keys", done, all))
             .await;
         end_progress();
-        Ok(Self { state: state.map_err(failed)?, origin: Origin::Named("the running cluster".to_owned()) })
+        Ok(Self {
+            state: state.map_err(failed)?,
+            origin: Origin::Named("the running cluster".to_owned()),
+        })
     }
 
     fn in_store(visited: Visited<State>) -> Self {
@@ -76,8 +83,11 @@ impl MomentKeys {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let time =
-            if let Origin::Store(time) = self.origin { Some(format!("{:.0}", time.from)) } else { None };
+        let time = if let Origin::Store(time) = self.origin {
+            Some(format!("{:.0}", time.from))
+        } else {
+            None
+        };
         json!({"revision": self.state.revision, "time": time})
     }
 }
@@ -102,7 +112,8 @@ pub(super) struct Read {
 }
 
 impl Read {
-    /// Recovers the moments from a store. With `follows`, follows the keys up to the later moment, or to the end of the backup.
+    /// Recovers the moments from a store. With `follows`, follows the keys up to the later moment,
+    /// or to the end of the backup.
     pub(super) async fn from_store(
         (common, store, scratch): (&Common, &Store, &Scratch),
         moments: (&Prepared, Option<&Prepared>),
@@ -110,7 +121,8 @@ impl Read {
         follows: bool,
     ) -> Result<Self, Failure> {
         let tools = common.source.tools.find().await?;
-        let visitor = Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
+        let visitor =
+            Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
 
         let trail: Mutex<Option<Trail>> = Mutex::default();
         let lock = || trail.lock().unwrap_or_else(PoisonError::into_inner);
@@ -139,7 +151,8 @@ impl Read {
         })
     }
 
-    /// Reads the moments from a file. With `follows`, follows the keys up to the later moment, or to the end of the file.
+    /// Reads the moments from a file. With `follows`, follows the keys up to the later moment, or
+    /// to the end of the file.
     pub(super) fn from_file(
         file: &SnapshotFile,
         (from, to): (Target, Option<Target>),
@@ -168,11 +181,20 @@ impl Read {
             .collect()
     }
 
-    /// Assigns all objects to their control planes, including the objects in `live`. Returns a filter that knows the names of custom resources. Fails if the filter selects nothing.
-    pub(super) fn resolve(&mut self, filter: &Filter, live: Option<&mut Keys>) -> Result<Filter, Failure> {
+    /// Assigns all objects to their control planes, including the objects in `live`. Returns a
+    /// filter that knows the names of custom resources. Fails if the filter selects nothing.
+    pub(super) fn resolve(
+        &mut self,
+        filter: &Filter,
+        live: Option<&mut Keys>,
+    ) -> Result<Filter, Failure> {
         let later = self.later.as_mut().map(|later| &mut later.state.keys);
-        let states = [Some(&mut self.earlier.state.keys), Some(&mut self.trail.deleted), later, live];
-        Layout::apply(&mut states.into_iter().flatten().collect::<Vec<_>>(), filter.is_about_objects());
+        let states =
+            [Some(&mut self.earlier.state.keys), Some(&mut self.trail.deleted), later, live];
+        Layout::apply(
+            &mut states.into_iter().flatten().collect::<Vec<_>>(),
+            filter.is_about_objects(),
+        );
         self.check_planes(filter)?;
         self.check_selection(filter).map(|()| filter.clone().resolve(&self.states()))
     }
@@ -189,54 +211,62 @@ impl Read {
             } else {
                 format!("choose {}", list_planes(&planes))
             };
-            Err(Failure::Failed(format!("no --control-plane {} at {}: {remedy}", quoted(word), self.earlier)))
+            Err(Failure::Failed(format!(
+                "no --control-plane {} at {}: {remedy}",
+                quoted(word),
+                self.earlier
+            )))
         })
     }
 
-    /// Limits a filter to the one control plane that has selected objects. Fails if there are several.
+    /// Limits a filter to the one control plane that has selected objects. Fails if there are
+    /// several.
     pub(super) fn confine(&self, mut filter: Filter) -> Result<Filter, Failure> {
         let planes = filter.find_planes(&self.states());
         if planes.len() > 1 {
             return Err(Failure::Failed(format!(
-                "the selection fits {} control planes: add --control-plane with {}, or with all. Nothing was written",
+                "the selection fits {} control planes: add --control-plane with {}, or with all. \
+                 Nothing was written",
                 planes.len(),
                 list_planes(&planes)
             )));
         }
 
-        // A filter that also selects keys other than Kubernetes objects must keep selecting these keys.
+        // A filter that also selects keys other than Kubernetes objects must keep selecting these
+        // keys.
         if filter.is_about_objects() {
             filter.planes = planes.iter().map(ToString::to_string).collect();
         }
         Ok(filter)
     }
 
-    /// Fails if a filter, or one of its kinds or namespaces, selects nothing. A misspelt word would look like a cluster without changes.
+    /// Fails if a filter, or one of its kinds or namespaces, selects nothing. A misspelt word would
+    /// look like a cluster without changes.
     fn check_selection(&self, filter: &Filter) -> Result<(), Failure> {
         let planes = Filter { planes: filter.planes.clone(), ..Filter::default() };
         let kinds = filter
             .kinds
             .iter()
             .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..planes.clone() }));
-        let namespaces = filter
-            .namespaces
-            .iter()
-            .map(|word| ("namespace", word, Filter { namespaces: vec![word.clone()], ..planes.clone() }));
+        let namespaces = filter.namespaces.iter().map(|word| {
+            ("namespace", word, Filter { namespaces: vec![word.clone()], ..planes.clone() })
+        });
 
         let has_filter = !filter.prefix.is_empty() || filter.is_about_objects();
-        let (what, remedy) = match kinds.chain(namespaces).find(|(.., filter)| self.selects_nothing(filter)) {
-            Some((what, word, _)) => (
-                format!("object of the {what} {}", quoted(word)),
-                "backup get without a filter lists all keys",
-            ),
-            None if filter.key.is_some() && self.selects_nothing(filter) => {
-                ("such key".to_owned(), "--prefix selects keys by their beginning")
-            }
-            None if has_filter && self.selects_nothing(filter) => {
-                ("such key".to_owned(), "backup get without a filter lists all keys")
-            }
-            None => return Ok(()),
-        };
+        let (what, remedy) =
+            match kinds.chain(namespaces).find(|(.., filter)| self.selects_nothing(filter)) {
+                Some((what, word, _)) => (
+                    format!("object of the {what} {}", quoted(word)),
+                    "backup get without a filter lists all keys",
+                ),
+                None if filter.key.is_some() && self.selects_nothing(filter) => {
+                    ("such key".to_owned(), "--prefix selects keys by their beginning")
+                }
+                None if has_filter && self.selects_nothing(filter) => {
+                    ("such key".to_owned(), "backup get without a filter lists all keys")
+                }
+                None => return Ok(()),
+            };
 
         Err(Failure::Failed(if self.earlier.state.loss.is_empty() {
             format!(
@@ -244,7 +274,10 @@ impl Read {
                 self.earlier
             )
         } else {
-            format!("no {what} in what could be read at {}: it may be in a lost part. {remedy}", self.earlier)
+            format!(
+                "no {what} in what could be read at {}: it may be in a lost part. {remedy}",
+                self.earlier
+            )
         }))
     }
 
@@ -259,6 +292,7 @@ fn list_planes(planes: &BTreeSet<&ControlPlane>) -> String {
     const SHOWN_MAX: usize = 10;
     let names: Vec<_> =
         planes.iter().take(SHOWN_MAX).map(|plane| escaped(&in_shell(&plane.to_string()))).collect();
-    let more = if planes.len() > SHOWN_MAX { " or another that top --by control-plane lists" } else { "" };
+    let more =
+        if planes.len() > SHOWN_MAX { " or another that top --by control-plane lists" } else { "" };
     format!("{}{more}", names.join(" or "))
 }

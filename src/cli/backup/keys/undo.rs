@@ -40,7 +40,8 @@ const FROM_REVISION_FLAG: &str = "--from revision:";
 #[derive(Debug, clap::Args)]
 #[command(
     mut_args(describe_source),
-    mut_arg("to", |flag| flag.help("A moment after the mistake, latest for the end of the backup, or now for the running cluster [default: now]")),
+    mut_arg("to", |flag| flag.help("A moment after the mistake, latest for the end of the backup, \
+                                    or now for the running cluster [default: now]")),
     after_help = "\
 Examples:
   etcd-warden backup undo main -n shop --from 14:05 --last-values --prefix /orders/
@@ -66,13 +67,16 @@ pub(in crate::cli::backup) struct Args {
     /// Also deletes created keys, except Kubernetes objects
     #[arg(long, requires = "to", help_heading = WHAT)]
     created: bool,
-    /// Also Events, Leases, Pods and Jobs that a controller replaces, and keys that had a lease. Those get no lease, and never expire
+    /// Also Events, Leases, Pods and Jobs that a controller replaces, and keys that had a lease.
+    /// Those get no lease, and never expire
     #[arg(long, help_heading = WHAT)]
     transient: bool,
-    /// Name of an encryption key that the Kubernetes API server still has, although no object uses it
+    /// Name of an encryption key that the Kubernetes API server still has, although no object uses
+    /// it
     #[arg(long, value_name = "NAME", help_heading = WHAT)]
     api_server_key: Vec<String>,
-    /// An alpha or beta API version that the Kubernetes API server still has, although no object of a kind is stored in it
+    /// An alpha or beta API version that the Kubernetes API server still has, although no object of
+    /// a kind is stored in it
     #[arg(long, value_name = "GROUP/VERSION", help_heading = WHAT)]
     api_server_version: Vec<String>,
     /// States that kube-controller-manager has restarted since the deletion, or is stopped
@@ -120,8 +124,11 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let asked = read
         .resolve(&filter, Some(&mut live))
         .map_err(|failure| opened.or_earlier(failure, from, &filter, FROM_REVISION_FLAG))?;
-    let filter =
-        if args.common.control_plane.is_empty() { read.confine(asked.clone())? } else { asked.clone() };
+    let filter = if args.common.control_plane.is_empty() {
+        read.confine(asked.clone())?
+    } else {
+        asked.clone()
+    };
 
     choose_values(&mut read.earlier.state.keys, &read.trail.deleted, &options);
     let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
@@ -146,7 +153,8 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let mut stopped = Ok(());
     if planned.contains(&Verdict::Write) && !args.dry_run {
         if !args.yes {
-            let confirmed = tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
+            let confirmed =
+                tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
             confirmed?;
         }
 
@@ -175,11 +183,15 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     }
 }
 
-/// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list request for its kind.
+/// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list
+/// request for its kind.
 fn check_values(plan: &Plan<'_>, opened: &OpenedSource) -> Result<(), Failure> {
-    let written = plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
+    let written =
+        plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
     describe_suspect(opened.source.file(), written).map_or(Ok(()), |suspect| {
-        Err(Failure::Failed(format!("{suspect}. backup get --raw prints them. Nothing was written")))
+        Err(Failure::Failed(format!(
+            "{suspect}. backup get --raw prints them. Nothing was written"
+        )))
     })
 }
 
@@ -187,7 +199,9 @@ impl Args {
     /// Says how to go on after a failed write. The cluster has reached `revision`.
     fn describe_stop(&self, error: &KeysError, revision: i64) -> Failure {
         if !matches!(error, KeysError::Etcd(fault) if fault.is_out_of_space()) {
-            return Failure::Failed(escaped(&format!("{error}; run the same command again to go on")));
+            return Failure::Failed(escaped(&format!(
+                "{error}; run the same command again to go on"
+            )));
         }
 
         let remedy = match self.running.name(&self.common.source) {
@@ -201,17 +215,20 @@ impl Args {
                     .map(|namespace| format!(" -n {}", in_shell(namespace)));
                 let etcd = in_shell(name) + &namespace.unwrap_or_default();
                 format!(
-                    "etcd-warden backup save {etcd} full.db, etcd-warden compact {etcd} and etcd-warden defragment {etcd}"
+                    "etcd-warden backup save {etcd} full.db, etcd-warden compact {etcd} and \
+                     etcd-warden defragment {etcd}"
                 )
             }
             None => format!(
-                "etcdctl snapshot save full.db, etcdctl compact {revision}, etcdctl defrag --cluster and etcdctl alarm disarm"
+                "etcdctl snapshot save full.db, etcdctl compact {revision}, etcdctl defrag \
+                 --cluster and etcdctl alarm disarm"
             ),
         };
 
         Failure::Failed(escaped(&format!(
-            "{error}. First make room: run {remedy}. If that frees too little, raise the quota. Then run the same command \
-             again. The compaction removes the last values of deleted keys, which full.db keeps"
+            "{error}. First make room: run {remedy}. If that frees too little, raise the quota. \
+             Then run the same command again. The compaction removes the last values of deleted \
+             keys, which full.db keeps"
         )))
     }
 
@@ -262,8 +279,14 @@ impl Args {
         .await
     }
 
-    /// Plans the recovery of a moment. If several clusters have the moment, chooses the running cluster.
-    async fn prepare(&self, store: &Store, target: Target, running: &Running) -> Result<Prepared, Failure> {
+    /// Plans the recovery of a moment. If several clusters have the moment, chooses the running
+    /// cluster.
+    async fn prepare(
+        &self,
+        store: &Store,
+        target: Target,
+        running: &Running,
+    ) -> Result<Prepared, Failure> {
         let moment = Moment { target, cluster: self.interval.cluster()? };
         let prepared = match Prepared::read(store, moment, /* of_druid */ false).await {
             Ok(prepared) => prepared,
@@ -279,7 +302,8 @@ impl Args {
         Ok(prepared)
     }
 
-    /// Returns the keys of the running cluster, and adds the cluster's latest changes to the trail. Fails unless the cluster continues the backup.
+    /// Returns the keys of the running cluster, and adds the cluster's latest changes to the trail.
+    /// Fails unless the cluster continues the backup.
     async fn read_cluster(
         &self,
         read: &mut Read,
@@ -290,7 +314,9 @@ impl Args {
         let filter = self.common.filter();
         let prefix = filter.scope(&read.earlier.state.keys);
         let live =
-            MomentKeys::in_cluster(running, prefix, Reader { keeps: &|_, _| false, ..reader }).await?.state;
+            MomentKeys::in_cluster(running, prefix, Reader { keeps: &|_, _| false, ..reader })
+                .await?
+                .state;
 
         let moments = (&read.earlier.state, read.later.as_ref().map(|later| &later.state));
         match running.check_history(moments, &mut read.trail, (&live, prefix)).await {
@@ -311,16 +337,19 @@ impl Args {
                     .iter()
                     .map(|(key, version)| (key.as_slice(), version.mod_revision));
                 let suspect = describe_suspect(opened.source.file(), keys);
-                return Err(failed(
-                    suspect.map_or_else(|| error.to_string(), |suspect| format!("{error}. Also, {suspect}")),
-                ));
+                return Err(failed(suspect.map_or_else(
+                    || error.to_string(),
+                    |suspect| format!("{error}. Also, {suspect}"),
+                )));
             }
             checked => checked.map_err(failed)?,
         }
 
         if read.later.is_none() {
             match running.follow(&mut read.trail, reader, live.revision).await {
-                Err(KeysError::NoWatch(_)) if !self.last_values => read.trail.skip_to(live.revision),
+                Err(KeysError::NoWatch(_)) if !self.last_values => {
+                    read.trail.skip_to(live.revision)
+                }
                 followed => followed.map_err(failed)?,
             }
         }
@@ -353,7 +382,9 @@ impl Args {
             ))
         })?;
 
-        crate::telemetry::write(format!("Replaced values are saved in {}.\n", path.display()).as_bytes());
+        crate::telemetry::write(
+            format!("Replaced values are saved in {}.\n", path.display()).as_bytes(),
+        );
         Ok(file)
     }
 }

@@ -64,7 +64,8 @@ impl AnswerSlot {
         self.answer.take_if(|answer| answer.version.as_deref() != version);
     }
 
-    /// Notes the object's version. Returns all readers: even if the answer is current, a reader may have read an earlier answer.
+    /// Notes the object's version. Returns all readers: even if the answer is current, a reader may
+    /// have read an earlier answer.
     fn observe(&mut self, version: Option<&str>) -> Vec<Name> {
         self.is_confirmed = true;
         self.drop_if_outdated(version);
@@ -75,14 +76,19 @@ impl AnswerSlot {
 #[derive(Default)]
 pub(super) struct Answers {
     entries: HashMap<Question, AnswerSlot>,
-    /// The questions of each Etcd, and whether the Etcd has asked each question since the last release.
+    /// The questions of each Etcd, and whether the Etcd has asked each question since the last
+    /// release.
     asked: HashMap<Name, HashMap<Question, bool>>,
     last_ticket: Ticket,
 }
 
 impl Answers {
     /// Makes an Etcd a reader. Returns the ticket for a request, and the answer if there is one.
-    pub(super) fn ask(&mut self, etcd: &Name, question: &Question) -> (Ticket, Option<Arc<Answer>>) {
+    pub(super) fn ask(
+        &mut self,
+        etcd: &Name,
+        question: &Question,
+    ) -> (Ticket, Option<Arc<Answer>>) {
         let entry = self.entries.entry(question.clone()).or_default();
         let asked = self.asked.entry(etcd.clone()).or_default();
         let is_new_reader = asked.insert(question.clone(), true).is_none();
@@ -103,8 +109,14 @@ impl Answers {
         }
     }
 
-    /// Notes the version of an object, which is `None` for a deleted object. Returns the Etcds that read the object.
-    pub(super) fn observe(&mut self, resource: Resource, name: Name, version: Option<&str>) -> Vec<Name> {
+    /// Notes the version of an object, which is `None` for a deleted object. Returns the Etcds that
+    /// read the object.
+    pub(super) fn observe(
+        &mut self,
+        resource: Resource,
+        name: Name,
+        version: Option<&str>,
+    ) -> Vec<Name> {
         let (namespace, _) = &name;
         if let Some(list) = self.entries.get_mut(&Question::list(resource, namespace.clone())) {
             list.expire();
@@ -126,7 +138,8 @@ impl Answers {
         }
     }
 
-    /// Counts the objects that the list lacked as deleted. Returns the Etcds that read those objects.
+    /// Counts the objects that the list lacked as deleted. Returns the Etcds that read those
+    /// objects.
     pub(super) fn end_list(&mut self, resource: Resource, extent: &Extent) -> BTreeSet<Name> {
         let mut readers = BTreeSet::new();
         for (question, entry) in self.entries_in(resource, extent) {
@@ -145,7 +158,9 @@ impl Answers {
     }
 
     pub(super) fn is_reader(&self, etcd: &Name, resource: Resource) -> bool {
-        self.asked.get(etcd).is_some_and(|asked| asked.keys().any(|question| question.resource == resource))
+        self.asked
+            .get(etcd)
+            .is_some_and(|asked| asked.keys().any(|question| question.resource == resource))
     }
 
     pub(super) fn expire(&mut self, etcd: &Name, resource: Resource) {
@@ -237,12 +252,20 @@ mod tests {
         fn step(&mut self, etcd: &Name) {
             let question = Question::object(SECRET, name("ca"));
             if let Some((ticket, version)) = self.requests.remove(etcd) {
-                self.answers.store(&question, ticket, Arc::new(Answer::new(version.clone(), &Value::Null)));
+                self.answers.store(
+                    &question,
+                    ticket,
+                    Arc::new(Answer::new(version.clone(), &Value::Null)),
+                );
                 self.seen.insert(etcd.clone(), version);
             } else if self.woken.remove(etcd) {
                 match self.answers.ask(etcd, &question) {
-                    (_, Some(answer)) => drop(self.seen.insert(etcd.clone(), answer.version.clone())),
-                    (ticket, None) => drop(self.requests.insert(etcd.clone(), (ticket, self.stored.clone()))),
+                    (_, Some(answer)) => {
+                        drop(self.seen.insert(etcd.clone(), answer.version.clone()))
+                    }
+                    (ticket, None) => {
+                        drop(self.requests.insert(etcd.clone(), (ticket, self.stored.clone())))
+                    }
                 }
             }
         }
@@ -288,7 +311,10 @@ mod tests {
         answers.release_unused(&name("one"));
         assert_eq!(answers.entries.len(), 2);
         answers.release_unused(&name("one"));
-        assert_eq!(answers.entries.keys().collect::<Vec<_>>(), [&Question::object(SECRET, name("shared"))]);
+        assert_eq!(
+            answers.entries.keys().collect::<Vec<_>>(),
+            [&Question::object(SECRET, name("shared"))]
+        );
 
         answers.forget(&name("two"));
         assert!(answers.entries.is_empty());

@@ -1,7 +1,9 @@
-//! Objects that the controller reads by name, since no label finds them: Secrets, for example. The controller remembers each answer for as long as
-//! an Etcd needs that answer, and watches only the metadata of such a resource, to learn when an answer is outdated.
+//! Objects that the controller reads by name, since no label finds them: Secrets, for example. The
+//! controller remembers each answer for as long as an Etcd needs that answer, and watches only the
+//! metadata of such a resource, to learn when an answer is outdated.
 //!
-//! A watch begins with the first lookup of its resource. While the watch doesn't work, every lookup is a request.
+//! A watch begins with the first lookup of its resource. While the watch doesn't work, every lookup
+//! is a request.
 
 mod answers;
 
@@ -30,7 +32,8 @@ use answers::{Answer, Answers, Question};
 
 /// How often Secrets are read while their watch doesn't work.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(45);
-/// How long an Etcd isn't woken for a change. People replace a Secret by deleting it first, and change several in a row.
+/// How long an Etcd isn't woken for a change. People replace a Secret by deleting it first, and
+/// change several in a row.
 const WAKE_DELAY: Duration = Duration::from_secs(3);
 /// A missing permission or CRD lasts, so the watch is tried less often by this factor.
 const LASTING_FAILURE_BACKOFF_FACTOR: u32 = 10;
@@ -58,14 +61,20 @@ enum Trust {
 }
 
 impl Lookups {
-    /// Creates the lookups, and a stream of the Etcds whose objects have changed. The watches run while that stream is polled.
-    pub(super) fn start(client: Client, namespaces: Namespaces) -> (Arc<Self>, BoxStream<'static, Name>) {
+    /// Creates the lookups, and a stream of the Etcds whose objects have changed. The watches run
+    /// while that stream is polled.
+    pub(super) fn start(
+        client: Client,
+        namespaces: Namespaces,
+    ) -> (Arc<Self>, BoxStream<'static, Name>) {
         let (new_watches, wanted) = channel();
         let (wakes, woken) = channel();
-        let lookups = Arc::new(Self { client, namespaces, state: Mutex::default(), new_watches, wakes });
+        let lookups =
+            Arc::new(Self { client, namespaces, state: Mutex::default(), new_watches, wakes });
 
         let shared = Arc::clone(&lookups);
-        let watches = wanted.map(move |(resource, extent)| Arc::clone(&shared).watch(resource, extent));
+        let watches =
+            wanted.map(move |(resource, extent)| Arc::clone(&shared).watch(resource, extent));
         let watches = watches.buffer_unordered(usize::MAX).filter_map(|()| ready(None));
         let woken = woken.then(|(time, etcd)| async move {
             sleep_until(time).await;
@@ -84,14 +93,24 @@ impl Lookups {
         self.ask(etcd, Question::object(resource, name)).await
     }
 
-    /// Looks up all objects in an Etcd's namespace. Changes of these objects come from other workloads, and don't wake the Etcd.
-    pub(super) async fn list(&self, etcd: &Name, resource: Resource) -> Result<Vec<Value>, CallError> {
+    /// Looks up all objects in an Etcd's namespace. Changes of these objects come from other
+    /// workloads, and don't wake the Etcd.
+    pub(super) async fn list(
+        &self,
+        etcd: &Name,
+        resource: Resource,
+    ) -> Result<Vec<Value>, CallError> {
         let (namespace, _) = etcd;
         self.ask(etcd, Question::list(resource, namespace.clone())).await
     }
 
     /// Notes what a fresh read has found, so that no later lookup returns something older.
-    pub(super) fn record_fresh_read(&self, resource: Resource, name: Name, found: Option<&DynamicObject>) {
+    pub(super) fn record_fresh_read(
+        &self,
+        resource: Resource,
+        name: Name,
+        found: Option<&DynamicObject>,
+    ) {
         let version = found.and_then(|found| found.metadata.resource_version.as_deref());
         self.state().answers.drop_if_outdated(&Question::object(resource, name), version);
     }
@@ -101,7 +120,8 @@ impl Lookups {
         self.state().answers.expire(etcd, resource);
     }
 
-    /// Drops the answers that an Etcd hasn't used since the last call, unless other Etcds need those answers.
+    /// Drops the answers that an Etcd hasn't used since the last call, unless other Etcds need
+    /// those answers.
     pub(super) fn release_unused(&self, etcd: &Name) {
         self.state().answers.release_unused(etcd);
     }
@@ -118,7 +138,11 @@ impl Lookups {
         trust != Some(&Trust::Watched) && state.answers.is_reader(etcd, Resource::Secret)
     }
 
-    async fn ask<T: DeserializeOwned>(&self, etcd: &Name, question: Question) -> Result<T, CallError> {
+    async fn ask<T: DeserializeOwned>(
+        &self,
+        etcd: &Name,
+        question: Question,
+    ) -> Result<T, CallError> {
         let is_trusted = self.is_trusted(&question);
         let (ticket, known) = self.state().answers.ask(etcd, &question);
         let answer = match known {
@@ -129,13 +153,19 @@ impl Lookups {
                 answer
             }
         };
-        serde_json::from_str(&answer.json)
-            .map_err(|_| Target::all("get", question.resource.name()).odd("the answer can't be parsed"))
+        serde_json::from_str(&answer.json).map_err(|_| {
+            Target::all("get", question.resource.name()).odd("the answer can't be parsed")
+        })
     }
 
-    async fn request(&self, Question { resource, namespace, name }: &Question) -> Result<Answer, CallError> {
+    async fn request(
+        &self,
+        Question { resource, namespace, name }: &Question,
+    ) -> Result<Answer, CallError> {
         let api = Namespaced { client: &self.client, namespace };
-        let Some(name) = name else { return Ok(Answer::new(None, &api.list(*resource, "").await?.into())) };
+        let Some(name) = name else {
+            return Ok(Answer::new(None, &api.list(*resource, "").await?.into()));
+        };
         let Some(mut object) = api.get(*resource, name).await? else {
             return Ok(Answer::new(None, &Value::Null));
         };
@@ -144,7 +174,8 @@ impl Lookups {
         Ok(Answer::new(object.metadata.resource_version.clone(), &json!(object)))
     }
 
-    /// Whether a remembered answer to a question can be used. Starts the watch for the question, unless one exists.
+    /// Whether a remembered answer to a question can be used. Starts the watch for the question,
+    /// unless one exists.
     fn is_trusted(&self, question: &Question) -> bool {
         let watch = (question.resource, self.namespaces.extent_of(&question.namespace));
         let trust = *self.state().watches.entry(watch).or_insert_with_key(|watch| {
@@ -185,7 +216,11 @@ impl Lookups {
             }
 
             // An API server that restarts is spared the requests of all Etcds at once.
-            self.interrupt(resource, &extent, if error.is_final() { Duration::ZERO } else { POLL_INTERVAL });
+            self.interrupt(
+                resource,
+                &extent,
+                if error.is_final() { Duration::ZERO } else { POLL_INTERVAL },
+            );
         }
     }
 
@@ -197,7 +232,9 @@ impl Lookups {
                 let version = object.metadata.resource_version.as_deref();
                 self.wake(state.answers.observe(resource, name_of(&object), version));
             }
-            Event::Delete(object) => self.wake(state.answers.observe(resource, name_of(&object), None)),
+            Event::Delete(object) => {
+                self.wake(state.answers.observe(resource, name_of(&object), None))
+            }
             Event::InitDone => {
                 state.watches.insert((resource, extent.clone()), Trust::Watched);
                 self.wake(state.answers.end_list(resource, extent));

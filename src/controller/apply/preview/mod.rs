@@ -52,7 +52,10 @@ pub(crate) struct PreviewError(PreviewFailure);
 enum PreviewFailure {
     #[error(transparent)]
     Reconcile(ReconcileError),
-    #[error("the controller still writes after {RECONCILIATIONS_MAX} reconciliations: please report this")]
+    #[error(
+        "the controller still writes after {RECONCILIATIONS_MAX} reconciliations: please report \
+         this"
+    )]
     Restless,
 }
 
@@ -63,7 +66,8 @@ pub(crate) async fn preview(
     installation: Installation,
     now: Timestamp,
 ) -> Result<Preview, PreviewError> {
-    // Keys and passwords come only from the system's generator. A second run shows which values depend on that randomness.
+    // Keys and passwords come only from the system's generator. A second run shows which values
+    // depend on that randomness.
     let mut first = reconcile_until_rest(objects.clone(), etcd, installation.clone(), now).await?;
     if first.writes.iter().any(SentWrite::writes_secret) {
         let second = reconcile_until_rest(objects, etcd, installation, now).await?;
@@ -86,7 +90,10 @@ fn mask_differences(value: &mut Value, other: &Value) {
             fields.iter_mut().for_each(|(name, field)| mask_differences(field, &other[name]));
         }
         Value::Array(items) => {
-            items.iter_mut().enumerate().for_each(|(index, item)| mask_differences(item, &other[index]));
+            items
+                .iter_mut()
+                .enumerate()
+                .for_each(|(index, item)| mask_differences(item, &other[index]));
         }
         Value::String(text) => *text = mask_words(text, other.as_str().unwrap_or_default()),
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
@@ -127,7 +134,9 @@ async fn reconcile_until_rest(
         done.map_err(|error| PreviewError(PreviewFailure::Reconcile(error)))?;
 
         let state = store.lock();
-        if state.awaits_kubernetes || (state.writes.len() == writes_before && memory == memory_before) {
+        if state.awaits_kubernetes
+            || (state.writes.len() == writes_before && memory == memory_before)
+        {
             return Ok(Preview {
                 etcd: state.etcd(etcd),
                 objects: state.written_objects(),
@@ -143,7 +152,8 @@ async fn reconcile_until_rest(
 async fn start_reconciler(store: &MemoryApiServer, installation: Installation) -> Reconciler {
     let client = store.client();
     let health = Arc::new(Health::new(Metrics::default()));
-    let (watches, changes) = watches::start(&client, &health, &installation.platform.allowances.namespaces);
+    let (watches, changes) =
+        watches::start(&client, &health, &installation.platform.allowances.namespaces);
     tokio::select! {
         () = watches.wait_until_ready() => {}
         () = changes.for_each(|_| ready(())) => {}

@@ -110,8 +110,12 @@ pub(super) struct ServerState {
 
 impl MemoryApiServer {
     pub(super) fn new(objects: Vec<Value>) -> Self {
-        let objects = objects.into_iter().map(|object| (Address::from_object(&object), as_created(&object)));
-        Self(Arc::new(Mutex::new(ServerState { objects: objects.collect(), ..ServerState::default() })))
+        let objects =
+            objects.into_iter().map(|object| (Address::from_object(&object), as_created(&object)));
+        Self(Arc::new(Mutex::new(ServerState {
+            objects: objects.collect(),
+            ..ServerState::default()
+        })))
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, ServerState> {
@@ -120,7 +124,8 @@ impl MemoryApiServer {
 
     pub(super) fn client(&self) -> Client {
         let store = self.clone();
-        let routes: Router = Router::new().fallback(move |method, uri, body| store.answer(method, uri, body));
+        let routes: Router =
+            Router::new().fallback(move |method, uri, body| store.answer(method, uri, body));
         Client::new(routes.layer(DefaultBodyLimit::disable()), "default")
     }
 
@@ -133,8 +138,12 @@ impl MemoryApiServer {
 
         let body = serde_json::from_slice(&body).unwrap_or_default();
         let Some(answer) = self.lock().answer(&method, uri.path(), &query, body) else {
-            let status =
-                json!({"status": "Failure", "reason": "NotFound", "message": "not found", "code": 404});
+            let status = json!({
+                "status": "Failure",
+                "reason": "NotFound",
+                "message": "not found",
+                "code": 404
+            });
             return (StatusCode::NOT_FOUND, status.to_string());
         };
         (StatusCode::OK, answer.to_string())
@@ -151,7 +160,9 @@ impl ServerState {
     ) -> Option<Value> {
         let (address, subresource) = Address::from_path(path)?;
         match method.as_str() {
-            "GET" if address.name.is_empty() => Some(self.list(&address, query.get("labelSelector"))),
+            "GET" if address.name.is_empty() => {
+                Some(self.list(&address, query.get("labelSelector")))
+            }
             "GET" => self.get(address),
             "POST" if query.contains_key("dryRun") => Some(body),
             "POST" => {
@@ -195,7 +206,10 @@ impl ServerState {
     }
 
     fn put(&mut self, verb: &'static str, address: Address, mut object: Value) -> Value {
-        json_patch::merge(&mut object, &json!({"metadata": {"uid": null, "namespace": address.namespace}}));
+        json_patch::merge(
+            &mut object,
+            &json!({"metadata": {"uid": null, "namespace": address.namespace}}),
+        );
         self.record(verb, &address, Value::Null);
 
         let mut stored = as_created(&object);
@@ -208,10 +222,14 @@ impl ServerState {
 
             json_patch::merge(&mut metadata, at(&object, "metadata"));
             if !contains(at(before, "spec"), at(&object, "spec")) {
-                let generation = at(&metadata, "generation").as_u64().unwrap_or_default().saturating_add(1);
+                let generation =
+                    at(&metadata, "generation").as_u64().unwrap_or_default().saturating_add(1);
                 json_patch::merge(&mut metadata, &json!({"generation": generation}));
             }
-            json_patch::merge(&mut stored, &json!({"metadata": metadata, "status": at(before, "status")}));
+            json_patch::merge(
+                &mut stored,
+                &json!({"metadata": metadata, "status": at(before, "status")}),
+            );
         }
 
         self.objects.insert(address.clone(), stored.clone());
@@ -219,7 +237,12 @@ impl ServerState {
         stored
     }
 
-    fn patch(&mut self, address: &Address, subresource: Option<&str>, mut patch: Value) -> Option<Value> {
+    fn patch(
+        &mut self,
+        address: &Address,
+        subresource: Option<&str>,
+        mut patch: Value,
+    ) -> Option<Value> {
         json_patch::merge(&mut patch, &json!({"metadata": {"uid": null, "resourceVersion": null}}));
         let object = self.objects.get_mut(address)?;
         let data = patch.get_mut("data").and_then(Value::as_object_mut);
@@ -238,7 +261,11 @@ impl ServerState {
             shown.resource = format!("{}/{subresource}", address.resource);
         }
         // The Etcd is printed with its status.
-        self.record("patch", &shown, if subresource == Some("status") { Value::Null } else { patch });
+        self.record(
+            "patch",
+            &shown,
+            if subresource == Some("status") { Value::Null } else { patch },
+        );
         Some(object)
     }
 
@@ -250,14 +277,21 @@ impl ServerState {
 
     pub(super) fn etcd(&self, name: &Name) -> Value {
         let (namespace, name) = name.clone();
-        let address = Address { resource: RESOURCE.to_owned(), group: GROUP.to_owned(), namespace, name };
+        let address =
+            Address { resource: RESOURCE.to_owned(), group: GROUP.to_owned(), namespace, name };
         let mut etcd = self.objects.get(&address).cloned().unwrap_or_default();
-        json_patch::merge(&mut etcd, &json!({"metadata": {"managedFields": null, "resourceVersion": null}}));
+        json_patch::merge(
+            &mut etcd,
+            &json!({"metadata": {"managedFields": null, "resourceVersion": null}}),
+        );
         etcd
     }
 
     pub(super) fn written_objects(&self) -> Vec<Value> {
-        self.written.iter().map(|(address, object)| without_secrets(address, object.clone())).collect()
+        self.written
+            .iter()
+            .map(|(address, object)| without_secrets(address, object.clone()))
+            .collect()
     }
 
     pub(super) fn missing_secrets(&self) -> Vec<String> {

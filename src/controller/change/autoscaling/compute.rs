@@ -1,4 +1,5 @@
-//! Lets the requests for CPU and memory follow what the members use: up at once, and down by half after a quiet day.
+//! Lets the requests for CPU and memory follow what the members use: up at once, and down by half
+//! after a quiet day.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -65,7 +66,10 @@ const RESOURCES: [ScaledResource; 2] = [
         step: 16 << 20,
         used: |usage| usage.memory_bytes,
         bound: |bounds| bounds.memory.as_ref(),
-        status: |status| StatusFields { scaled: &mut status.memory, busy_at: &mut status.memory_busy_at },
+        status: |status| StatusFields {
+            scaled: &mut status.memory,
+            busy_at: &mut status.memory_busy_at,
+        },
     },
 ];
 
@@ -91,11 +95,13 @@ impl ScaledResource {
         let containers =
             observed.whole_pods().into_iter().flat_map(|pod| items_of(at(pod, "spec.containers")));
         let of_etcd = containers.filter(|container| container["name"] == CONTAINER);
-        let amounts = of_etcd.filter_map(|etcd| at(etcd, "resources").get(kind)?.get(self.name)?.as_str());
+        let amounts =
+            of_etcd.filter_map(|etcd| at(etcd, "resources").get(kind)?.get(self.name)?.as_str());
         amounts.filter_map(|amount| self.amount(amount)).min()
     }
 
-    /// Returns the highest request that the namespace allows for all members, and what sets that bound.
+    /// Returns the highest request that the namespace allows for all members, and what sets that
+    /// bound.
     fn ceiling(&self, observed: &Observed) -> Option<(u64, String)> {
         let pods = observed.whole_pods();
         let name = format!("requests.{}", self.name);
@@ -107,12 +113,15 @@ impl ScaledResource {
             let most = present + self.amount(&format!("{spare}m")).unwrap_or_default();
             (most / self.step * self.step, format!("the ResourceQuota {}", room.quota))
         });
-        let limit = self.in_pods(observed, "limits").map(|limit| (limit, "the limit of the pods".to_owned()));
+        let limit = self
+            .in_pods(observed, "limits")
+            .map(|limit| (limit, "the limit of the pods".to_owned()));
         quotas.chain(limit).min()
     }
 }
 
-/// Says why no pod can be created with the scaled requests. The requests then go back to the values of the running pods.
+/// Says why no pod can be created with the scaled requests. The requests then go back to the values
+/// of the running pods.
 fn refusal(observed: &Observed) -> Option<String> {
     if let Some(why) = &observed.refusal {
         return Some(why.clone());
@@ -138,10 +147,12 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
     let time = format!("{:.0}", observed.now);
 
     let has_rival = observed.pods.iter().any(|pod| pod.has_vertical_autoscaler);
-    let recent = status.compute_changes.iter().filter(|time| is_within(Some(time), DAY, now)).count();
+    let recent =
+        status.compute_changes.iter().filter(|time| is_within(Some(time), DAY, now)).count();
     let refusal = refusal(observed);
     let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR, now);
-    let may_fall = recent == 0 && observed.is_maintenance_time() && observed.etcd.status.ready == Some(true);
+    let may_fall =
+        recent == 0 && observed.is_maintenance_time() && observed.etcd.status.ready == Some(true);
     let mut limits = Vec::new();
     let mut reasons = Vec::new();
     let mut has_fallen = false;
@@ -156,8 +167,11 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
             continue;
         };
 
-        let request =
-            scaled.as_ref().and_then(|scaled| resource.amount(scaled)).unwrap_or(written).clamp(least, most);
+        let request = scaled
+            .as_ref()
+            .and_then(|scaled| resource.amount(scaled))
+            .unwrap_or(written)
+            .clamp(least, most);
         let used = highest(observed, resource.used);
         let is_known = all_report(observed, resource.used);
         let exceeds = |percent: u64| used.saturating_mul(100) > request.saturating_mul(percent);
@@ -170,8 +184,9 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
             *busy_at = Some(time.clone());
         }
 
-        let rounded =
-            |amount: u64| amount.div_ceil(resource.step).saturating_mul(resource.step).clamp(least, most);
+        let rounded = |amount: u64| {
+            amount.div_ceil(resource.step).saturating_mul(resource.step).clamp(least, most)
+        };
         let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
         let next = if refusal.is_some() {
             resource.in_pods(observed, "requests").unwrap_or(written).clamp(least, most)
@@ -192,18 +207,20 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
             reasons.push(format!("{name} {request} became {next}, since {cause}"));
         } else if exceeds(HIGH_PERCENT) && request == most {
             limits.push(Limit::UpperBound(format!(
-                "a member uses over {HIGH_PERCENT} % of its {name}, and {} is the upper bound: raise spec.autoscaling.compute.maxAllowed.{name}",
+                "a member uses over {HIGH_PERCENT} % of its {name}, and {} is the upper bound: \
+                 raise spec.autoscaling.compute.maxAllowed.{name}",
                 (resource.write)(most)
             )));
         } else if exceeds(HIGH_PERCENT) && request >= ceiling {
             let request = (resource.write)(request);
             limits.push(Limit::Namespace(format!(
-                "a member uses over {HIGH_PERCENT} % of its {name}, and {bound} allows no more than {request}"
+                "a member uses over {HIGH_PERCENT} % of its {name}, and {bound} allows no more \
+                 than {request}"
             )));
         } else if exceeds(HIGH_PERCENT) && !may_rise {
             limits.push(Limit::Rate(format!(
-                "a member uses over {HIGH_PERCENT} % of its {name}, and the request changes at most {CHANGES_MAX} times a day, \
-                 and not within an hour after it was lowered"
+                "a member uses over {HIGH_PERCENT} % of its {name}, and the request changes at \
+                 most {CHANGES_MAX} times a day, and not within an hour after it was lowered"
             )));
         }
 
@@ -222,7 +239,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
     }
 
     if has_rival && observed.etcd.spec.autoscaling.compute.is_some() {
-        let message = "a VerticalPodAutoscaler decides the requests: remove it, or spec.autoscaling.compute";
+        let message =
+            "a VerticalPodAutoscaler decides the requests: remove it, or spec.autoscaling.compute";
         limits.push(Limit::OtherAutoscaler(message.to_owned()));
     }
     limits

@@ -1,5 +1,5 @@
-//! Autoscaling: which quota, volume size, CPU and memory are in force next. The result goes into the status, and a later
-//! reconciliation applies the result like a change of the spec.
+//! Autoscaling: which quota, volume size, CPU and memory are in force next. The result goes into
+//! the status, and a later reconciliation applies the result like a change of the spec.
 
 mod compute;
 mod storage;
@@ -15,7 +15,8 @@ use crate::member::Usage;
 
 pub(super) use storage::wants_defragmentation;
 
-/// Lays the stored result over the spec. Nothing is written back, so the spec never differs from a manifest in Git.
+/// Lays the stored result over the spec. Nothing is written back, so the spec never differs from a
+/// manifest in Git.
 pub(super) fn shape(observed: &mut Derived) {
     let scales_compute = observed.etcd.spec.autoscaling.compute.is_some();
     let Some(scaled) = observed.etcd.status.autoscaling.clone() else { return };
@@ -33,7 +34,8 @@ pub(super) fn shape(observed: &mut Derived) {
 
         // The limit may just have been lowered, and a pod with a higher request is rejected.
         let limit = resources.limits.as_ref().and_then(|limits| limits.get(name));
-        let request = limit.filter(|limit| Quantity::read(&limit.0) < Quantity::read(scaled)).cloned();
+        let request =
+            limit.filter(|limit| Quantity::read(&limit.0) < Quantity::read(scaled)).cloned();
         let request = request.unwrap_or_else(|| Amount(scaled.clone()));
         resources.requests.get_or_insert_default().insert(name.to_owned(), request);
     }
@@ -54,7 +56,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.limits.extend(storage::scale(observed, &mut status));
     plan.limits.extend(compute::scale(observed, &mut status));
 
-    let news = if status.storage_reason.is_some() && status.storage_reason != before.storage_reason {
+    let news = if status.storage_reason.is_some() && status.storage_reason != before.storage_reason
+    {
         status.storage_reason.clone()
     } else if status.compute_reason != before.compute_reason {
         status.compute_reason.clone()

@@ -1,4 +1,5 @@
-//! Doubles the quota before the database is full. The volumes grow first: a full disk is worse than a full database.
+//! Doubles the quota before the database is full. The volumes grow first: a full disk is worse than
+//! a full database.
 
 use super::{all_report, bytes, highest};
 use crate::controller::observe::Observed;
@@ -26,8 +27,8 @@ fn reaches(database: u64, percent: u64, quota: u64) -> bool {
 pub(in crate::controller::change) fn wants_defragmentation(observed: &Observed) -> bool {
     let database = highest(observed, |usage| usage.database_bytes);
     let in_use = highest(observed, |usage| usage.in_use_bytes);
-    let needs_room =
-        bytes(&observed.target.quota).is_some_and(|quota| reaches(database, MAKE_ROOM_PERCENT, quota));
+    let needs_room = bytes(&observed.target.quota)
+        .is_some_and(|quota| reaches(database, MAKE_ROOM_PERCENT, quota));
     observed.etcd.spec.autoscaling.storage.is_some() && needs_room && in_use < database / 2
 }
 
@@ -40,7 +41,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     let capacity = bytes(&in_force.storage_capacity)?;
     let database = highest(observed, |usage| usage.database_bytes);
     let is_known = all_report(observed, |usage| usage.database_bytes);
-    let most = written.autoscaling.storage.as_ref().and_then(|bounds| bytes(bounds.max_quota.as_ref()?));
+    let most =
+        written.autoscaling.storage.as_ref().and_then(|bounds| bytes(bounds.max_quota.as_ref()?));
 
     // Without autoscaling, the spec counts again once the database fits into the spec's quota.
     let is_over = most.is_none() && is_known && !reaches(database, URGENT_PERCENT, least);
@@ -56,16 +58,21 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
 
     let most = most?;
     let is_mostly_unused = highest(observed, |usage| usage.in_use_bytes) < database / 2;
-    let prepares =
-        reaches(database, if is_mostly_unused { URGENT_PERCENT } else { GROW_VOLUMES_PERCENT }, quota);
-    let acts = reaches(database, if is_mostly_unused { URGENT_PERCENT } else { MAKE_ROOM_PERCENT }, quota);
+    let prepares = reaches(
+        database,
+        if is_mostly_unused { URGENT_PERCENT } else { GROW_VOLUMES_PERCENT },
+        quota,
+    );
+    let acts =
+        reaches(database, if is_mostly_unused { URGENT_PERCENT } else { MAKE_ROOM_PERCENT }, quota);
     if !prepares || (quota >= most && !acts) {
         return None;
     }
     if quota >= most {
         return Some(Limit::UpperBound(format!(
-            "the database uses over {MAKE_ROOM_PERCENT} % of the quota of {}, which is the upper bound, and etcd rejects writes when it is \
-             full: raise spec.autoscaling.storage.maxQuota, or delete keys",
+            "the database uses over {MAKE_ROOM_PERCENT} % of the quota of {}, which is the upper \
+             bound, and etcd rejects writes when it is full: raise \
+             spec.autoscaling.storage.maxQuota, or delete keys",
             quantity(quota)
         )));
     }
@@ -98,7 +105,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
         )));
     }
 
-    // Volumes grow one after the other, which takes minutes. Until then, only the room for a defragmentation may be missing.
+    // Volumes grow one after the other, which takes minutes. Until then, only the room for a
+    // defragmentation may be missing.
     let has_begun = claims.iter().any(|(_, claim)| !is_below(claim.requested(), needed));
     if acts && has_begun && small().all(|(_, claim)| !is_below(claim.capacity(), without_copy)) {
         status.quota = Some(quantity(next));

@@ -8,14 +8,17 @@ use crate::controller::plan::Write;
 use crate::etcd::ALLOW_QUORUM_LOSS;
 use crate::member::WaitReason;
 
-/// How many seconds the controller waits before it gives members up, counted from the last departure. A restart takes less.
+/// How many seconds the controller waits before it gives members up, counted from the last
+/// departure. A restart takes less.
 const GIVE_UP_SECONDS: i64 = 60;
 
-/// Whether members that can't leave may stay in the cluster's member list. Either the administrator allows that, or the namespace
-/// is being deleted, so that no pod can be created or scheduled to remove the members.
+/// Whether members that can't leave may stay in the cluster's member list. Either the administrator
+/// allows that, or the namespace is being deleted, so that no pod can be created or scheduled to
+/// remove the members.
 pub(super) fn may_be_given_up(observed: &Observed) -> bool {
-    let never_runs =
-        |member: &str| observed.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none());
+    let never_runs = |member: &str| {
+        observed.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none())
+    };
     let mut members = observed.etcd.status.members.iter();
     let is_stuck = observed.namespace_ends && members.any(|member| never_runs(&member.name));
     observed.etcd.allows_quorum_loss() || is_stuck
@@ -24,24 +27,31 @@ pub(super) fn may_be_given_up(observed: &Observed) -> bool {
 pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPlan {
     let who: Vec<String> = staying_members(observed).collect();
     let message = format!(
-        "{} can't leave the cluster now, and stay in its list as dead members if that lasts for {GIVE_UP_SECONDS} s: see the condition \
-         AllMembersReady",
+        "{} can't leave the cluster now, and stay in its list as dead members if that lasts for \
+         {GIVE_UP_SECONDS} s: see the condition AllMembersReady",
         who.join(", ")
     );
 
-    // The wait begins again with each member that leaves, since the condition's time changes with the condition's message.
+    // The wait begins again with each member that leaves, since the condition's time changes with
+    // the condition's message.
     let since = observed.etcd.status.condition("Left").filter(|left| left.reason == "GivingUp");
     let timeout = SignedDuration::from_secs(GIVE_UP_SECONDS);
     let all_stay = who.len() == observed.etcd.status.members.len();
-    let is_over = all_stay && since.is_some_and(|left| observed.is_older(&left.last_update_time, timeout));
+    let is_over =
+        all_stay && since.is_some_and(|left| observed.is_older(&left.last_update_time, timeout));
 
     // Nothing will create these pods again.
-    let is_futile = observed.pods.is_empty() && (observed.target.pods == 0 || observed.namespace_ends);
-    if is_over || is_futile { delete_objects(observed) } else { DeletionPlan::GivesUp(message, writes) }
+    let is_futile =
+        observed.pods.is_empty() && (observed.target.pods == 0 || observed.namespace_ends);
+    if is_over || is_futile {
+        delete_objects(observed)
+    } else {
+        DeletionPlan::GivesUp(message, writes)
+    }
 }
 
-/// Returns the advice for a member that can't leave because the joined cluster may be gone for good. Returns an empty text
-/// for any other wait, where the advice would be wrong.
+/// Returns the advice for a member that can't leave because the joined cluster may be gone for
+/// good. Returns an empty text for any other wait, where the advice would be wrong.
 pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
     if !observed.namespace_ends
         && observed.is_broken(leaving)
@@ -52,7 +62,9 @@ pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
             &format!("it won't return, and you have run etcdctl member remove {id}"),
         );
     }
-    if observed.namespace_ends || !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster) {
+    if observed.namespace_ends
+        || !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster)
+    {
         return String::new();
     }
 
@@ -61,7 +73,8 @@ pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
 
 pub(super) fn advise_to_give_up_if(observed: &Observed, condition: &str) -> String {
     format!(
-        " (if {condition}, delete the members as they are: kubectl annotate etcd {} -n {} {ALLOW_QUORUM_LOSS}=true)",
+        " (if {condition}, delete the members as they are: kubectl annotate etcd {} -n {} \
+         {ALLOW_QUORUM_LOSS}=true)",
         observed.etcd.name, observed.etcd.namespace,
     )
 }

@@ -5,8 +5,8 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::Rendered;
 
-/// Makes sure that no member is added while other members leave. An agent reads the configuration again before adding its
-/// member, and reports that it has seen the deletion.
+/// Makes sure that no member is added while other members leave. An agent reads the configuration
+/// again before adding its member, and reports that it has seen the deletion.
 pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     let running: Vec<&Pod> =
         observed.pods.iter().filter(|pod| pod.is_running && !pod.is_terminating).collect();
@@ -39,13 +39,14 @@ fn is_needed_to_stop_joins(object: &Rendered, has_silent_agent: bool) -> bool {
     }
 }
 
-/// Whether an agent may be about to add its member. A member that has an id is asked to leave instead.
+/// Whether an agent may be about to add its member. A member that has an id is asked to leave
+/// instead.
 fn may_add_itself(pod: &Pod) -> bool {
     pod.may_join() && pod.report().is_none_or(|report| report.id.is_none())
 }
 
-/// Waits for a pod that is about to be created again, while the cluster lists a member that was never started. That pod may
-/// have added the member, and no other pod can remove the member then.
+/// Waits for a pod that is about to be created again, while the cluster lists a member that was
+/// never started. That pod may have added the member, and no other pod can remove the member then.
 fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPlan> {
     let listed = running.iter().filter_map(|pod| pod.report()).flat_map(|report| &report.members);
     let entry = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
@@ -63,7 +64,8 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
     )))
 }
 
-/// Waits for the status to show every member that the cluster still lists: only members in the status are asked to leave.
+/// Waits for the status to show every member that the cluster still lists: only members in the
+/// status are asked to leave.
 pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
     if observed.etcd.sources() == 0 {
         return None;
@@ -74,7 +76,9 @@ pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
         let Some(id) = observed.listed_id(ordinal).map(|id| id.to_string()) else { continue };
         let name = observed.etcd.member(ordinal);
         if !recorded.iter().any(|member| member.name == name && member.id.as_ref() == Some(&id)) {
-            return Some(DeletionPlan::Waits(format!("{name} is still in the cluster, by the id {id}")));
+            return Some(DeletionPlan::Waits(format!(
+                "{name} is still in the cluster, by the id {id}"
+            )));
         }
     }
 

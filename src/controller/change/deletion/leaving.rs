@@ -26,7 +26,8 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     let waits_for_pod = !observed.namespace_ends || staying.is_empty();
     if waits_for_pod && let Some(member) = without_pod.first() {
         return Some(
-            create_pods(observed).unwrap_or_else(|| DeletionPlan::Waits(why_no_pod(observed, member))),
+            create_pods(observed)
+                .unwrap_or_else(|| DeletionPlan::Waits(why_no_pod(observed, member))),
         );
     }
 
@@ -45,11 +46,13 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     Some(request_removal(observed, plan, &staying))
 }
 
-/// Asks a serving member to remove a member that has lost its node or its disk, and so can't remove itself.
+/// Asks a serving member to remove a member that has lost its node or its disk, and so can't remove
+/// itself.
 fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
     let broken = staying.iter().filter(|pod| pod.has_failing_disk() || observed.is_stranded(pod));
     let config = observed.config()?;
-    let request = broken.clone().find_map(|pod| evict_if_unready(observed, &config, pod.ordinal))?.request;
+    let request =
+        broken.clone().find_map(|pod| evict_if_unready(observed, &config, pod.ordinal))?.request;
     let EvictionRequest { name, member, .. } = request.clone();
 
     let mut serving = staying.iter().filter(|pod| pod.proves_quorum() && !pod.is_leaving());
@@ -63,7 +66,10 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
         let mut proposal = Proposal::new(write, Cost::Voter, Priority::Departure);
         proposal.excused = broken.map(|pod| observed.etcd.member(pod.ordinal)).collect();
         if plan.pass(observed, proposal).is_ok() {
-            return Some(DeletionPlan::RequestRemoval(format!("{} is asked to remove {name}", remover.name)));
+            return Some(DeletionPlan::RequestRemoval(format!(
+                "{} is asked to remove {name}",
+                remover.name
+            )));
         }
     }
 
@@ -80,22 +86,24 @@ fn why_no_pod(observed: &Observed, member: &str) -> String {
     let next = if observed.namespace_ends {
         "and none can be created in a namespace that is being deleted"
     } else if observed.target.pods == 0 {
-        "since the Etcd is hibernated: set spec.replicas to the number of its members, and they wake up and leave"
+        "since the Etcd is hibernated: set spec.replicas to the number of its members, and they \
+         wake up and leave"
     } else {
         "and its StatefulSet is about to create one"
     };
     format!("{member} has no pod that could take it out of the cluster, {next}")
 }
 
-/// Replaces a pod that doesn't run, or runs no etcd, if the spec has been corrected since. The cause may be an image that can't be
-/// pulled, or a node that is too small.
+/// Replaces a pod that doesn't run, or runs no etcd, if the spec has been corrected since. The
+/// cause may be an image that can't be pulled, or a node that is too small.
 fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
     // A terminating namespace doesn't let a deleted pod be created again.
     if observed.namespace_ends {
         return None;
     }
 
-    let is_stuck = |pod: &&Pod| can_restart_at_no_cost(observed, pod) || needs_repair(observed, pod);
+    let is_stuck =
+        |pod: &&Pod| can_restart_at_no_cost(observed, pod) || needs_repair(observed, pod);
     let listed = staying.iter().copied().filter(|pod| !pod.is_terminating && observed.lists(pod));
     let mut stuck = listed.filter(is_stuck).peekable();
     stuck.peek()?;
@@ -107,7 +115,8 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
 
     let revision = observed.revision()?;
     for pod in stuck.filter(|pod| pod.revision != revision) {
-        let restart = propose(observed, pod, Write::restart(pod, "the spec has changed"), Priority::Repair);
+        let restart =
+            propose(observed, pod, Write::restart(pod, "the spec has changed"), Priority::Repair);
         if plan.pass(observed, restart).is_ok() {
             return Some(DeletionPlan::RepairPods(Vec::new()));
         }
@@ -122,7 +131,8 @@ fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> De
         Err(BlockedDeparture { why, pod }) => return wait_with_advice(observed, &why, pod),
     };
 
-    // If the other members may be given up, a member leaves as soon as its agent finds that the remaining voters keep the quorum.
+    // If the other members may be given up, a member leaves as soon as its agent finds that the
+    // remaining voters keep the quorum.
     let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
     if let Err(wait) = plan.pass(observed, proposal) {
         let unready = staying.iter().copied().find(|pod| !pod.is_ready);

@@ -1,4 +1,5 @@
-//! Deletes an Etcd. The members first leave a combined cluster. Then the pods are deleted, and then the other objects.
+//! Deletes an Etcd. The members first leave a combined cluster. Then the pods are deleted, and then
+//! the other objects.
 
 mod giving_up;
 mod joins;
@@ -24,7 +25,8 @@ enum DeletionPlan {
     StopJoins(Vec<Write>),
     /// Members have to leave, and no member can leave now. The text says why.
     Waits(String),
-    /// Members can't leave, and are given up after a while. Has the message, and the writes that are needed meanwhile.
+    /// Members can't leave, and are given up after a while. Has the message, and the writes that
+    /// are needed meanwhile.
     GivesUp(String, Vec<Write>),
     /// The members stay in their cluster, because other members need their votes.
     VotesNeeded(String),
@@ -48,7 +50,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 
     let before = plan.writes().len();
-    let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
+    let failed =
+        if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
     let next = decide(observed, plan);
     let waits = matches!(
         next,
@@ -57,12 +60,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 
     let (stage, message, writes) = match next {
         DeletionPlan::StopJoins(writes) => {
-            let message =
-                format!("the members' configuration is changed, so that none joins any more{failed}");
+            let message = format!(
+                "the members' configuration is changed, so that none joins any more{failed}"
+            );
             (DeletionStage::MembersLeave, message, writes)
         }
         DeletionPlan::Waits(why) => {
-            let refusal = observed.refusal.as_ref().map(|refusal| format!("; {TEMPLATE_KEPT}: {refusal}"));
+            let refusal =
+                observed.refusal.as_ref().map(|refusal| format!("; {TEMPLATE_KEPT}: {refusal}"));
             (DeletionStage::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
         }
         DeletionPlan::RequestRemoval(why) => (DeletionStage::MembersLeave, why, Vec::new()),
@@ -74,12 +79,16 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         }
         DeletionPlan::RetainClaims(why, writes) => (DeletionStage::ObjectsGo, why, writes),
         DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, what, Vec::new()),
-        DeletionPlan::DeleteObjects(writes) => {
-            (DeletionStage::ObjectsGo, "no member has to leave a cluster any more".to_owned(), writes)
-        }
-        DeletionPlan::RemoveFinalizer => {
-            (DeletionStage::NothingIsLeft, "nothing is left".to_owned(), vec![Write::RemoveFinalizer])
-        }
+        DeletionPlan::DeleteObjects(writes) => (
+            DeletionStage::ObjectsGo,
+            "no member has to leave a cluster any more".to_owned(),
+            writes,
+        ),
+        DeletionPlan::RemoveFinalizer => (
+            DeletionStage::NothingIsLeft,
+            "nothing is left".to_owned(),
+            vec![Write::RemoveFinalizer],
+        ),
     };
 
     plan.deletion = Some(stage);
@@ -97,8 +106,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if waits { Progress::Stalled(message) } else { Progress::Working(message) }
 }
 
-/// Plans the next step. Members that can leave do so in order, even if a loss of quorum is allowed. That permission only decides
-/// what becomes of the members that can't leave.
+/// Plans the next step. Members that can leave do so in order, even if a loss of quorum is allowed.
+/// That permission only decides what becomes of the members that can't leave.
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     let have_left = observed.etcd.status.is_true("Left");
     let is_ending = have_left && replacement::find_replacement(&observed.etcd).is_none();
@@ -114,20 +123,23 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
         return repair;
     }
 
-    // The controller doesn't wait again for members that were given up, and creates no pods for such members.
+    // The controller doesn't wait again for members that were given up, and creates no pods for
+    // such members.
     if have_left {
         return delete_objects(observed);
     }
     if observed.definition_ends {
         return DeletionPlan::Waits(format!(
-            "the custom resource definition {DEFINITION} is being deleted, and every Etcd with it; their clusters keep \
-             running. To delete them all: kubectl annotate crd {DEFINITION} {ALLOW_DELETION}=true. To keep them, save the \
-             manifests first, and apply definition and manifests again afterwards: the volumes stay, and the clusters go on \
-             with their data"
+            "the custom resource definition {DEFINITION} is being deleted, and every Etcd with it; \
+             their clusters keep running. To delete them all: kubectl annotate crd {DEFINITION} \
+             {ALLOW_DELETION}=true. To keep them, save the manifests first, and apply definition \
+             and manifests again afterwards: the volumes stay, and the clusters go on with their \
+             data"
         ));
     }
 
-    let is_giving_up = observed.etcd.status.condition("Left").is_some_and(|left| left.reason == "GivingUp");
+    let is_giving_up =
+        observed.etcd.status.condition("Left").is_some_and(|left| left.reason == "GivingUp");
     match let_members_leave(observed, plan) {
         None => await_joiners(observed, plan).unwrap_or_else(|| delete_objects(observed)),
         Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
@@ -135,9 +147,13 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
         }
         // No pod can be repaired in a terminating namespace, so any wait may be endless.
         Some(DeletionPlan::Waits(why)) if observed.namespace_ends => DeletionPlan::Waits(
-            why + &advise_to_give_up_if(observed, "this lasts, and the cluster is no longer needed"),
+            why + &advise_to_give_up_if(
+                observed,
+                "this lasts, and the cluster is no longer needed",
+            ),
         ),
-        // The configuration keeps changing, since it records each member's progress. Such a change must not restart the wait.
+        // The configuration keeps changing, since it records each member's progress. Such a change
+        // must not restart the wait.
         Some(DeletionPlan::StopJoins(writes)) if is_giving_up && may_be_given_up(observed) => {
             give_up_after_a_while(observed, writes)
         }
@@ -170,7 +186,8 @@ fn is_leaving_joiner(observed: &Observed, related: &RelatedEtcd) -> bool {
     related.is_joiner && (related.is_terminating || is_deleted_next)
 }
 
-/// Whether an object outlives a foreground deletion of the Etcd. The objects that members need to leave have no owner.
+/// Whether an object outlives a foreground deletion of the Etcd. The objects that members need to
+/// leave have no owner.
 fn has_no_owner(object: &Rendered) -> bool {
     object.object.pointer("/metadata/ownerReferences").is_none()
 }
@@ -185,7 +202,10 @@ fn create_pods(observed: &Observed) -> Option<DeletionPlan> {
 }
 
 /// Returns the writes that apply the selected objects, or the first problem with these objects.
-fn writes_for(observed: &Observed, is_selected: impl Fn(&Rendered) -> bool) -> Result<Vec<Write>, Problem> {
+fn writes_for(
+    observed: &Observed,
+    is_selected: impl Fn(&Rendered) -> bool,
+) -> Result<Vec<Write>, Problem> {
     let mut problems = Vec::new();
     let writes = objects::apply(observed, is_selected, &mut problems);
     match problems.into_iter().next() {
@@ -202,7 +222,8 @@ pub(in crate::controller) fn orphaned_members(observed: &Observed) -> Option<Str
 
 /// Names the members that haven't left, with their ids.
 fn staying_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
-    let staying = observed.etcd.status.members.iter().filter(|member| stays(observed, &member.name));
+    let staying =
+        observed.etcd.status.members.iter().filter(|member| stays(observed, &member.name));
     staying.map(|member| format!("{} ({})", member.name, member.id.as_deref().unwrap_or("no id")))
 }
 
@@ -233,7 +254,11 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
         return DeletionPlan::Terminating(format!("{} is terminating", pod.name));
     }
 
-    if others.is_empty() { DeletionPlan::RemoveFinalizer } else { delete_all(others, "its objects") }
+    if others.is_empty() {
+        DeletionPlan::RemoveFinalizer
+    } else {
+        delete_all(others, "its objects")
+    }
 }
 
 /// Deletes the objects that aren't terminating yet. `title` names the objects in the message.

@@ -1,9 +1,11 @@
-//! `syncAuthentication`: gives the cluster the users and passwords in the Secrets, and enables or disables authentication as the spec says.
+//! `syncAuthentication`: gives the cluster the users and passwords in the Secrets, and enables or
+//! disables authentication as the spec says.
 
 use serde::Deserialize;
 
 use super::kind::{
-    Fault, NOT_READY, Next, OperationKind, StageEntry, available_pods, check_alone, end_with, follow_task,
+    Fault, NOT_READY, Next, OperationKind, StageEntry, available_pods, check_alone, end_with,
+    follow_task,
 };
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
@@ -49,7 +51,8 @@ fn logins(pod: &Pod) -> Option<&Logins> {
     pod.security()?.logins.as_ref()
 }
 
-/// Returns the revision of the users that the cluster has yet to get. In a shared cluster, only the cluster's owner changes users.
+/// Returns the revision of the users that the cluster has yet to get. In a shared cluster, only the
+/// cluster's owner changes users.
 pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Option<&str> {
     let security = &observed.security;
     let applied = observed.etcd.status.authentication_revision.as_ref();
@@ -57,12 +60,14 @@ pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Opti
         return None;
     }
     if security.wanted.authentication.is_none() {
-        let is_enabled = applied.is_some() || security.authentication == Some(Authentication::Enabled);
+        let is_enabled =
+            applied.is_some() || security.authentication == Some(Authentication::Enabled);
         return is_enabled.then_some(DISABLED);
     }
     let Some(Ok(wanted)) = &security.passwords else { return None };
 
-    let is_outdated = applied != Some(wanted) || security.authentication == Some(Authentication::Disabled);
+    let is_outdated =
+        applied != Some(wanted) || security.authentication == Some(Authentication::Disabled);
     is_outdated.then_some(wanted)
 }
 
@@ -76,14 +81,16 @@ pub(in crate::controller::change) fn authentication(observed: &Observed) -> Prog
     Progress::Working("authentication is being changed".to_owned())
 }
 
-/// Returns `status.authenticationRevision`, given the records of the operations after this decision.
+/// Returns `status.authenticationRevision`, given the records of the operations after this
+/// decision.
 pub(in crate::controller) fn authentication_revision(
     observed: &Observed,
     records: &[Operation],
 ) -> Option<String> {
     let before = &observed.etcd.status;
     let was_active = |id: &String| before.active_operations().any(|before| before.id == *id);
-    let mut succeeded = records.iter().filter(|record| record.kind == NAME && record.is(State::Succeeded));
+    let mut succeeded =
+        records.iter().filter(|record| record.kind == NAME && record.is(State::Succeeded));
     if succeeded.any(|operation| was_active(&operation.id)) {
         return observed.security.passwords.clone()?.ok();
     }
@@ -92,7 +99,9 @@ pub(in crate::controller) fn authentication_revision(
 
 impl OperationKind for SyncAuthentication {
     fn describe(&self) -> String {
-        "the users get the passwords in their Secrets, and authentication is enabled or disabled as the spec says".to_owned()
+        "the users get the passwords in their Secrets, and authentication is enabled or disabled \
+         as the spec says"
+            .to_owned()
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
@@ -108,7 +117,9 @@ impl OperationKind for SyncAuthentication {
             }
             None => (DISABLED, Action::DisableAuthentication),
             Some(wanted) => match &security.passwords {
-                Some(Ok(revision)) => (revision.as_str(), action_to_enable(observed, &wanted.root, revision)),
+                Some(Ok(revision)) => {
+                    (revision.as_str(), action_to_enable(observed, &wanted.root, revision))
+                }
                 Some(Err(why)) => return failed(&why.to_string()),
                 None => return Next::Waits("there is no cluster yet".to_owned()),
             },
@@ -123,30 +134,41 @@ impl OperationKind for SyncAuthentication {
             return end_with(result);
         }
 
-        // An agent without the token key would be locked out. An agent whose etcd is starting reports neither a role nor a key.
-        let lacks_key =
-            |pod: &Pod| !has_key(pod) && (pod.is_voter() || observed.differs_in(pod, SECURITY_HASH));
+        // An agent without the token key would be locked out. An agent whose etcd is starting
+        // reports neither a role nor a key.
+        let lacks_key = |pod: &Pod| {
+            !has_key(pod) && (pod.is_voter() || observed.differs_in(pod, SECURITY_HASH))
+        };
         let has_all_pods = (0..observed.target.members)
             .all(|ordinal| observed.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
 
-        let is_first = security.authentication != Some(Authentication::Enabled) && revision != DISABLED;
+        let is_first =
+            security.authentication != Some(Authentication::Enabled) && revision != DISABLED;
         if is_first && (!has_all_pods || observed.pods.iter().any(lacks_key)) {
-            return Next::Waits("waits until all members have the key that signs tokens".to_owned());
+            return Next::Waits(
+                "waits until all members have the key that signs tokens".to_owned(),
+            );
         }
 
-        let knows_action = |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(pod).is_some();
+        let knows_action =
+            |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(pod).is_some();
         let pod = match available_pods(observed)
             .filter(|pod| has_key(pod))
             .min_by_key(|pod| !knows_action(pod))
         {
             None => return Next::Waits("no member has a quorum".to_owned()),
             Some(pod) if knows_action(pod) => pod,
-            Some(_) => return Next::Waits("waits until a member runs the present etcd-warden".to_owned()),
+            Some(_) => {
+                return Next::Waits("waits until a member runs the present etcd-warden".to_owned());
+            }
         };
 
         let message = format!("{} is asked to change the users", pod.name);
         let stage = StageEntry::new(Stage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
-        Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair))
+        Next::Propose(
+            stage,
+            Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair),
+        )
     }
 }
 
@@ -158,7 +180,8 @@ fn action_to_enable(observed: &Observed, root: &PasswordRef, revision: &str) -> 
     Action::EnableAuthentication { root: root.clone(), application }
 }
 
-/// Whether the agent in a pod signs its own tokens. Only such an agent reports whether authentication is enabled.
+/// Whether the agent in a pod signs its own tokens. Only such an agent reports whether
+/// authentication is enabled.
 fn has_key(pod: &Pod) -> bool {
     let reported = pod.security().and_then(|report| report.authentication);
     matches!(reported, Some(Authentication::Enabled | Authentication::Disabled))

@@ -27,7 +27,10 @@ impl OperationKind for Compact {
             Some(revision) => format!("revision {revision}"),
             None => "the current revision".to_owned(),
         };
-        format!("the history before {revision} is dropped: clients can't read or watch from there any more")
+        format!(
+            "the history before {revision} is dropped: clients can't read or watch from there any \
+             more"
+        )
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
@@ -38,16 +41,18 @@ impl OperationKind for Compact {
         if let Some(next) = follow_task(observed, operation, Stage::Compact, &occasion) {
             return next;
         }
-        let Some(pod) =
-            available_pods(observed).min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal))
+        let Some(pod) = available_pods(observed)
+            .min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal))
         else {
             return Next::Waits("no member has a quorum".to_owned());
         };
 
         let message = format!("{} is asked to compact the history", pod.name);
-        let stage = StageEntry::new(Stage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
+        let stage =
+            StageEntry::new(Stage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Compact { revision: self.revision });
-        let priority = if observed.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };
+        let priority =
+            if observed.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };
         Next::Propose(stage.within(TIMEOUT_SECONDS), Proposal::new(task, Cost::Turn, priority))
     }
 }

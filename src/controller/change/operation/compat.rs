@@ -4,8 +4,8 @@ use crate::etcd::operation::Stage;
 use crate::etcd::{Minor, Operation, OperationResult};
 use crate::member::LastEntry;
 
-/// Returns the minor version of a downgrade that an earlier release began. That release stored the version only as the
-/// last word of a result.
+/// Returns the minor version of a downgrade that an earlier release began. That release stored the
+/// version only as the last word of a result.
 pub(super) fn minor_in_snapshot_result(downgrade: &Operation) -> Option<Minor> {
     let result = downgrade.results_of(Stage::Snapshot).next()?;
     Minor::of_version(result.message.rsplit(' ').next()?)

@@ -22,7 +22,8 @@ pub(super) struct Defragment {}
 
 impl OperationKind for Defragment {
     fn describe(&self) -> String {
-        "one member after the other rewrites its database, the leader last, and serves no clients meanwhile"
+        "one member after the other rewrites its database, the leader last, and serves no clients \
+         meanwhile"
             .to_owned()
     }
 
@@ -33,23 +34,29 @@ impl OperationKind for Defragment {
         }
 
         let is_full = observed.has_alarm(NOSPACE);
-        let is_done =
-            |member: &str| operation.results_of(Stage::Defragment).any(|result| result.member == member);
+        let is_done = |member: &str| {
+            operation.results_of(Stage::Defragment).any(|result| result.member == member)
+        };
         let members = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
-        let left: Vec<String> =
-            members.filter(|member| !is_done(member) && !has_no_database(observed, member)).collect();
+        let left: Vec<String> = members
+            .filter(|member| !is_done(member) && !has_no_database(observed, member))
+            .collect();
         let Some(first) = left.first() else { return conclude(observed, operation) };
 
-        let voters = left.iter().filter_map(|member| observed.pod_of(member)).filter(|pod| pod.is_voter());
+        let voters =
+            left.iter().filter_map(|member| observed.pod_of(member)).filter(|pod| pod.is_voter());
         // The leader comes last: no lease is renewed while the leader defragments.
-        let Some(pod) = voters.min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal)) else {
+        let Some(pod) = voters.min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal))
+        else {
             return Next::Waits(why_no_voter(observed, first));
         };
 
-        let seconds =
-            Duration::limit(&observed.etcd.spec.etcd.etcd_defrag_timeout).unwrap_or(TIMEOUT_SECONDS).max(1);
+        let seconds = Duration::limit(&observed.etcd.spec.etcd.etcd_defrag_timeout)
+            .unwrap_or(TIMEOUT_SECONDS)
+            .max(1);
         let message = format!("{} is asked to defragment its database", pod.name);
-        let stage = StageEntry::new(Stage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
+        let stage =
+            StageEntry::new(Stage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Task(Task::Defragment { seconds }));
         let priority = if is_full { Priority::Remedy } else { Priority::Operation };
         let proposal = Proposal::new(task, Cost::Voter, priority);
@@ -76,6 +83,8 @@ fn conclude(observed: &Observed, operation: &Operation) -> Next {
     let returning = last.filter(|pod| {
         pod.is_running && !pod.is_ready && !observed.is_stranded(pod) && !observed.is_to_leave(pod)
     });
-    let Some(pod) = returning else { return Next::Succeeded("the defragmentation is complete".to_owned()) };
+    let Some(pod) = returning else {
+        return Next::Succeeded("the defragmentation is complete".to_owned());
+    };
     Next::Waits(pod.waits_for().unwrap_or_else(|| format!("{} returns to its clients", pod.name)))
 }

@@ -1,4 +1,5 @@
-//! `discard`: the members delete the data that they have set aside, of a former cluster or of a replaced member.
+//! `discard`: the members delete the data that they have set aside, of a former cluster or of a
+//! replaced member.
 
 use serde::Deserialize;
 
@@ -19,7 +20,10 @@ pub(super) struct Discard {
 }
 
 /// Finds a former cluster whose data is kept.
-pub(super) fn find_former_cluster(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, Fault> {
+pub(super) fn find_former_cluster(
+    etcd: &Etcd,
+    cluster: ClusterId,
+) -> Result<&FormerCluster, Fault> {
     let kept = || etcd.status.former_clusters.iter().filter(|former| !former.discarded);
     if let Some(former) = kept().find(|former| former.id == cluster.to_string()) {
         return Ok(former);
@@ -27,7 +31,8 @@ pub(super) fn find_former_cluster(etcd: &Etcd, cluster: ClusterId) -> Result<&Fo
 
     let ids: Vec<&str> = kept().map(|former| former.id.as_str()).collect();
     let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
-    let message = format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
+    let message =
+        format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
     Err(Fault::new("ERR_NO_DATA", message))
 }
 
@@ -43,7 +48,9 @@ impl Discard {
 impl OperationKind for Discard {
     fn describe(&self) -> String {
         match self.cluster {
-            Some(cluster) => format!("the members delete their data of the former cluster {cluster}"),
+            Some(cluster) => {
+                format!("the members delete their data of the former cluster {cluster}")
+            }
             None => format!("the members delete {}", self.data()),
         }
     }
@@ -65,13 +72,17 @@ impl OperationKind for Discard {
         }
 
         let members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
-        let left = members
-            .filter(|member| operation.results_of(Stage::Discard).all(|result| result.member != *member));
-        let able_pod = |member: &str| observed.pod_of(member).filter(|pod| can_discard(observed, pod));
+        let left = members.filter(|member| {
+            operation.results_of(Stage::Discard).all(|result| result.member != *member)
+        });
+        let able_pod =
+            |member: &str| observed.pod_of(member).filter(|pod| can_discard(observed, pod));
         let Some(member) = left.min_by_key(|member| able_pod(member).is_none()) else {
             return Next::Succeeded(format!("{} is deleted", self.data()));
         };
-        let Some(pod) = able_pod(&member) else { return Next::Waits(why_no_voter(observed, &member)) };
+        let Some(pod) = able_pod(&member) else {
+            return Next::Waits(why_no_voter(observed, &member));
+        };
 
         let stage = StageEntry::new(
             Stage::Discard,
@@ -80,19 +91,24 @@ impl OperationKind for Discard {
         );
 
         // No cluster has the id 0.
-        let task =
-            Write::task(pod, occasion, Action::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) });
+        let task = Write::task(
+            pod,
+            occasion,
+            Action::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) },
+        );
         Next::Propose(stage, Proposal::new(task, Cost::Turn, Priority::Operation))
     }
 }
 
-/// Whether a member votes, or waits for the space that a discard frees while the other members serve. Any other member may not
-/// have set its data aside yet.
+/// Whether a member votes, or waits for the space that a discard frees while the other members
+/// serve. Any other member may not have set its data aside yet.
 fn can_discard(observed: &Observed, pod: &Pod) -> bool {
     if pod.proves_quorum() {
         return true;
     }
-    let has_former_data =
-        pod.report().and_then(|report| report.cluster).is_some_and(|id| Some(id) != observed.cluster());
+    let has_former_data = pod
+        .report()
+        .and_then(|report| report.cluster)
+        .is_some_and(|id| Some(id) != observed.cluster());
     pod.wait_reason() == Some(WaitReason::Space) && has_quorum(observed) && !has_former_data
 }

@@ -11,7 +11,8 @@ use serde::Deserialize;
 
 use super::compat::minor_in_snapshot_result;
 use super::kind::{
-    Fault, NOT_READY, Next, OperationKind, SHARED, StageEntry, available_pods, end_with, follow_task,
+    Fault, NOT_READY, Next, OperationKind, SHARED, StageEntry, available_pods, end_with,
+    follow_task,
 };
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
@@ -29,7 +30,8 @@ pub(super) const NAME: &str = DOWNGRADE;
 /// The parameter that holds the earlier minor version, once the snapshot is taken.
 const MINOR_PARAMETER: &str = "minor";
 
-/// Time limit of the rollout. Until the rollout ends, the former image in the spec cancels the downgrade.
+/// Time limit of the rollout. Until the rollout ends, the former image in the spec cancels the
+/// downgrade.
 const ROLLOUT_SECONDS: u64 = 7 * 24 * 3600;
 
 #[derive(Debug, Deserialize)]
@@ -37,7 +39,9 @@ pub(super) struct Downgrade {}
 
 impl OperationKind for Downgrade {
     fn describe(&self) -> String {
-        "after a full snapshot, the members convert their data, and restart with the earlier minor in spec.etcd.image".to_owned()
+        "after a full snapshot, the members convert their data, and restart with the earlier minor \
+         in spec.etcd.image"
+            .to_owned()
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
@@ -47,7 +51,8 @@ impl OperationKind for Downgrade {
         }
         if !etcd.status.other_voters.is_empty() {
             let others = etcd.status.other_voters.join(", ");
-            let why = format!("the cluster has members of others, which would stay behind: {others}");
+            let why =
+                format!("the cluster has members of others, which would stay behind: {others}");
             return Err(Fault::new(SHARED, why));
         }
 
@@ -81,7 +86,9 @@ impl OperationKind for Downgrade {
                 None => request_task(observed, operation, Stage::Cancel, Action::CancelDowngrade),
                 Some(_) if enabled.failed => end_with(enabled),
                 Some(cancelled) if cancelled.failed => end_with(cancelled),
-                Some(_) => Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back")),
+                Some(_) => {
+                    Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back"))
+                }
             };
         }
 
@@ -106,10 +113,12 @@ fn recorded_minor(operation: &Operation) -> Option<Minor> {
     }
 }
 
-/// Waits for the snapshot that precedes each change of the minor version. Unlike an update, a downgrade never skips the snapshot.
+/// Waits for the snapshot that precedes each change of the minor version. Unlike an update, a
+/// downgrade never skips the snapshot.
 fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
     let Some(minor) = downgrade_target(observed) else {
-        let message = "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
+        let message =
+            "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
         return Next::Failed(Fault::new(NOT_READY, message));
     };
     if let Some(why) = awaited_snapshot(observed) {
@@ -130,11 +139,14 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     }
     if observed.tasks.is_none() {
         return Next::Waits(format!(
-            "a snapshot must come first, which needs the CRD {TASKS}: apply manifests/crd/etcdopstasks.yaml"
+            "a snapshot must come first, which needs the CRD {TASKS}: apply \
+             manifests/crd/etcdopstasks.yaml"
         ));
     }
     let Some(task) = task else {
-        return Next::Waits("no member can take a snapshot: see the condition BackupReady".to_owned());
+        return Next::Waits(
+            "no member can take a snapshot: see the condition BackupReady".to_owned(),
+        );
     };
     if task.state() != Some(State::Succeeded) {
         let why = task.message();
@@ -153,15 +165,23 @@ fn request_task(observed: &Observed, operation: &Operation, stage: Stage, action
         return Next::Waits("no member has a quorum".to_owned());
     };
 
-    // All members must answer to convert their data. A member that is down may be waiting for the cancellation.
+    // All members must answer to convert their data. A member that is down may be waiting for the
+    // cancellation.
     let cost = if stage == Stage::Enable { Cost::Voter } else { Cost::Turn };
-    let message = format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
+    let message =
+        format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
     let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message);
-    Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), cost, Priority::Operation))
+    Next::Propose(
+        stage,
+        Proposal::new(Write::task(pod, occasion, action), cost, Priority::Operation),
+    )
 }
 
-/// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read older snapshots.
-pub(in crate::controller::change) fn snapshot_after_downgrade(observed: &Observed) -> Option<String> {
+/// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read
+/// older snapshots.
+pub(in crate::controller::change) fn snapshot_after_downgrade(
+    observed: &Observed,
+) -> Option<String> {
     let last = observed.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
     if !last.is(State::Succeeded) {
         return None;

@@ -22,12 +22,14 @@ pub(super) trait OperationKind {
     /// Says what will happen, for a person.
     fn describe(&self) -> String;
 
-    /// Whether the operation replaces the present cluster by a new cluster. Such an operation wakes a hibernated Etcd.
+    /// Whether the operation replaces the present cluster by a new cluster. Such an operation wakes
+    /// a hibernated Etcd.
     fn is_succession(&self) -> bool {
         false
     }
 
-    /// Checks that the operation is possible with `pods` pods. The check is repeated for as long as the operation can be cancelled.
+    /// Checks that the operation is possible with `pods` pods. The check is repeated for as long as
+    /// the operation can be cancelled.
     fn admit(&self, _etcd: &Etcd, _pods: u32) -> Result<(), Fault> {
         Ok(())
     }
@@ -45,12 +47,14 @@ pub(super) trait OperationKind {
         false
     }
 
-    /// Whether the committing step has had no effect, so that the operation can be cancelled after all.
+    /// Whether the committing step has had no effect, so that the operation can be cancelled after
+    /// all.
     fn has_had_no_effect(&self, _observed: &Observed, _operation: &Operation) -> bool {
         false
     }
 
-    /// Returns the failure of an operation that has reached its deadline while it waited for `wait`.
+    /// Returns the failure of an operation that has reached its deadline while it waited for
+    /// `wait`.
     fn expired(&self, _observed: &Observed, wait: &str) -> Fault {
         Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline: {wait}"))
     }
@@ -67,7 +71,8 @@ pub(super) enum Next {
     Stalled(String),
     /// A member has a result, which is recorded before anything else is decided.
     Note(OperationResult),
-    /// The operation enters a stage that needs no grant, perhaps with a write that takes no voter away.
+    /// The operation enters a stage that needs no grant, perhaps with a write that takes no voter
+    /// away.
     Enter(StageEntry, Option<Write>),
     /// The operation stores a parameter for later stages, before anything else is decided.
     Remember(&'static str, String),
@@ -126,7 +131,8 @@ impl StageEntry {
 /// Why an operation comes to nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// The error code, for programs. Where etcd-druid has a code for the same failure, the codes are equal.
+    /// The error code, for programs. Where etcd-druid has a code for the same failure, the codes
+    /// are equal.
     pub(crate) code: &'static str,
     pub(crate) message: String,
 }
@@ -154,8 +160,11 @@ pub(super) fn check_running(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) ->
         return Err(Fault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
     if pods == 0 && !kind.is_succession() {
-        let state =
-            if etcd.status.is_true("Ready") { "to hibernate" } else { "hibernated, and has no members now" };
+        let state = if etcd.status.is_true("Ready") {
+            "to hibernate"
+        } else {
+            "hibernated, and has no members now"
+        };
         let message = format!("{} is {state}: set its spec.replicas", etcd.name);
         return Err(Fault::new(NOT_READY, message));
     }
@@ -166,7 +175,11 @@ pub(super) fn check_running(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) ->
 /// Checks that the cluster has no voters of others.
 pub(super) fn check_alone(etcd: &Etcd, consequence: &str) -> Result<(), Fault> {
     let others = &etcd.status.other_voters;
-    if others.is_empty() { Ok(()) } else { Err(Fault::shared(etcd, &others.join(", "), consequence)) }
+    if others.is_empty() {
+        Ok(())
+    } else {
+        Err(Fault::shared(etcd, &others.join(", "), consequence))
+    }
 }
 
 /// Returns the ordinal of a member that an Etcd has.
@@ -181,7 +194,8 @@ pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault
     Err(Fault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
 }
 
-/// Follows the task that members were given in a stage. Returns `None` if no member works on the task, and all results are recorded.
+/// Follows the task that members were given in a stage. Returns `None` if no member works on the
+/// task, and all results are recorded.
 pub(super) fn follow_task(
     observed: &Observed,
     operation: &Operation,
@@ -193,7 +207,12 @@ pub(super) fn follow_task(
         let member = observed.etcd.member(pod.ordinal);
         if operation.results_of(stage).all(|noted| noted.member != member) {
             let message = result.message.clone();
-            let new = OperationResult { stage: stage.to_string(), member, message, failed: result.failed };
+            let new = OperationResult {
+                stage: stage.to_string(),
+                member,
+                message,
+                failed: result.failed,
+            };
             return Some(Next::Note(new));
         }
     }
@@ -215,7 +234,11 @@ fn describe_work(observed: &Observed, operation: &Operation, stage: Stage) -> St
 /// Ends an operation with the result of its only task.
 pub(super) fn end_with(result: &OperationResult) -> Next {
     let message = format!("{}: {}", result.member, result.message);
-    if result.failed { Next::Failed(Fault::new(MEMBER_FAILED, message)) } else { Next::Succeeded(message) }
+    if result.failed {
+        Next::Failed(Fault::new(MEMBER_FAILED, message))
+    } else {
+        Next::Succeeded(message)
+    }
 }
 
 /// Lists the pods that can carry out a task for the whole cluster.

@@ -2,7 +2,9 @@
 
 use serde::Deserialize;
 
-use super::kind::{Fault, Next, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter};
+use super::kind::{
+    Fault, Next, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter,
+};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
@@ -41,9 +43,15 @@ impl OperationKind for Lead {
             return Next::Waits(why_no_voter(observed, &self.member));
         };
 
-        let stage =
-            StageEntry::new(Stage::Lead, Some(self.member.clone()), format!("{} is asked to lead", pod.name));
+        let stage = StageEntry::new(
+            Stage::Lead,
+            Some(self.member.clone()),
+            format!("{} is asked to lead", pod.name),
+        );
         let task = Write::task(pod, occasion, Action::Task(Task::Lead));
-        Next::Propose(stage.within(TIMEOUT_SECONDS), Proposal::new(task, Cost::Voter, Priority::Operation))
+        Next::Propose(
+            stage.within(TIMEOUT_SECONDS),
+            Proposal::new(task, Cost::Voter, Priority::Operation),
+        )
     }
 }

@@ -1,9 +1,12 @@
-//! Operations: what is requested of a cluster once, by an `EtcdOpsTask`, an annotation, a schedule, an alarm or the spec.
+//! Operations: what is requested of a cluster once, by an `EtcdOpsTask`, an annotation, a schedule,
+//! an alarm or the spec.
 //!
-//! Each kind of operation has one file and one row of [`KINDS`]. A kind decides the next step from the observed state, and from the
-//! record in `status.operations`, which is written before each step. So any controller can go on after a crash.
+//! Each kind of operation has one file and one row of [`KINDS`]. A kind decides the next step from
+//! the observed state, and from the record in `status.operations`, which is written before each
+//! step. So any controller can go on after a crash.
 //!
-//! The record is in the Etcd, so that one conditional write stores stage and deadline. A task's own status is a copy.
+//! The record is in the Etcd, so that one conditional write stores stage and deadline. A task's own
+//! status is a copy.
 
 mod authenticate;
 mod compact;
@@ -103,7 +106,10 @@ impl Request {
         let unsupported = |why: String| Fault::new("ERR_UNSUPPORTED_TASK", why);
         let Some((name, read)) = KINDS.iter().find(|(name, _)| *name == self.kind) else {
             let known = operation_kinds().collect::<Vec<_>>().join(", ");
-            return Err(unsupported(format!("spec.config has {:?}: write one of {known}", self.kind)));
+            return Err(unsupported(format!(
+                "spec.config has {:?}: write one of {known}",
+                self.kind
+            )));
         };
 
         read(&self.parameters)
@@ -114,7 +120,10 @@ impl Request {
     pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, Fault> {
         // During a scale-in, the members that have yet to leave keep their pods.
         let replicas = etcd.spec.replicas;
-        self.admit_with(etcd, if replicas == 0 { 0 } else { replicas.max(etcd.pods_of_known_members()) })
+        self.admit_with(
+            etcd,
+            if replicas == 0 { 0 } else { replicas.max(etcd.pods_of_known_members()) },
+        )
     }
 
     fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, Fault> {
@@ -144,7 +153,8 @@ pub(super) fn shape(observed: &mut Derived) {
 
 /// A restart counts as an update, and a snapshot disrupts nothing: neither is maintenance.
 pub(in crate::controller) fn is_maintenance(operation: &Operation) -> bool {
-    operation.is(State::InProgress) && ![restart::NAME, snapshot::NAME].contains(&operation.kind.as_str())
+    operation.is(State::InProgress)
+        && ![restart::NAME, snapshot::NAME].contains(&operation.kind.as_str())
 }
 
 pub(super) fn progress(plan: &Plan) -> Progress {
@@ -164,7 +174,9 @@ pub(super) fn progress(plan: &Plan) -> Progress {
 
 /// Says how far the operations are that give members other pods or volumes.
 pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
-    if let Some(restart) = plan.status.latest_operation(restart::NAME).filter(|restart| restart.is_active()) {
+    if let Some(restart) =
+        plan.status.latest_operation(restart::NAME).filter(|restart| restart.is_active())
+    {
         return Progress::Working(format!("a restart was requested: {}", restart.message));
     }
     match plan.status.latest_operation(replace_volumes::NAME) {
@@ -195,7 +207,8 @@ pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
     done.any(|operation| operation.parameter("cluster").as_deref() == Some(cluster))
 }
 
-/// An operation has taken a step that can't be undone. Each kind of operation describes its own step.
+/// An operation has taken a step that can't be undone. Each kind of operation describes its own
+/// step.
 #[derive(Debug, thiserror::Error)]
 #[error("{step}")]
 pub(crate) struct Committed {
@@ -208,7 +221,8 @@ pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), Committed> 
     kind.committed(operation).map_or(Ok(()), |step| Err(Committed { step }))
 }
 
-/// Whether the step that forbids a cancellation may still come to nothing. The controller then cancels after all.
+/// Whether the step that forbids a cancellation may still come to nothing. The controller then
+/// cancels after all.
 pub(crate) fn awaits_effect(operation: &Operation) -> bool {
     Request::from_operation(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))
 }

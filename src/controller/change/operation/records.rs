@@ -23,7 +23,8 @@ const BATCH_MAX: usize = 20;
 /// How many ended operations stay in the status.
 const ENDED_MAX: usize = 5;
 
-/// Advances the stored operations, and records new requests. A new operation does nothing before its record is read back.
+/// Advances the stored operations, and records new requests. A new operation does nothing before
+/// its record is read back.
 pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Draft) {
     // The records are in the order of admission.
     let mut records = Vec::new();
@@ -48,7 +49,8 @@ pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Dr
     }
 }
 
-/// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more until its last operation has ended.
+/// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more
+/// until its last operation has ended.
 fn is_new(new: &RequestedOperation, records: &[Operation]) -> bool {
     let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm | Source::Spec);
     let mut running = records.iter().filter(|known| known.is_active() && known.is_from(new.source));
@@ -57,7 +59,11 @@ fn is_new(new: &RequestedOperation, records: &[Operation]) -> bool {
 }
 
 /// Creates the record of a request, which is queued or rejected.
-fn create_record(observed: &Observed, new: &RequestedOperation, records: &[Operation]) -> Operation {
+fn create_record(
+    observed: &Observed,
+    new: &RequestedOperation,
+    records: &[Operation],
+) -> Operation {
     let mut operation = Operation {
         id: new.id.clone(),
         kind: new.request.kind.clone(),
@@ -78,8 +84,12 @@ fn create_record(observed: &Observed, new: &RequestedOperation, records: &[Opera
     operation
 }
 
-/// Checks that the controller would accept a request now: first the admission, and then the operation's first step.
-pub(in crate::controller) fn preflight(observed: &Observed, request: &Request) -> Result<(), Fault> {
+/// Checks that the controller would accept a request now: first the admission, and then the
+/// operation's first step.
+pub(in crate::controller) fn preflight(
+    observed: &Observed,
+    request: &Request,
+) -> Result<(), Fault> {
     check_admission(observed, request)?;
     if observed.succession().is_some_and(Succession::is_stopped) {
         return Ok(());
@@ -99,7 +109,8 @@ pub(in crate::controller) fn preflight(observed: &Observed, request: &Request) -
 }
 
 fn check_admission(observed: &Observed, request: &Request) -> Result<(), Fault> {
-    // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked when its turn comes.
+    // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked
+    // when its turn comes.
     let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
     if !is_stopped {
         request.admit_with(&observed.etcd, observed.target.pods)?;
@@ -108,17 +119,28 @@ fn check_admission(observed: &Observed, request: &Request) -> Result<(), Fault> 
 }
 
 /// Checks that a request is possible, and that the queue of its kind has room.
-fn check_request(observed: &Observed, new: &RequestedOperation, records: &[Operation]) -> Result<(), Fault> {
+fn check_request(
+    observed: &Observed,
+    new: &RequestedOperation,
+    records: &[Operation],
+) -> Result<(), Fault> {
     check_admission(observed, &new.request)?;
-    let queued = records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
+    let queued =
+        records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
     if new.source == Source::Task && queued >= QUEUE_MAX {
-        let message = format!("{queued} such operations are queued already: wait for them, or cancel some");
+        let message =
+            format!("{queued} such operations are queued already: wait for them, or cancel some");
         return Err(Fault::new("ERR_QUEUE_FULL", message));
     }
     Ok(())
 }
 
-fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation, earlier: &[Operation]) {
+fn advance_one(
+    observed: &Observed,
+    draft: &mut Draft,
+    operation: &mut Operation,
+    earlier: &[Operation],
+) {
     let now = observed.now;
     let kind = match Request::from_operation(operation).read() {
         Ok(kind) => kind,
@@ -128,7 +150,8 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
     let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
     if let Some(other) = observed.succession().filter(stops).map(|other| other.operation.title()) {
         if operation.is(State::InProgress) {
-            let fault = Fault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
+            let fault =
+                Fault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
             return operation.fail(State::Failed, &fault, now);
         }
         return operation.say(&format!("waits: {other} comes first"));
@@ -139,7 +162,8 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
             Next::Note(result) => operation.note(result, now),
             Next::Remember(name, value) => {
                 operation.parameters =
-                    with(Request::from_operation(operation).parameters, name, Some(value.into())).to_string();
+                    with(Request::from_operation(operation).parameters, name, Some(value.into()))
+                        .to_string();
                 return;
             }
             next => break next,
@@ -150,11 +174,14 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
         Next::Succeeded(message) => return operation.end(State::Succeeded, message, now),
         Next::Failed(fault) => return operation.fail(State::Failed, fault, now),
         Next::Waits(wait) | Next::Stalled(wait) => wait.clone(),
-        Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => operation.message.clone(),
+        Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => {
+            operation.message.clone()
+        }
     };
 
     let deadline = operation.deadline.as_ref().and_then(|time| time.parse().ok());
-    // An operation that is past its last chance to end without effect must not report a failure for a stage that is done.
+    // An operation that is past its last chance to end without effect must not report a failure for
+    // a stage that is done.
     let has_moved_on = kind.committed(operation).is_some()
         && matches!(&next, Next::Enter(stage, _) if operation.stage() != Some(stage.name));
     let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
@@ -188,9 +215,15 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
     }
 }
 
-/// Drops the records of old operations. A record stays as long as its request, which would otherwise count as new.
-fn forget_old_records(observed: &Observed, requested: &[RequestedOperation], records: &mut Vec<Operation>) {
-    let mut ended: Vec<&Operation> = records.iter().filter(|operation| !operation.is_active()).collect();
+/// Drops the records of old operations. A record stays as long as its request, which would
+/// otherwise count as new.
+fn forget_old_records(
+    observed: &Observed,
+    requested: &[RequestedOperation],
+    records: &mut Vec<Operation>,
+) {
+    let mut ended: Vec<&Operation> =
+        records.iter().filter(|operation| !operation.is_active()).collect();
     ended.sort_by_key(|operation| &operation.ended_at);
 
     let old = ended
@@ -202,7 +235,11 @@ fn forget_old_records(observed: &Observed, requested: &[RequestedOperation], rec
     records.retain(|operation| !old.contains(&operation.id));
 }
 
-fn is_record_needed(observed: &Observed, requested: &[RequestedOperation], operation: &Operation) -> bool {
+fn is_record_needed(
+    observed: &Observed,
+    requested: &[RequestedOperation],
+    operation: &Operation,
+) -> bool {
     let may_have_task = operation.is_from(Source::Task) && observed.requests().is_none();
     may_have_task
         || requested.iter().any(|requested| requested.id == operation.id)
@@ -248,9 +285,10 @@ fn format_time(moment: Timestamp) -> String {
 impl Operation {
     /// Sets the deadline after progress.
     fn renew(&mut self, now: Timestamp, seconds: Option<u64>) {
-        let seconds =
-            i32::try_from(seconds.unwrap_or_else(|| self.timeout_seconds.into())).unwrap_or(i32::MAX);
-        let deadline = now.checked_add(SignedDuration::from_secs(seconds.into())).unwrap_or(Timestamp::MAX);
+        let seconds = i32::try_from(seconds.unwrap_or_else(|| self.timeout_seconds.into()))
+            .unwrap_or(i32::MAX);
+        let deadline =
+            now.checked_add(SignedDuration::from_secs(seconds.into())).unwrap_or(Timestamp::MAX);
         self.deadline = Some(format_time(deadline));
     }
 

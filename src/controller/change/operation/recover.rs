@@ -1,4 +1,5 @@
-//! `recover`: after the quorum is lost for good, a new cluster begins with the data of a surviving member.
+//! `recover`: after the quorum is lost for good, a new cluster begins with the data of a surviving
+//! member.
 
 use serde::Deserialize;
 
@@ -17,13 +18,17 @@ pub(super) struct Recover {
 }
 
 fn quorate_fault(etcd: &Etcd) -> Fault {
-    let message = format!("{} has a quorum, so that lost members join again by themselves", etcd.name);
+    let message =
+        format!("{} has a quorum, so that lost members join again by themselves", etcd.name);
     Fault::new("ERR_QUORATE", message)
 }
 
 impl Successor for Recover {
     fn begins_with(&self) -> String {
-        format!("the data of {}", self.member.as_deref().unwrap_or("the member with the newest log"))
+        format!(
+            "the data of {}",
+            self.member.as_deref().unwrap_or("the member with the newest log")
+        )
     }
 
     fn member(&self) -> Option<&str> {

@@ -1,4 +1,5 @@
-//! `replaceMember`: a member leaves the cluster, and joins again under a new id, with a copy of the others' data.
+//! `replaceMember`: a member leaves the cluster, and joins again under a new id, with a copy of the
+//! others' data.
 //!
 //! | stage | what happens |
 //! |---|---|
@@ -11,8 +12,8 @@ use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{
-    Fault, NO_MEMBER, NOT_READY, Next, OperationKind, StageEntry, available_pods, end_with, follow_task,
-    has_only_one_member, ordinal, why_no_voter,
+    Fault, NO_MEMBER, NOT_READY, Next, OperationKind, StageEntry, available_pods, end_with,
+    follow_task, has_only_one_member, ordinal, why_no_voter,
 };
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
@@ -46,15 +47,18 @@ impl OperationKind for ReplaceMember {
         let member = &self.member;
         if self.delete_volume {
             format!(
-                "{member} is removed from the cluster, its PVC and its pod are deleted, and it joins again on a new volume"
+                "{member} is removed from the cluster, its PVC and its pod are deleted, and it \
+                 joins again on a new volume"
             )
         } else if self.new_volume {
             format!(
-                "{member} is removed from the cluster, and joins again once you have deleted its PVC and its pod"
+                "{member} is removed from the cluster, and joins again once you have deleted its \
+                 PVC and its pod"
             )
         } else {
             format!(
-                "{member} leaves the cluster, sets its data aside, and joins again with a copy of the others' data"
+                "{member} leaves the cluster, sets its data aside, and joins again with a copy of \
+                 the others' data"
             )
         }
     }
@@ -63,7 +67,8 @@ impl OperationKind for ReplaceMember {
         ordinal(etcd, pods, &self.member)?;
         if has_only_one_member(etcd, pods) {
             let message = format!(
-                "{} is this Etcd's only member, so no other could give it the data: scale out first, or restore a backup",
+                "{} is this Etcd's only member, so no other could give it the data: scale out \
+                 first, or restore a backup",
                 self.member
             );
             return Err(Fault::new(NOT_READY, message));
@@ -74,7 +79,8 @@ impl OperationKind for ReplaceMember {
 
     fn committed(&self, operation: &Operation) -> Option<String> {
         let has_begun = operation.member_id.is_some();
-        has_begun.then(|| format!("the removal of {} has begun, and it has to join again", self.member))
+        has_begun
+            .then(|| format!("the removal of {} has begun, and it has to join again", self.member))
     }
 
     fn awaits_effect(&self, operation: &Operation) -> bool {
@@ -82,14 +88,19 @@ impl OperationKind for ReplaceMember {
     }
 
     fn has_had_no_effect(&self, observed: &Observed, operation: &Operation) -> bool {
-        let Some(id) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else { return true };
+        let Some(id) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else {
+            return true;
+        };
         let Some(ordinal) = observed.etcd.ordinal(&self.member) else { return true };
 
         // The deadline was set when the stage began.
         let timeout = SignedDuration::from_secs(operation.timeout_seconds.into());
-        let is_late =
-            operation.deadline.as_ref().is_some_and(|time| observed.is_older(time, REMOVED_WITHIN - timeout));
-        let is_listed = seen_in_cluster(observed).all(|list| list.iter().any(|member| member.id == id));
+        let is_late = operation
+            .deadline
+            .as_ref()
+            .is_some_and(|time| observed.is_older(time, REMOVED_WITHIN - timeout));
+        let is_listed =
+            seen_in_cluster(observed).all(|list| list.iter().any(|member| member.id == id));
         is_late && has_quorum(observed) && is_listed && !is_removed(observed, ordinal, id)
     }
 
@@ -100,13 +111,17 @@ impl OperationKind for ReplaceMember {
 
         let ordinal = ordinal(&observed.etcd, observed.target.pods, &self.member).ok();
         let Some(ordinal) = ordinal.filter(|ordinal| *ordinal < observed.target.members) else {
-            return Next::Failed(Fault::new(NO_MEMBER, format!("{} isn't wanted any more", self.member)));
+            return Next::Failed(Fault::new(
+                NO_MEMBER,
+                format!("{} isn't wanted any more", self.member),
+            ));
         };
         let Some(former) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else {
             return self.begin(observed, operation, ordinal);
         };
         if operation.stage() == Some(Stage::Remove) && !is_removed(observed, ordinal, former) {
-            // A member that crashes just after its removal can't report the removal. Only the other members' lists show it.
+            // A member that crashes just after its removal can't report the removal. Only the other
+            // members' lists show it.
             if let Some(pod) = observed.pod(ordinal)
                 && pod.is_unresponsive()
                 && !pod.stamp.disk_fails
@@ -114,11 +129,16 @@ impl OperationKind for ReplaceMember {
                 && !self.has_had_no_effect(observed, operation)
             {
                 let why = why_no_voter(observed, &self.member);
-                return Next::Waits(format!("{} may have left the cluster already: {why}", self.member));
+                return Next::Waits(format!(
+                    "{} may have left the cluster already: {why}",
+                    self.member
+                ));
             }
             return self.remove(observed, ordinal, former);
         }
-        if let Some(next) = self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption) {
+        if let Some(next) =
+            self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption)
+        {
             return next;
         }
 
@@ -162,13 +182,20 @@ impl ReplaceMember {
         self.remove(observed, ordinal, id)
     }
 
-    /// Gives a new volume to a member that the cluster doesn't list. After a recovery, such a member's pod waits for the lost volume.
-    fn replace_unlisted(&self, observed: &Observed, operation: &Operation, ordinal: u32) -> Option<Next> {
+    /// Gives a new volume to a member that the cluster doesn't list. After a recovery, such a
+    /// member's pod waits for the lost volume.
+    fn replace_unlisted(
+        &self,
+        observed: &Observed,
+        operation: &Operation,
+        ordinal: u32,
+    ) -> Option<Next> {
         if operation.is_at(&[Stage::Join]) {
             return Some(self.join(observed, operation, ordinal, None));
         }
 
-        let pod = observed.pod(ordinal).filter(|pod| self.delete_volume && observed.is_broken(pod))?;
+        let pod =
+            observed.pod(ordinal).filter(|pod| self.delete_volume && observed.is_broken(pod))?;
         let is_listed = observed.member_id(ordinal).is_some()
             || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
         if !has_quorum(observed) || is_listed {
@@ -181,12 +208,17 @@ impl ReplaceMember {
     }
 
     /// Returns what has to happen before the member is removed.
-    fn before_removal(&self, observed: &Observed, operation: &Operation, id: MemberId) -> Option<Next> {
+    fn before_removal(
+        &self,
+        observed: &Observed,
+        operation: &Operation,
+        id: MemberId,
+    ) -> Option<Next> {
         let lacks_room = observed.pod_of(&self.member).is_some_and(|pod| pod.usage.lacks_room);
         if lacks_room && !self.gets_volume() {
             let message = format!(
-                "{} wasn't removed: it would keep its present data, and its volume has no room for two more copies of the \
-                 database. Enlarge the volume, or run {}",
+                "{} wasn't removed: it would keep its present data, and its volume has no room for \
+                 two more copies of the database. Enlarge the volume, or run {}",
                 self.member,
                 command_to_replace(&observed.etcd, &self.member)
             );
@@ -198,22 +230,26 @@ impl ReplaceMember {
         {
             return Some(wait);
         }
-        if let Some(next) = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id })
+        if let Some(next) =
+            self.compare(observed, operation, Stage::Compare, Action::Compare { without: id })
         {
             return Some(next);
         }
 
         // The other members can't defragment while a voter is down for good.
-        let is_down =
-            observed.pod_of(&self.member).is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
+        let is_down = observed
+            .pod_of(&self.member)
+            .is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
         if observed.has_alarm(NOSPACE) && !is_down {
-            let wait = "the database is full, and no member can join until the alarm is cleared: see the condition Writable";
+            let wait = "the database is full, and no member can join until the alarm is cleared: \
+                        see the condition Writable";
             return Some(Next::Waits(wait.to_owned()));
         }
         None
     }
 
-    /// Asks another member to compare the voters, if `CORRUPT` is raised. Returns `None` once the voters agree.
+    /// Asks another member to compare the voters, if `CORRUPT` is raised. Returns `None` once the
+    /// voters agree.
     fn compare(
         &self,
         observed: &Observed,
@@ -235,12 +271,16 @@ impl ReplaceMember {
         let Some(pod) = self.find_helper(observed) else { return Some(self.wait_for_helper()) };
 
         // The member that has left can't join again until the alarm is cleared.
-        let priority = if stage == Stage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
+        let priority =
+            if stage == Stage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
         let cost = if stage == Stage::ClearAlarm { Cost::Nothing } else { Cost::Turn };
         let message = format!("{} compares the keys of the other voters", pod.name);
-        let stage =
-            StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message).within(COMPARE_SECONDS);
-        Some(Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), cost, priority)))
+        let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message)
+            .within(COMPARE_SECONDS);
+        Some(Next::Propose(
+            stage,
+            Proposal::new(Write::task(pod, occasion, action), cost, priority),
+        ))
     }
 
     pub(super) const fn with_new_volume(member: String) -> Self {
@@ -255,27 +295,40 @@ impl ReplaceMember {
             && let Some(pod) = own
             && pod.is_unresponsive()
         {
-            let message =
-                format!("{name} can't leave the cluster by itself: {}", why_no_voter(observed, name));
+            let message = format!(
+                "{name} can't leave the cluster by itself: {}",
+                why_no_voter(observed, name)
+            );
             return Next::Failed(Fault::new(NOT_READY, message));
         }
 
         if let Some(asked) = observed.pods.iter().find(|pod| is_asked_to_remove(pod, id)) {
-            let eviction = asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
+            let eviction =
+                asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
             let wait = eviction.or_else(|| asked.waits_for());
-            return Next::Waits(wait.unwrap_or_else(|| format!("{name} is being removed from the cluster")));
+            return Next::Waits(
+                wait.unwrap_or_else(|| format!("{name} is being removed from the cluster")),
+            );
         }
         if own.is_some_and(Pod::proves_quorum)
             && let Some(link) = observed.broken_links().first()
         {
-            return Next::Waits(format!("{name} stays until it could join again: {}", link.describe()));
+            return Next::Waits(format!(
+                "{name} stays until it could join again: {}",
+                link.describe()
+            ));
         }
 
         let write = if gets_volume {
-            let Some(remover) = self.choose_remover(observed, ordinal) else { return self.wait_for_helper() };
+            let Some(remover) = self.choose_remover(observed, ordinal) else {
+                return self.wait_for_helper();
+            };
             let Some(config) = observed.config() else { return self.wait_for_helper() };
-            let request =
-                EvictionRequest { member: id, name: name.clone(), peer_urls: config.peer_urls(ordinal) };
+            let request = EvictionRequest {
+                member: id,
+                name: name.clone(),
+                peer_urls: config.peer_urls(ordinal),
+            };
             Write::RequestEviction(remover.into(), request)
         } else if let Some(pod) = own
             && pod.report().is_some()
@@ -295,18 +348,25 @@ impl ReplaceMember {
             stage.deletes = Some(claim.uid.clone());
         }
 
-        // The removal of a voter that is down costs no vote. No member could join while a second voter is down.
-        let is_lost =
-            own.is_some_and(|pod| observed.is_broken(pod)) && has_quorum(observed) && is_down(observed, id);
+        // The removal of a voter that is down costs no vote. No member could join while a second
+        // voter is down.
+        let is_lost = own.is_some_and(|pod| observed.is_broken(pod))
+            && has_quorum(observed)
+            && is_down(observed, id);
         let proposal = Proposal {
             excused: vec![name.clone()],
             replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),
-            ..Proposal::new(write, if is_lost { Cost::Turn } else { Cost::Voter }, Priority::Operation)
+            ..Proposal::new(
+                write,
+                if is_lost { Cost::Turn } else { Cost::Voter },
+                Priority::Operation,
+            )
         };
         Next::Propose(stage, proposal)
     }
 
-    /// Chooses the pod that removes the member. Returns `None` unless another member could do the removal.
+    /// Chooses the pod that removes the member. Returns `None` unless another member could do the
+    /// removal.
     fn choose_remover<'a>(&self, observed: &'a Observed, ordinal: u32) -> Option<&'a Pod> {
         let helper = self.find_helper(observed)?;
         if observed.has_alarm(CORRUPT) {
@@ -314,7 +374,8 @@ impl ReplaceMember {
         }
 
         // Only the member itself can send its clients to the other members first.
-        let itself = available_pods(observed).find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
+        let itself = available_pods(observed)
+            .find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
         Some(itself.unwrap_or(helper))
     }
 
@@ -344,7 +405,8 @@ impl ReplaceMember {
                 && Some(&claim.uid) == operation.claim_uid.as_ref()
             {
                 let by_force = observed.lost_node(pod).is_some();
-                let write = Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
+                let write =
+                    Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
                 let message = format!("{name} is out of the cluster, and its PVC is deleted");
                 return Next::Enter(stage(message), Some(write));
             }
@@ -353,15 +415,18 @@ impl ReplaceMember {
             return Next::Enter(stage(message), None);
         }
 
-        // A pod that can't start reports nothing. The pod's volume is of no use unless a new member was seen on that volume.
+        // A pod that can't start reports nothing. The pod's volume is of no use unless a new member
+        // was seen on that volume.
         let is_stuck = pod.trouble.is_some() && observed.member_id(ordinal) == former;
         if self.new_volume && (id == former || is_stuck) {
             let command = command_to_delete(&observed.etcd, &pod.name, pod.placement);
-            let message = format!("{name} is out of the cluster. To give it a new volume: {command}");
+            let message =
+                format!("{name} is out of the cluster. To give it a new volume: {command}");
             return Next::Enter(stage(message), None);
         }
 
-        // The pod was replaced before the agent could record the departure. The new agent assumes that a person has removed the member.
+        // The pod was replaced before the agent could record the departure. The new agent assumes
+        // that a person has removed the member.
         if let Some(former) = former
             && id == Some(former)
             && !pod.has_left()
@@ -372,19 +437,27 @@ impl ReplaceMember {
             return Next::Propose(stage, Proposal::new(removal, Cost::Nothing, Priority::Repair));
         }
 
-        let message =
-            if pod.role().is_none() { why_no_voter(observed, name) } else { format!("{name} joins again") };
+        let message = if pod.role().is_none() {
+            why_no_voter(observed, name)
+        } else {
+            format!("{name} joins again")
+        };
         Next::Enter(stage(message), None)
     }
 
     /// Returns another member that can act for the cluster.
     fn find_helper<'a>(&self, observed: &'a Observed) -> Option<&'a Pod> {
         let is_free = |pod: &&Pod| pod.open_task().is_none();
-        available_pods(observed).filter(is_free).find(|pod| observed.etcd.member(pod.ordinal) != self.member)
+        available_pods(observed)
+            .filter(is_free)
+            .find(|pod| observed.etcd.member(pod.ordinal) != self.member)
     }
 
     fn wait_for_helper(&self) -> Next {
-        Next::Waits(format!("no other member of this Etcd than {} has a quorum and is free", self.member))
+        Next::Waits(format!(
+            "no other member of this Etcd than {} has a quorum and is free",
+            self.member
+        ))
     }
 }
 
@@ -393,15 +466,16 @@ fn is_asked_to_remove(pod: &Pod, id: MemberId) -> bool {
     is_leaving || pod.eviction_requested == Some(id)
 }
 
-/// Whether the cluster is known to have no member with this id any more. Only the member's own list counts: another member's list
-/// may be older than the member's join.
+/// Whether the cluster is known to have no member with this id any more. Only the member's own list
+/// counts: another member's list may be older than the member's join.
 pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> bool {
     if observed.is_evicted(id) {
         return true;
     }
     let Some(report) = observed.pod(ordinal).and_then(Pod::report) else { return false };
 
-    let is_unlisted = !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
+    let is_unlisted =
+        !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
     let has_left = report.left && report.id == Some(id);
     is_unlisted || has_left
 }

@@ -1,6 +1,7 @@
-//! `replaceVolumes`: the members move to volumes of the spec's class and size, one at a time. A spare member joins first, so the
-//! cluster never has fewer voters than before, and a class that provides no volume does no harm. `rescueVolumes` does the same
-//! for the members whose PVCs are deleted.
+//! `replaceVolumes`: the members move to volumes of the spec's class and size, one at a time. A
+//! spare member joins first, so the cluster never has fewer voters than before, and a class that
+//! provides no volume does no harm. `rescueVolumes` does the same for the members whose PVCs are
+//! deleted.
 //!
 //! | stage | what happens |
 //! |---|---|
@@ -37,7 +38,9 @@ pub(super) struct ReplaceVolumes {}
 
 impl OperationKind for ReplaceVolumes {
     fn describe(&self) -> String {
-        "a spare member joins, each member moves to a new volume and its former PVC is deleted, and the spare one leaves".to_owned()
+        "a spare member joins, each member moves to a new volume and its former PVC is deleted, \
+         and the spare one leaves"
+            .to_owned()
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
@@ -65,7 +68,9 @@ impl OperationKind for ReplaceVolumes {
         }
 
         let stay = |message| StageEntry::new(stage, operation.member.clone(), message);
-        if let Some(next) = renew_stateful_set(observed, stay).or_else(|| delete_unused(observed, stay)) {
+        if let Some(next) =
+            renew_stateful_set(observed, stay).or_else(|| delete_unused(observed, stay))
+        {
             return next;
         }
         if stage == Stage::Renew && !observed.wants_other_volumes() {
@@ -80,8 +85,8 @@ pub(super) struct RescueVolumes {}
 
 impl OperationKind for RescueVolumes {
     fn describe(&self) -> String {
-        "each member whose PVC is deleted leaves the cluster, and joins again on a new volume. With fewer than three members, a \
-         spare one joins first, and leaves afterwards"
+        "each member whose PVC is deleted leaves the cluster, and joins again on a new volume. \
+         With fewer than three members, a spare one joins first, and leaves afterwards"
             .to_owned()
     }
 
@@ -107,9 +112,10 @@ impl OperationKind for RescueVolumes {
 fn before_rescue(observed: &Observed) -> Option<Next> {
     let Some(why) = observed.explain_deleted_claims() else {
         return Some(match explain_lost_data(observed) {
-            Some(why) => {
-                Next::Failed(Fault::new(NOT_READY, format!("no deleted PVC has data left to move; {why}")))
-            }
+            Some(why) => Next::Failed(Fault::new(
+                NOT_READY,
+                format!("no deleted PVC has data left to move; {why}"),
+            )),
             None => Next::Succeeded("no member's PVC is deleted".to_owned()),
         });
     };
@@ -130,7 +136,8 @@ fn committed(operation: &Operation) -> Option<String> {
 }
 
 fn describe_success(operation: &Operation) -> String {
-    let who = if operation.kind == NAME { "all members" } else { "the members whose PVCs were deleted" };
+    let who =
+        if operation.kind == NAME { "all members" } else { "the members whose PVCs were deleted" };
     format!("{who} have moved to new volumes")
 }
 
@@ -140,11 +147,18 @@ fn await_earlier(earlier: &[Operation]) -> Option<Next> {
 }
 
 /// Moves the selected members, one after the other.
-fn move_members(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod) -> bool) -> Next {
+fn move_members(
+    observed: &Observed,
+    operation: &Operation,
+    is_selected: impl Fn(&Pod) -> bool,
+) -> Next {
     match operation.stage().filter(|stage| *stage != Stage::Renew) {
         Some(Stage::Spare) => choose_next_member(observed, operation, is_selected),
         Some(stage) if let Some(next) = move_member(observed, operation, stage) => next,
-        _ => Next::Enter(StageEntry::new(Stage::Spare, None, "the next member is chosen".to_owned()), None),
+        _ => Next::Enter(
+            StageEntry::new(Stage::Spare, None, "the next member is chosen".to_owned()),
+            None,
+        ),
     }
 }
 
@@ -157,11 +171,13 @@ fn why_incomplete(observed: &Observed) -> Option<String> {
     if observed.etcd.spec.replicas == 0 {
         return Some("no spare member joins while spec.replicas is 0".to_owned());
     }
-    let is_incomplete = observed.record.is_none() || observed.succession().is_some() || observed.is_joining();
+    let is_incomplete =
+        observed.record.is_none() || observed.succession().is_some() || observed.is_joining();
     is_incomplete.then(|| "the cluster isn't complete yet".to_owned())
 }
 
-/// Recreates the StatefulSet with the template for the new PVCs, since Kubernetes doesn't let that template change.
+/// Recreates the StatefulSet with the template for the new PVCs, since Kubernetes doesn't let that
+/// template change.
 fn renew_stateful_set(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
     let Some(set) = observed.stateful_set().filter(|set| !set.is_terminating) else {
         return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
@@ -182,13 +198,22 @@ fn renew_stateful_set(observed: &Observed, stay: impl Fn(String) -> StageEntry) 
 /// Deletes a PVC that has never got a volume, and doesn't fit the spec any more.
 fn delete_unused(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
     observed.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
-        let claim = observed.claim_to_replace(&pod.name).filter(|claim| claim.capacity.is_none())?;
-        let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
-        Some(Next::Enter(stay(format!("the PVC {} has no volume, and is created again", claim.name)), write))
+        let claim =
+            observed.claim_to_replace(&pod.name).filter(|claim| claim.capacity.is_none())?;
+        let write = Some(Write::DeleteClaim {
+            claim: claim.into(),
+            pod: Some(pod.into()),
+            by_force: false,
+        });
+        Some(Next::Enter(
+            stay(format!("the PVC {} has no volume, and is created again", claim.name)),
+            write,
+        ))
     })
 }
 
-/// Returns the spare member's pod once the member votes. Until then, the error says what the member waits for.
+/// Returns the spare member's pod once the member votes. Until then, the error says what the member
+/// waits for.
 #[allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
 fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
     let last = observed.target.members.saturating_sub(1);
@@ -216,7 +241,8 @@ fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
     Err(Next::Enter(StageEntry::new(Stage::Spare, Some(spare), message), None))
 }
 
-/// Proposes to remove the next member: a member that is down first, then the spare member, and the leader last.
+/// Proposes to remove the next member: a member that is down first, then the spare member, and the
+/// leader last.
 fn choose_next_member(
     observed: &Observed,
     operation: &Operation,
@@ -233,9 +259,11 @@ fn choose_next_member(
 
     let to_move = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod) && is_selected(pod));
     let is_spare = |pod: &Pod| spare.is_some_and(|spare| spare.ordinal == pod.ordinal);
-    let rank = |pod: &&Pod| (!pod.is_ready, is_spare(pod), pod.role() != Some(Role::Leader), pod.ordinal);
+    let rank =
+        |pod: &&Pod| (!pod.is_ready, is_spare(pod), pod.role() != Some(Role::Leader), pod.ordinal);
     let Some(pod) = to_move.max_by_key(rank) else {
-        let lacks_claim = |ordinal: &u32| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none());
+        let lacks_claim =
+            |ordinal: &u32| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none());
         if let Some(ordinal) = (0..observed.target.members).find(lacks_claim) {
             return Next::Waits(why_no_voter(observed, &observed.etcd.member(ordinal)));
         }
@@ -261,18 +289,24 @@ fn choose_next_member(
 }
 
 fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<String>) -> Next {
-    match ReplaceMember::with_new_volume(observed.etcd.member(ordinal)).remove(observed, ordinal, id) {
+    match ReplaceMember::with_new_volume(observed.etcd.member(ordinal))
+        .remove(observed, ordinal, id)
+    {
         Next::Propose(stage, proposal) => Next::Propose(StageEntry { deletes, ..stage }, proposal),
         next => next,
     }
 }
 
-/// Goes on with the member that is being moved. Returns `None` once the member is back, or isn't wanted any more.
+/// Goes on with the member that is being moved. Returns `None` once the member is back, or isn't
+/// wanted any more.
 fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Option<Next> {
     let member = operation.member.as_ref()?;
     let former = operation.member_id.as_ref()?.parse().ok()?;
-    let ordinal = observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
-    let joins = |message| StageEntry::new(Stage::Join, Some(member.clone()), message).within(REJOIN_SECONDS);
+    let ordinal =
+        observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
+    let joins = |message| {
+        StageEntry::new(Stage::Join, Some(member.clone()), message).within(REJOIN_SECONDS)
+    };
 
     if stage == Stage::Remove {
         return Some(if is_removed(observed, ordinal, former) {
@@ -283,20 +317,24 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     }
 
     let pod = observed.pod(ordinal);
-    let is_another = |pod: &Pod| pod.report().and_then(|report| report.id).is_some_and(|id| id != former);
+    let is_another =
+        |pod: &Pod| pod.report().and_then(|report| report.id).is_some_and(|id| id != former);
 
     // Only the recorded PVC is known to hold nothing that the cluster needs.
-    let is_former = |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
+    let is_former =
+        |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
     if let Some(pod) = pod.filter(is_former)
         && let Some(claim) = &pod.claim
     {
         let by_force = observed.lost_node(pod).is_some();
-        let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force });
+        let write =
+            Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force });
         let message = format!("{member} is out of the cluster, and its PVC is deleted");
         return Some(Next::Enter(joins(message), write));
     }
 
-    // The pod's PVC is gone already, or another PVC has the name. The next pod gets a lasting volume.
+    // The pod's PVC is gone already, or another PVC has the name. The next pod gets a lasting
+    // volume.
     if let Some(pod) = pod
         && pod.claim.is_none()
         && pod.has_deleted_claim()
@@ -305,7 +343,10 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     {
         let restart = Write::restart(pod, "its PVC is gone");
         let message = format!("{member} is out of the cluster, and its pod is replaced");
-        return Some(Next::Propose(joins(message), Proposal::new(restart, Cost::Nothing, Priority::Repair)));
+        return Some(Next::Propose(
+            joins(message),
+            Proposal::new(restart, Cost::Nothing, Priority::Repair),
+        ));
     }
 
     let is_back = pod.is_some_and(|pod| is_another(pod) && pod.proves_quorum());
@@ -320,9 +361,13 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
 fn retire_spare(observed: &Observed, operation: &Operation) -> Next {
     let done = || Next::Succeeded(describe_success(operation));
     let ordinal = operation.member.as_ref().and_then(|member| observed.etcd.ordinal(member));
-    let Some(ordinal) = ordinal.filter(|ordinal| *ordinal >= observed.target.members) else { return done() };
+    let Some(ordinal) = ordinal.filter(|ordinal| *ordinal >= observed.target.members) else {
+        return done();
+    };
     if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {
-        return Next::Waits("the spare member leaves: see the condition ScaleOperationComplete".to_owned());
+        return Next::Waits(
+            "the spare member leaves: see the condition ScaleOperationComplete".to_owned(),
+        );
     }
     let Some(claim) = observed.claims.get(&observed.etcd.pod_name(ordinal)) else { return done() };
     if Some(&claim.uid) != operation.claim_uid.as_ref() {

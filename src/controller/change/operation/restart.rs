@@ -15,7 +15,8 @@ pub(super) const NAME: &str = "restart";
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Restart {
-    /// The time in the annotation. Without this time, the pods restart that existed when the task was created.
+    /// The time in the annotation. Without this time, the pods restart that existed when the task
+    /// was created.
     created_before: Option<String>,
 }
 
@@ -27,7 +28,8 @@ impl OperationKind for Restart {
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let since = self.since(operation);
         let is_old = |pod: &Pod| since.is_some_and(|since| was_created_before(pod, since));
-        let is_back = |member: &str| observed.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
+        let is_back =
+            |member: &str| observed.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
         if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
             let stage = Stage::Restart.to_string();
             let message = "has restarted".to_owned();
@@ -37,7 +39,8 @@ impl OperationKind for Restart {
         let old: Vec<&Pod> =
             observed.pods.iter().filter(|pod| is_old(pod) && !observed.is_to_leave(pod)).collect();
         if old.is_empty() {
-            let mut wanted = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
+            let mut wanted =
+                (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
             return match wanted.find(|member| !is_back(member)) {
                 Some(member) => Next::Waits(why_no_voter(observed, &member)),
                 None if observed.target.members == 0 => Next::Waits("no member runs".to_owned()),
@@ -49,8 +52,11 @@ impl OperationKind for Restart {
             Err(why) => why.into(),
             Ok(pod) => {
                 let member = observed.etcd.member(pod.ordinal);
-                let stage =
-                    StageEntry::new(Stage::Restart, Some(member), format!("{} is being replaced", pod.name));
+                let stage = StageEntry::new(
+                    Stage::Restart,
+                    Some(member),
+                    format!("{} is being replaced", pod.name),
+                );
                 let restart = Write::restart(pod, "a restart was requested");
                 Next::Propose(stage, propose(observed, pod, restart, Priority::Operation))
             }

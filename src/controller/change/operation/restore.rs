@@ -36,7 +36,10 @@ impl Successor for Restore {
         backup_store(etcd).map_err(|why| Fault::new(NO_DATA, why))?;
         // The pod would mount the annotation's directory instead of its own backup directory.
         if has_local_store(etcd) && etcd.annotations.contains_key(RESTORE_PREFIX) {
-            return Err(Fault::new(NOT_READY, format!("remove the annotation {RESTORE_PREFIX} first")));
+            return Err(Fault::new(
+                NOT_READY,
+                format!("remove the annotation {RESTORE_PREFIX} first"),
+            ));
         }
         Ok(())
     }

@@ -1,5 +1,5 @@
-//! `revert`: a new cluster begins with the data of a former cluster. The former cluster doesn't run again, since its revisions are
-//! lower than the revisions that clients have seen since.
+//! `revert`: a new cluster begins with the data of a former cluster. The former cluster doesn't run
+//! again, since its revisions are lower than the revisions that clients have seen since.
 
 use serde::Deserialize;
 
@@ -33,8 +33,8 @@ impl Successor for Revert {
 
     fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, Fault> {
         // Each acknowledged write is in the newest log of any quorum.
-        let members =
-            usize::try_from(find_former_cluster(&observed.etcd, self.cluster)?.members).unwrap_or(usize::MAX);
+        let members = usize::try_from(find_former_cluster(&observed.etcd, self.cluster)?.members)
+            .unwrap_or(usize::MAX);
         Ok(DataOrigin::Volumes { cluster: self.cluster, needed: quorum(members) })
     }
 }

@@ -1,6 +1,7 @@
 //! `rotateCA`: new CAs succeed the present CAs, which lose their trust after an overlap.
 //!
-//! The stage says what `change::secrets` does. The members restart by a rollout whenever the trusted CAs change.
+//! The stage says what `change::secrets` does. The members restart by a rollout whenever the
+//! trusted CAs change.
 
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
@@ -44,7 +45,8 @@ pub(in crate::controller::change) enum Rotation {
 impl Rotation {
     /// Returns the rotation that is under way according to the stored status.
     pub(in crate::controller::change) fn from_etcd(etcd: &Etcd) -> Option<Self> {
-        let mut running = etcd.status.active_operations().filter(|operation| operation.kind == NAME);
+        let mut running =
+            etcd.status.active_operations().filter(|operation| operation.kind == NAME);
         running.find_map(|operation| match operation.stage()? {
             Stage::Issue => operation.started_at.as_ref()?.parse().ok().map(Self::Issue),
             Stage::Retire => Some(Self::Retire),
@@ -56,7 +58,8 @@ impl Rotation {
 impl OperationKind for RotateCa {
     fn describe(&self) -> String {
         format!(
-            "new CAs issue all certificates, and the members restart. {} s later they stop trusting the former CAs, and restart again",
+            "new CAs issue all certificates, and the members restart. {} s later they stop \
+             trusting the former CAs, and restart again",
             self.overlap_seconds
         )
     }
@@ -64,7 +67,8 @@ impl OperationKind for RotateCa {
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
         if !Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)) {
             let message = format!(
-                "{} has no CA of the controller: `etcd-warden explain docs/rotate-ca.md#replace-your-own-ca` says how to replace another one",
+                "{} has no CA of the controller: `etcd-warden explain \
+                 docs/rotate-ca.md#replace-your-own-ca` says how to replace another one",
                 etcd.name
             );
             return Err(Fault::new(NOT_READY, message));
@@ -84,18 +88,23 @@ impl OperationKind for RotateCa {
 
         let stage = |name, message: &str| StageEntry::new(name, None, message.to_owned());
         match operation.stage() {
-            None => enter_once_in_force(observed, stage(Stage::Issue, "new CAs are created"), &|_| true),
+            None => {
+                enter_once_in_force(observed, stage(Stage::Issue, "new CAs are created"), &|_| true)
+            }
             Some(Stage::Issue) => {
                 let started = parse_time(operation.started_at.as_deref());
                 let is_new = |ca: &Authority| started.is_some_and(|since| ca.is_newer_than(since));
-                let seconds = u64::from(self.overlap_seconds) + u64::from(operation.timeout_seconds);
+                let seconds =
+                    u64::from(self.overlap_seconds) + u64::from(operation.timeout_seconds);
                 let overlap = stage(Stage::Overlap, "both CAs are trusted").within(seconds);
                 enter_once_in_force(observed, overlap, &is_new)
             }
             Some(Stage::Overlap) if let Some(wait) = await_overlap(observed, operation) => wait,
-            Some(Stage::Overlap) => {
-                enter_once_in_force(observed, stage(Stage::Retire, "the former CAs are removed"), &|_| true)
-            }
+            Some(Stage::Overlap) => enter_once_in_force(
+                observed,
+                stage(Stage::Retire, "the former CAs are removed"),
+                &|_| true,
+            ),
             Some(_) if is_in_force(observed, &|ca| ca.former.is_empty()) => {
                 Next::Succeeded("only the new CAs are trusted".to_owned())
             }
@@ -104,7 +113,11 @@ impl OperationKind for RotateCa {
     }
 }
 
-fn enter_once_in_force(observed: &Observed, stage: StageEntry, is_done: &dyn Fn(&Authority) -> bool) -> Next {
+fn enter_once_in_force(
+    observed: &Observed,
+    stage: StageEntry,
+    is_done: &dyn Fn(&Authority) -> bool,
+) -> Next {
     if is_in_force(observed, is_done) { Next::Enter(stage, None) } else { explain_wait(observed) }
 }
 
@@ -113,7 +126,9 @@ fn await_overlap(observed: &Observed, operation: &Operation) -> Option<Next> {
     let Some(end) = parse_time(operation.parameter(OVERLAP_ENDS).as_deref()) else {
         // The stage has begun with this deadline.
         let deadline = parse_time(operation.deadline.as_deref())?;
-        let end = deadline.checked_sub(SignedDuration::from_secs(operation.timeout_seconds.into())).ok()?;
+        let end = deadline
+            .checked_sub(SignedDuration::from_secs(operation.timeout_seconds.into()))
+            .ok()?;
         return Some(Next::Remember(OVERLAP_ENDS, end.to_string()));
     };
     if observed.now >= end {
@@ -137,7 +152,8 @@ fn explain_wait(observed: &Observed) -> Next {
     }
 }
 
-/// Whether each CA satisfies `is_done` and has signed all certificates, and all members run with the CAs.
+/// Whether each CA satisfies `is_done` and has signed all certificates, and all members run with
+/// the CAs.
 fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> bool {
     let etcd = &observed.etcd;
     let security = &observed.security;
@@ -148,7 +164,8 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
 
     let mut own = Port::ALL.into_iter().filter(|port| etcd.desired().has_own_ca(*port));
     own.all(|port| {
-        let ca = secrets.find(&etcd.desired().ca_secret()).and_then(|secret| authority(secret, port));
+        let ca =
+            secrets.find(&etcd.desired().ca_secret()).and_then(|secret| authority(secret, port));
         ca.is_some_and(|ca| is_done(&ca) && has_signed_all(observed, secrets, port, &ca))
     })
 }

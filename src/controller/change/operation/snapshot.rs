@@ -1,5 +1,6 @@
-//! `onDemandSnapshot`: the backup process of one member takes a snapshot, a follower's if possible. While that process fails, another
-//! member is asked too. A snapshot disrupts nothing, and only waits for earlier snapshots.
+//! `onDemandSnapshot`: the backup process of one member takes a snapshot, a follower's if possible.
+//! While that process fails, another member is asked too. A snapshot disrupts nothing, and only
+//! waits for earlier snapshots.
 
 use serde::Deserialize;
 
@@ -31,22 +32,28 @@ pub(super) struct Snapshot {
 
 impl OperationKind for Snapshot {
     fn describe(&self) -> String {
-        if self.is_full() { "a member takes a full snapshot" } else { "a member uploads its WAL" }.to_owned()
+        if self.is_full() { "a member takes a full snapshot" } else { "a member uploads its WAL" }
+            .to_owned()
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
         if matches!(Destination::from_etcd(etcd), Destination::Store(..)) {
             return Ok(());
         }
-        let message = format!("{} isn't backed up: name a store in its spec.backup.store", etcd.name);
+        let message =
+            format!("{} isn't backed up: name a store in its spec.backup.store", etcd.name);
         Err(Fault::new("ERR_BACKUP_NOT_ENABLED", message))
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
         let occasion = operation.occasion();
-        let results =
-            observed.pods.iter().filter_map(|pod| Some((pod, pod.backup.as_ref()?.requested.as_ref()?)));
-        if let Some((pod, result)) = results.into_iter().find(|(_, result)| result.occasion == occasion) {
+        let results = observed
+            .pods
+            .iter()
+            .filter_map(|pod| Some((pod, pod.backup.as_ref()?.requested.as_ref()?)));
+        if let Some((pod, result)) =
+            results.into_iter().find(|(_, result)| result.occasion == occasion)
+        {
             let message = format!("{}: {}", pod.name, result.message);
             return if result.failed {
                 Next::Failed(Fault::new(FAILED, message))
@@ -55,15 +62,20 @@ impl OperationKind for Snapshot {
             };
         }
         if let Some(first) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
-            return Next::Waits(format!("{} is carried out first", first.task.as_ref().unwrap_or(&first.id)));
+            return Next::Waits(format!(
+                "{} is carried out first",
+                first.task.as_ref().unwrap_or(&first.id)
+            ));
         }
 
-        let able = observed.pods.iter().filter(|pod| !pod.is_terminating && pod.can_take_snapshot());
+        let able =
+            observed.pods.iter().filter(|pod| !pod.is_terminating && pod.can_take_snapshot());
         let (asked, others): (Vec<&Pod>, Vec<&Pod>) =
             able.partition(|pod| pod.snapshot_requested.as_ref() == Some(&occasion));
 
         // Reading the whole database costs the leader more than a follower.
-        let best = others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
+        let best =
+            others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
         let stage = StageEntry::new(Stage::Snapshot, None, "a member is asked for it".to_owned())
             .within(self.timeout_seconds());
 
@@ -77,12 +89,16 @@ impl OperationKind for Snapshot {
     }
 
     fn expired(&self, observed: &Observed, _: &str) -> Fault {
-        let fault = observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
+        let fault =
+            observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
         let because = fault.map(|(pod, fault)| format!(": {pod}: {fault}")).unwrap_or_default();
         let name = &observed.etcd.name;
         Fault::new(
             FAILED,
-            format!("no member of {name} has taken it within {} s{because}", self.timeout_seconds()),
+            format!(
+                "no member of {name} has taken it within {} s{because}",
+                self.timeout_seconds()
+            ),
         )
     }
 }

@@ -1,4 +1,5 @@
-//! Which operations are requested now: by tasks, by annotations, by the schedule, by a full database, and by the spec.
+//! Which operations are requested now: by tasks, by annotations, by the schedule, by a full
+//! database, and by the spec.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,8 @@ use crate::etcd::{DEFRAGMENT, LEAD, Operation, RESTART};
 use crate::member::MemberId;
 use crate::text::sha256;
 
-/// How long an annotation for `lead` or `defragment`, or a time of the schedule, counts. A missed request isn't repeated later.
+/// How long an annotation for `lead` or `defragment`, or a time of the schedule, counts. A missed
+/// request isn't repeated later.
 const REQUEST_LIFETIME: SignedDuration = SignedDuration::from_hours(1);
 
 /// An operation that a source asks for.
@@ -58,12 +60,15 @@ pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
     all
 }
 
-/// Whether the request for an operation was withdrawn. A request by an alarm or by the spec can't be withdrawn.
+/// Whether the request for an operation was withdrawn. A request by an alarm or by the spec can't
+/// be withdrawn.
 pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
     let etcd = &observed.etcd;
     let tasks = observed.requests();
     if operation.is_from(Source::Task) {
-        tasks.is_some_and(|tasks| tasks.iter().all(|task| task.uid != operation.id || task.is_terminating))
+        tasks.is_some_and(|tasks| {
+            tasks.iter().all(|task| task.uid != operation.id || task.is_terminating)
+        })
     } else if operation.is_from(Source::Annotation) {
         annotated(etcd).all(|requested| requested.id != operation.id)
     } else {
@@ -76,7 +81,12 @@ fn task_request(task: &OpsTask) -> RequestedOperation {
     RequestedOperation {
         task: Some(task.name.clone()),
         timeout_seconds: task.spec.timeout_seconds,
-        ..RequestedOperation::new(Source::Task, task.uid.clone(), Request { kind, parameters }, task.created)
+        ..RequestedOperation::new(
+            Source::Task,
+            task.uid.clone(),
+            Request { kind, parameters },
+            task.created,
+        )
     }
 }
 
@@ -84,7 +94,12 @@ fn task_request(task: &OpsTask) -> RequestedOperation {
 fn annotated(etcd: &Etcd) -> impl Iterator<Item = RequestedOperation> {
     let mut all = Vec::new();
     let mut add = |id, kind, parameters, time| {
-        all.push(RequestedOperation::new(Source::Annotation, id, Request::new(kind, parameters), time));
+        all.push(RequestedOperation::new(
+            Source::Annotation,
+            id,
+            Request::new(kind, parameters),
+            time,
+        ));
     };
     if let Some(Ok(time)) = request_time(etcd, RESTART) {
         let parameters = json!({"createdBefore": time.to_string()});
@@ -112,11 +127,13 @@ pub(crate) fn annotation_of(kind: &str) -> Option<&'static str> {
     }
 }
 
-/// Whether an annotation counts now. An annotation stays in the manifest, and must not count again in a later cluster.
+/// Whether an annotation counts now. An annotation stays in the manifest, and must not count again
+/// in a later cluster.
 fn is_due(observed: &Observed, requested: &RequestedOperation) -> bool {
     let age = observed.now.duration_since(requested.time);
     if requested.request.kind == restart::NAME {
-        let is_older = |created: Option<Timestamp>| created.is_some_and(|created| created < requested.time);
+        let is_older =
+            |created: Option<Timestamp>| created.is_some_and(|created| created < requested.time);
         return !age.is_negative() && observed.pods.iter().any(|pod| is_older(pod.created));
     }
     (SignedDuration::ZERO..REQUEST_LIFETIME).contains(&age) && observed.cluster().is_some()
@@ -131,8 +148,9 @@ fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
     Some(RequestedOperation::new(Source::Schedule, format!("schedule of {time}"), request, time))
 }
 
-/// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile. Also asks after pods were replaced, since
-/// new pods may have a higher quota. A failed defragmentation is repeated once.
+/// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile. Also asks
+/// after pods were replaced, since new pods may have a higher quota. A failed defragmentation is
+/// repeated once.
 fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     let hour = observed
         .now
@@ -149,7 +167,8 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
         return Some(RequestedOperation::new(Source::Alarm, id, request, observed.now));
     }
 
-    let mut pods = sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
+    let mut pods =
+        sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
     pods.truncate(6);
     let mut id = format!("the database is full at {hour}, pods {pods}");
     let again = format!("again, {id}");
@@ -161,7 +180,8 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     Some(RequestedOperation::new(Source::Alarm, id, request, observed.now))
 }
 
-/// Asks for the operations that changes of the spec need. A failed operation is repeated with the next generation.
+/// Asks for the operations that changes of the spec need. A failed operation is repeated with the
+/// next generation.
 fn changes_of_spec(observed: &Observed) -> Vec<RequestedOperation> {
     let mut all = Vec::new();
     if observed.succession().is_some() {
@@ -200,25 +220,40 @@ fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
 /// Asks for the users of the spec. An attempt that fails is repeated in the next minute.
 fn authentication(observed: &Observed) -> Option<RequestedOperation> {
     let revision = authenticate::pending_authentication(observed)?;
-    let minute = Timestamp::from_second(observed.now.as_second().div_euclid(60).saturating_mul(60)).ok()?;
-    let id =
-        format!("generation {} at {minute}, {:.8}", observed.etcd.generation, sha256(revision.as_bytes()));
-    Some(RequestedOperation::new(Source::Spec, id, Request::new(authenticate::NAME, json!({})), observed.now))
+    let minute =
+        Timestamp::from_second(observed.now.as_second().div_euclid(60).saturating_mul(60)).ok()?;
+    let id = format!(
+        "generation {} at {minute}, {:.8}",
+        observed.etcd.generation,
+        sha256(revision.as_bytes())
+    );
+    Some(RequestedOperation::new(
+        Source::Spec,
+        id,
+        Request::new(authenticate::NAME, json!({})),
+        observed.now,
+    ))
 }
 
 /// Why the request in an annotation can't be read.
 #[derive(Debug, thiserror::Error)]
 enum AnnotationError {
-    #[error("the annotation {annotation} has {text:?}, which is no time such as 2026-12-20T18:00:00Z")]
+    #[error(
+        "the annotation {annotation} has {text:?}, which is no time such as 2026-12-20T18:00:00Z"
+    )]
     NoTime { annotation: &'static str, text: String },
     #[error(
-        "the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{etcd}-0 2026-12-20T18:00:00Z\""
+        "the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{etcd}-0 \
+         2026-12-20T18:00:00Z\""
     )]
     NoMemberWithTime { text: String, etcd: String },
 }
 
 /// Reads the time in an annotation that requests an operation.
-fn request_time(etcd: &Etcd, annotation: &'static str) -> Option<Result<Timestamp, AnnotationError>> {
+fn request_time(
+    etcd: &Etcd,
+    annotation: &'static str,
+) -> Option<Result<Timestamp, AnnotationError>> {
     let text = etcd.annotations.get(annotation)?;
     Some(text.parse().map_err(|_| AnnotationError::NoTime { annotation, text: text.clone() }))
 }
@@ -236,7 +271,8 @@ fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), AnnotationE
     Some(Err(AnnotationError::NoMemberWithTime { text: text.clone(), etcd: etcd.name.clone() }))
 }
 
-/// Lists the requests in annotations that can't be read. A request for a leader doesn't count once the named member has left.
+/// Lists the requests in annotations that can't be read. A request for a leader doesn't count once
+/// the named member has left.
 pub(in crate::controller) fn unusable_requests(
     etcd: &Etcd,
     departed: &BTreeMap<String, MemberId>,

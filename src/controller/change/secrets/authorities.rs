@@ -1,4 +1,5 @@
-//! Creates and rotates the CAs of peers and of clients. Both CAs are in one Secret that no pod mounts.
+//! Creates and rotates the CAs of peers and of clients. Both CAs are in one Secret that no pod
+//! mounts.
 //!
 //! A CA certifies its successor, so members and clients can change over in any order.
 
@@ -25,7 +26,8 @@ pub(super) const CA_MINUTES_MIN: u64 = 30;
 pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
     const LONGEST: Duration = Duration::from_hours(100 * 8760);
     let seconds = checks::Duration::read_with_days(text).and_then(checks::Duration::seconds);
-    Duration::from_secs(seconds.unwrap_or_default()).clamp(Duration::from_mins(least_minutes), LONGEST)
+    Duration::from_secs(seconds.unwrap_or_default())
+        .clamp(Duration::from_mins(least_minutes), LONGEST)
 }
 
 /// The CA of each port for which the controller issues certificates.
@@ -56,7 +58,11 @@ impl SecretPlanner<'_> {
             self.put(&name, TYPE, values);
         }
         // Nothing is signed by a CA that isn't stored.
-        if self.faults.len() == faults { Authorities { peers, clients } } else { Authorities::default() }
+        if self.faults.len() == faults {
+            Authorities { peers, clients }
+        } else {
+            Authorities::default()
+        }
     }
 
     /// Returns the next CA of a port, and adds the CA to the values of the Secret.
@@ -66,13 +72,14 @@ impl SecretPlanner<'_> {
         stored: Option<&Secret>,
         values: &mut Data,
     ) -> Option<Authority> {
-        let next = match self.next_authority(port, stored.and_then(|secret| authority(secret, port)))? {
-            Ok(next) => next,
-            Err(error) => {
-                self.faults.push(format!("can't create a CA: {error}"));
-                return None;
-            }
-        };
+        let next =
+            match self.next_authority(port, stored.and_then(|secret| authority(secret, port)))? {
+                Ok(next) => next,
+                Err(error) => {
+                    self.faults.push(format!("can't create a CA: {error}"));
+                    return None;
+                }
+            };
 
         let [certificate, key, links, former] = authority_keys(port);
         values.extend(data([
@@ -88,14 +95,18 @@ impl SecretPlanner<'_> {
     fn why_no_new_ca(&self) -> Option<String> {
         if self.needs_ca_of_source() {
             Some(
-                "the source cluster wouldn't trust a new CA: correct spec.security.tls.caSecretName, or copy that Secret \
-                 from the source's namespace, with its labels"
+                "the source cluster wouldn't trust a new CA: correct \
+                 spec.security.tls.caSecretName, or copy that Secret from the source's namespace, \
+                 with its labels"
                     .to_owned(),
             )
         } else if !self.runs_with_lost_ca() {
             None
         } else if self.observed.security.is_shared {
-            Some("the cluster's other members wouldn't trust a new CA: restore that Secret".to_owned())
+            Some(
+                "the cluster's other members wouldn't trust a new CA: restore that Secret"
+                    .to_owned(),
+            )
         } else {
             Some(format!(
                 "running members wouldn't trust a new CA: restore that Secret{}",
@@ -104,7 +115,8 @@ impl SecretPlanner<'_> {
         }
     }
 
-    /// Whether running peers trust only a CA that no Secret has any more. A peer that restarts with a new CA couldn't return.
+    /// Whether running peers trust only a CA that no Secret has any more. A peer that restarts with
+    /// a new CA couldn't return.
     fn runs_with_lost_ca(&self) -> bool {
         let security = &self.observed.security;
         let peers = &security.next.peers;
@@ -122,8 +134,11 @@ impl SecretPlanner<'_> {
     /// Whether the CAs must be the source cluster's.
     fn needs_ca_of_source(&self) -> bool {
         let desired = self.observed.etcd.desired();
-        let is_named = desired.spec.security.tls.as_ref().is_some_and(|tls| tls.ca_secret_name.is_some());
-        self.observed.is_joining() && is_named && Port::ALL.into_iter().any(|port| desired.has_own_ca(port))
+        let is_named =
+            desired.spec.security.tls.as_ref().is_some_and(|tls| tls.ca_secret_name.is_some());
+        self.observed.is_joining()
+            && is_named
+            && Port::ALL.into_iter().any(|port| desired.has_own_ca(port))
     }
 
     fn next_authority(
@@ -155,7 +170,9 @@ impl SecretPlanner<'_> {
             Some(Rotation::Retire) => {
                 return Some(Ok(Authority { former: String::new(), ..stored.pruned(now) }));
             }
-            None => stored.is_due(now, life) && (self.observed.is_maintenance_time() || is_overdue()),
+            None => {
+                stored.is_due(now, life) && (self.observed.is_maintenance_time() || is_overdue())
+            }
         };
 
         if needs_successor {

@@ -1,4 +1,5 @@
-//! The binding: the Secret with the address, the certificate and the password with which an application connects.
+//! The binding: the Secret with the address, the certificate and the password with which an
+//! application connects.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,8 @@ impl SecretPlanner<'_> {
         let etcd = &self.observed.etcd;
         let security = &self.observed.security;
         let name = binding.secret(&etcd.name);
-        let has_user = security.wanted.authentication.is_some() || security.next.authentication.is_some();
+        let has_user =
+            security.wanted.authentication.is_some() || security.next.authentication.is_some();
 
         let before = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
         if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
@@ -41,7 +43,8 @@ impl SecretPlanner<'_> {
 
         let host = binding_host(etcd);
         let port = etcd.desired().client_port();
-        let url = format!("{}://{host}:{port}", Scheme::with_tls(security.clients_use_tls()).name());
+        let url =
+            format!("{}://{host}:{port}", Scheme::with_tls(security.clients_use_tls()).name());
         let mut values = data([
             ("type", "etcd"),
             ("provider", "etcd-warden"),
@@ -57,7 +60,8 @@ impl SecretPlanner<'_> {
         {
             values.extend(self.issued_tls(application, issued.get(Holder::Gateway.as_ref())));
         } else {
-            // While the wanted Secrets wait for their turn, applications need what works with the members' present Secrets.
+            // While the wanted Secrets wait for their turn, applications need what works with the
+            // members' present Secrets.
             values.extend(self.present_tls(before));
         }
 
@@ -68,7 +72,10 @@ impl SecretPlanner<'_> {
         }
 
         if has_user && let Some(password) = self.password(binding, &name) {
-            values.extend(data([("username", binding.user.unwrap_or(APPLICATION)), (PASSWORD, &password)]));
+            values.extend(data([
+                ("username", binding.user.unwrap_or(APPLICATION)),
+                (PASSWORD, &password),
+            ]));
         }
         self.put(&name, "servicebinding.io/etcd", values);
     }
@@ -82,7 +89,8 @@ impl SecretPlanner<'_> {
         present.is_none() || present == security.wanted.clients.secrets()
     }
 
-    /// Whether the members reject what cert-manager has issued for an application, and accept the certificate in the binding.
+    /// Whether the members reject what cert-manager has issued for an application, and accept the
+    /// certificate in the binding.
     fn is_premature(&self, issued: &Data, binding: Option<&Secret>) -> bool {
         if self.observed.etcd.desired().has_own_ca(Port::Clients) {
             return false;
@@ -109,7 +117,8 @@ impl SecretPlanner<'_> {
         values
     }
 
-    /// Returns the members' present CA. Keeps the binding's certificates and keys, unless these belong to another CA.
+    /// Returns the members' present CA. Keeps the binding's certificates and keys, unless these
+    /// belong to another CA.
     fn present_tls(&self, before: Option<&Secret>) -> Data {
         const KEYS: [&str; 5] = [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY];
 
@@ -118,7 +127,8 @@ impl SecretPlanner<'_> {
         let Some(names) = security.next.clients.secrets() else { return values };
 
         let ca = self.value(&names.ca, &names.ca_key);
-        let has_same_ca = |before: &Secret| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY));
+        let has_same_ca =
+            |before: &Secret| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY));
         if let Some(before) = before
             && (security.changeover.is_some() || has_same_ca(before))
         {
@@ -132,7 +142,8 @@ impl SecretPlanner<'_> {
         values
     }
 
-    /// Returns the stored password, or else the password in the source's binding, or else a new password.
+    /// Returns the stored password, or else the password in the source's binding, or else a new
+    /// password.
     fn password(&self, binding: Binding<'_>, secret: &str) -> Option<Zeroizing<String>> {
         if let Some(stored) = self.value(secret, PASSWORD) {
             return Some(stored);

@@ -1,5 +1,6 @@
-//! cert-manager replaces a certificate and its CA in one step, which would split the peers. So the peers mount a copy, which follows in
-//! three rollouts: both CAs are trusted, the certificate changes, and the former CA is dropped.
+//! cert-manager replaces a certificate and its CA in one step, which would split the peers. So the
+//! peers mount a copy, which follows in three rollouts: both CAs are trusted, the certificate
+//! changes, and the former CA is dropped.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -23,7 +24,10 @@ impl SecretPlanner<'_> {
         // Members that still mount the issued Secret may be split already.
         if copy.is_none()
             && let Some(hazard) = &observed.security.hazard
-            && observed.pods.iter().any(|pod| pod.security().is_some_and(|report| report.rejected.is_some()))
+            && observed
+                .pods
+                .iter()
+                .any(|pod| pod.security().is_some_and(|report| report.rejected.is_some()))
         {
             return self.faults.push(hazard.clone());
         }
@@ -50,8 +54,11 @@ impl SecretPlanner<'_> {
             (join_cas(trusted, new), copy)
         };
 
-        let values =
-            data([(CA_KEY, &authorities), (CERTIFICATE, pair.text(CERTIFICATE)), (KEY, pair.text(KEY))]);
+        let values = data([
+            (CA_KEY, &authorities),
+            (CERTIFICATE, pair.text(CERTIFICATE)),
+            (KEY, pair.text(KEY)),
+        ]);
         self.put(&name, "kubernetes.io/tls", values);
     }
 }

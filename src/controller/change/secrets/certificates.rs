@@ -1,4 +1,5 @@
-//! The certificates of members, agents and applications: issued by the controller's CAs, or requested from cert-manager.
+//! The certificates of members, agents and applications: issued by the controller's CAs, or
+//! requested from cert-manager.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -26,11 +27,15 @@ use crate::pki::cluster::{Authority, Subject};
 fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(String, Subject)> {
     let subject = |common_name: &str, hosts| Subject { common_name: common_name.to_owned(), hosts };
     if port == Port::Peers {
-        return vec![(Holder::Peer.as_ref().to_owned(), subject("etcd-warden-peer", peer_hosts(etcd, pods)))];
+        return vec![(
+            Holder::Peer.as_ref().to_owned(),
+            subject("etcd-warden-peer", peer_hosts(etcd, pods)),
+        )];
     }
 
     let mut all = vec![
-        // A certificate without a common name is no user. etcd's gRPC proxy and JSON gateway need such a certificate to pass on their clients' tokens.
+        // A certificate without a common name is no user. etcd's gRPC proxy and JSON gateway need
+        // such a certificate to pass on their clients' tokens.
         (Holder::Server.as_ref().to_owned(), subject("", server_hosts(etcd, tls))),
         (Holder::Agent.as_ref().to_owned(), subject(ROOT, BTreeSet::new())),
     ];
@@ -38,9 +43,13 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
     for binding in etcd.desired().bindings() {
         all.push((binding.holder(), subject(binding.user.unwrap_or(APPLICATION), BTreeSet::new())));
     }
-    // With authentication, the gateway rejects a client with a common name. cert-manager demands some name.
+    // With authentication, the gateway rejects a client with a common name. cert-manager demands
+    // some name.
     if etcd.spec.etcd.enable_grpc_gateway {
-        all.push((Holder::Gateway.as_ref().to_owned(), subject("", ["gateway.invalid".to_owned()].into())));
+        all.push((
+            Holder::Gateway.as_ref().to_owned(),
+            subject("", ["gateway.invalid".to_owned()].into()),
+        ));
     }
     all
 }
@@ -50,17 +59,24 @@ fn peer_hosts(etcd: &Etcd, pods: u32) -> BTreeSet<String> {
     const MEMBERS: u32 = 7;
 
     let Etcd { name, namespace, .. } = etcd;
-    // etcd resolves these names, and compares the results with a peer's address. etcd can't resolve a wildcard.
-    let own = (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
-    let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
-    let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
+    // etcd resolves these names, and compares the results with a peer's address. etcd can't resolve
+    // a wildcard.
+    let own = (0..pods.max(MEMBERS))
+        .map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
+    let further =
+        etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
+    let further =
+        further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
     own.chain(further).map(canonical).collect()
 }
 
 fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
     let Etcd { name, namespace, .. } = etcd;
-    let services =
-        [format!("{name}-client"), format!("*.{name}-peer"), format!("*.{}", members_service(name))];
+    let services = [
+        format!("{name}-client"),
+        format!("*.{name}-peer"),
+        format!("*.{}", members_service(name)),
+    ];
     let ends = [
         String::new(),
         format!(".{namespace}"),
@@ -68,10 +84,12 @@ fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
         format!(".{namespace}.svc.cluster.local"),
     ];
 
-    let hosts = services.iter().flat_map(|service| ends.iter().map(move |end| format!("{service}{end}")));
+    let hosts =
+        services.iter().flat_map(|service| ends.iter().map(move |end| format!("{service}{end}")));
     // A wildcard must be followed by two labels.
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
-    let hosts = hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
+    let hosts =
+        hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
     hosts.map(canonical).collect()
 }
 
@@ -84,14 +102,19 @@ fn canonical(host: String) -> String {
 pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
     let mut names = Vec::new();
     for port in Port::ALL {
-        let Some((issuer @ Issuer::CertManager(_), tls)) = etcd.desired().issuer(port) else { continue };
-        names.extend(subjects(etcd, 0, port, tls).iter().map(|(part, _)| issuer.secret(&etcd.name, part)));
+        let Some((issuer @ Issuer::CertManager(_), tls)) = etcd.desired().issuer(port) else {
+            continue;
+        };
+        names.extend(
+            subjects(etcd, 0, port, tls).iter().map(|(part, _)| issuer.secret(&etcd.name, part)),
+        );
     }
     names
 }
 
 impl SecretPlanner<'_> {
-    /// Plans the certificates of a port. Returns the issued certificates with their keys and CAs, by the suffix of the Secret's name.
+    /// Plans the certificates of a port. Returns the issued certificates with their keys and CAs,
+    /// by the suffix of the Secret's name.
     pub(super) fn certificates(
         &mut self,
         port: Port,
@@ -101,15 +124,19 @@ impl SecretPlanner<'_> {
         let mut by_part = BTreeMap::new();
         let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
 
-        let bindings: BTreeMap<_, _> =
-            etcd.desired().bindings().map(|binding| (binding.holder(), binding.secret(&etcd.name))).collect();
+        let bindings: BTreeMap<_, _> = etcd
+            .desired()
+            .bindings()
+            .map(|binding| (binding.holder(), binding.secret(&etcd.name)))
+            .collect();
         for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
             let name = issuer.secret(&etcd.name, &part);
             let binding = bindings.get(&part);
             let values = match issuer {
                 Issuer::CertManager(reference) => self.request(&name, &subject, reference, tls),
-                Issuer::Controller => authority
-                    .and_then(|authority| self.issue(binding.unwrap_or(&name), &subject, authority, tls)),
+                Issuer::Controller => authority.and_then(|authority| {
+                    self.issue(binding.unwrap_or(&name), &subject, authority, tls)
+                }),
             };
 
             let Some(values) = values else { continue };
@@ -127,7 +154,8 @@ impl SecretPlanner<'_> {
         by_part
     }
 
-    /// Returns the next content of a Secret: the present certificate, or a new certificate if a renewal is due.
+    /// Returns the next content of a Secret: the present certificate, or a new certificate if a
+    /// renewal is due.
     fn issue(
         &mut self,
         name: &str,
@@ -141,8 +169,11 @@ impl SecretPlanner<'_> {
         let secret = self.secrets.find(name);
         let [ca, certificate, key] =
             [CA_KEY, CERTIFICATE, KEY].map(|key| secret.map_or("", |secret| secret.text(key)));
-        let pair =
-            Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: bundle.as_bytes() };
+        let pair = Pair {
+            certificate: certificate.as_bytes(),
+            key: key.as_bytes(),
+            authorities: bundle.as_bytes(),
+        };
 
         // Members accept a CA that isn't cross-signed by their present CA only after a restart.
         let have_restarted = self.observed.security.is_rolled_out || self.observed.pods.is_empty();
@@ -173,7 +204,8 @@ impl SecretPlanner<'_> {
         let security = &self.observed.security;
         let Some(names) = security.next.clients.secrets() else { return false };
         let is_used = names.server == secret || names.client.as_deref() == Some(secret);
-        is_used && security.changeover.as_ref().is_some_and(|changeover| changeover.keeps_certificates)
+        is_used
+            && security.changeover.as_ref().is_some_and(|changeover| changeover.keeps_certificates)
     }
 
     /// Plans a Certificate of cert-manager. Returns what cert-manager has issued.
@@ -196,7 +228,8 @@ impl SecretPlanner<'_> {
 
         let spec = json!({
             "secretName": name, "issuerRef": issuer, "dnsNames": hosts, "ipAddresses": addresses,
-            "usages": usages, "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
+            "usages": usages,
+            "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
             "privateKey": {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
         });
         let common_name = Some(json!(subject.common_name)).filter(|name| name != "");
@@ -212,7 +245,9 @@ impl SecretPlanner<'_> {
 
         match live {
             Some(live) if !was_created_for(live, etcd) => {
-                self.faults.push(format!("the Certificate {name} exists, and isn't this Etcd's: delete it"));
+                self.faults.push(format!(
+                    "the Certificate {name} exists, and isn't this Etcd's: delete it"
+                ));
             }
             Some(live) if self.keeps_issuer(name) && !is_from_issuer(live, issuer) => {}
             Some(live) if self.observed.adjustments.is_applied(&wanted, live) => {
@@ -233,7 +268,8 @@ fn unready(name: &str, certificate: &Value) -> Option<String> {
     match Condition::find(certificate, "Ready") {
         Some(ready) if ready.is_true() => None,
         ready => Some(format!(
-            "cert-manager hasn't issued the Certificate {name} ({}): see kubectl describe certificaterequests",
+            "cert-manager hasn't issued the Certificate {name} ({}): see kubectl describe \
+             certificaterequests",
             ready.and_then(|ready| ready.message).unwrap_or("it has no status")
         )),
     }

@@ -1,4 +1,5 @@
-//! The Secrets that the controller creates and renews. Apart from the new keys and passwords, which are random, the plan is pure.
+//! The Secrets that the controller creates and renews. Apart from the new keys and passwords, which
+//! are random, the plan is pure.
 
 mod authorities;
 mod binding;
@@ -71,7 +72,10 @@ fn plan_secrets(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 fn data<const N: usize>(values: [(&str, &str); N]) -> Data {
-    values.into_iter().map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec().into())).collect()
+    values
+        .into_iter()
+        .map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec().into()))
+        .collect()
 }
 
 /// Returns `N` random bytes, in hexadecimal.
@@ -97,7 +101,8 @@ impl SecretPlanner<'_> {
         let is_own = secret.etcd.as_ref().is_some_and(|owner| owner == etcd || is_shared);
         if !is_own {
             self.faults.push(format!(
-                "the Secret {name} exists, and wasn't created for this Etcd: delete it, or rename the Etcd"
+                "the Secret {name} exists, and wasn't created for this Etcd: delete it, or rename \
+                 the Etcd"
             ));
         } else if secret.data != data {
             self.writes.push(Write::PutSecret(Secret { data, ..secret }));
@@ -114,7 +119,8 @@ impl SecretPlanner<'_> {
         let etcd = &self.observed.etcd;
         let security = &self.observed.security;
         let name = OwnSecret::TokenKey.name(&etcd.name);
-        let is_needed = security.wanted.authentication.is_some() || security.next.authentication.is_some();
+        let is_needed =
+            security.wanted.authentication.is_some() || security.next.authentication.is_some();
         if is_needed
             && self.value(&name, TOKEN_KEY).is_none()
             && let Some(key) = random::<32>()
@@ -123,7 +129,8 @@ impl SecretPlanner<'_> {
         }
 
         if etcd.spec.etcd.auth_secret_ref.is_none()
-            && let Some(root) = security.wanted.authentication.as_ref().map(|credentials| &credentials.root)
+            && let Some(root) =
+                security.wanted.authentication.as_ref().map(|credentials| &credentials.root)
             && self.secrets.find(&root.secret).is_none_or(|secret| secret.get(&root.key).is_none())
             && let Some(password) = random::<16>()
         {

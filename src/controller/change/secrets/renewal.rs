@@ -7,8 +7,8 @@ use super::bundle::EXPIRY_MARGIN;
 use crate::controller::observe::Inputs;
 use crate::pki::cluster::milestones;
 
-/// Returns the time until a certificate in the Etcd's Secrets becomes valid, is due, or expires. Waking for a certificate that needs no
-/// renewal costs no request.
+/// Returns the time until a certificate in the Etcd's Secrets becomes valid, is due, or expires.
+/// Waking for a certificate that needs no renewal costs no request.
 pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration> {
     let mut lives = Vec::new();
     if let Some(tls) = &inputs.etcd.spec.security.tls {

@@ -1,5 +1,6 @@
-//! Hands a cluster back to etcd-druid, from any stage of a takeover. The pods keep running, with etcd-druid's labels and without a
-//! StatefulSet. etcd-druid creates its own StatefulSet, which adopts and replaces the pods.
+//! Hands a cluster back to etcd-druid, from any stage of a takeover. The pods keep running, with
+//! etcd-druid's labels and without a StatefulSet. etcd-druid creates its own StatefulSet, which
+//! adopts and replaces the pods.
 
 use serde_json::json;
 
@@ -15,26 +16,36 @@ use crate::member::ClusterRecord;
 impl Takeover<'_> {
     /// Returns the first stage that isn't done.
     pub(super) fn back(self) -> Option<TakeoverStage> {
-        let own = || self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid));
+        let own =
+            || self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid));
         let finalizer = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
-        TakeoverStage::writing("Services and budget serve old and new pods", own().filter_map(widen_selector))
-            .or_else(|| self.observed.stateful_set().map(Self::orphan))
-            .or_else(|| self.return_pods())
-            .or_else(|| self.return_objects())
-            .or_else(|| TakeoverStage::writing("the controller's finalizer is removed", finalizer))
+        TakeoverStage::writing(
+            "Services and budget serve old and new pods",
+            own().filter_map(widen_selector),
+        )
+        .or_else(|| self.observed.stateful_set().map(Self::orphan))
+        .or_else(|| self.return_pods())
+        .or_else(|| self.return_objects())
+        .or_else(|| TakeoverStage::writing("the controller's finalizer is removed", finalizer))
     }
 
     fn return_pods(self) -> Option<TakeoverStage> {
-        TakeoverStage::writing("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID))
+        TakeoverStage::writing(
+            "the pods get etcd-druid's label",
+            relabel(Resource::Pod, self.pods(), DRUID),
+        )
     }
 
     /// Relabels the PVCs and the objects, and deletes the objects that etcd-druid doesn't know.
     fn return_objects(self) -> Option<TakeoverStage> {
         let name = &self.etcd.name;
         let unknown = [members_service(name), ClusterRecord::name(name), interim_role(name)];
-        let patch = json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
+        let patch =
+            json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
         let mut writes = relabel(Resource::Claim, self.claims(), DRUID);
-        for object in self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid)) {
+        for object in
+            self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid))
+        {
             if unknown.contains(&object.name) {
                 writes.push(Write::delete(object));
             } else {
@@ -50,11 +61,13 @@ impl Takeover<'_> {
 fn widen_selector(live: &LiveObject) -> Option<Write> {
     let (field, patch) = match live.kind {
         Kind::Service => ("spec.selector", json!({MANAGED_BY: null})),
-        Kind::PodDisruptionBudget => {
-            ("spec.selector.matchLabels", json!({"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}))
-        }
+        Kind::PodDisruptionBudget => (
+            "spec.selector.matchLabels",
+            json!({"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}),
+        ),
         _ => return None,
     };
-    let is_narrow = at(&live.object, field).get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
+    let is_narrow =
+        at(&live.object, field).get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
     is_narrow.then(|| hand_over(live, json!({"spec": {"selector": patch}})))
 }

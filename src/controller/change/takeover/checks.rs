@@ -34,12 +34,16 @@ impl Takeover<'_> {
     pub(super) fn checks(self) -> Vec<Check> {
         let spec = &self.etcd.spec;
         let mut objects = self.observed.objects.iter();
-        let foreign = objects.find(|object| !self.is_druids(object) && !object.belongs_to(&self.etcd.uid));
-        let foreign = foreign
-            .map(|object| format!("the {} {} has another owner: rename it", object.kind.name(), object.name));
+        let foreign =
+            objects.find(|object| !self.is_druids(object) && !object.belongs_to(&self.etcd.uid));
+        let foreign = foreign.map(|object| {
+            format!("the {} {} has another owner: rename it", object.kind.name(), object.name)
+        });
         let druid = self.inventory.druid.as_ref();
-        let druid = druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
-        let is_alone = spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
+        let druid =
+            druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
+        let is_alone =
+            spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
         let join = fault_unless(
             is_alone,
             "the spec names members of others: end the join, and remove them from the spec",
@@ -72,7 +76,8 @@ impl Takeover<'_> {
             let mut annotations = at(pod, "metadata.annotations").as_object().into_iter().flatten();
             if has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX)) {
                 return Some(format!(
-                    "{name} has an agent or annotations of etcd-warden: let etcd-druid replace it first"
+                    "{name} has an agent or annotations of etcd-warden: let etcd-druid replace it \
+                     first"
                 ));
             }
         }
@@ -82,18 +87,22 @@ impl Takeover<'_> {
 
     /// Names a field that etcd-druid hasn't applied. etcd-druid applies a change only on request.
     fn unapplied(self) -> Option<String> {
-        let Some(set) = self.observed.object(Kind::StatefulSet, &self.etcd.name).map(|set| &set.object)
+        let Some(set) =
+            self.observed.object(Kind::StatefulSet, &self.etcd.name).map(|set| &set.object)
         else {
             return Some("there is no StatefulSet: let etcd-druid create it first".to_owned());
         };
 
         let spec = &self.etcd.spec;
         let pod = at(set, "spec.template.spec");
-        let etcd =
-            items_of(at(pod, "containers")).iter().find(|container| at(container, "name") == CONTAINER);
+        let etcd = items_of(at(pod, "containers"))
+            .iter()
+            .find(|container| at(container, "name") == CONTAINER);
         let mounts = etcd.map(|etcd| items_of(at(etcd, "volumeMounts"))).unwrap_or_default();
-        let mounts = |files: TlsFiles| mounts.iter().any(|mount| at(mount, "mountPath") == files.server);
-        let template = set.pointer("/spec/volumeClaimTemplates/0/metadata/name").and_then(Value::as_str);
+        let mounts =
+            |files: TlsFiles| mounts.iter().any(|mount| at(mount, "mountPath") == files.server);
+        let template =
+            set.pointer("/spec/volumeClaimTemplates/0/metadata/name").and_then(Value::as_str);
         let fields = [
             ("replicas", *at(set, "spec.replicas") == spec.replicas),
             ("volumeClaimTemplate", template == Some(claim_template(self.etcd))),
@@ -104,19 +113,21 @@ impl Takeover<'_> {
 
         let (field, _) = fields.into_iter().find(|(_, is_applied)| !is_applied)?;
         Some(format!(
-            "spec.{field} differs from the StatefulSet: change it back, or let etcd-druid apply it first"
+            "spec.{field} differs from the StatefulSet: change it back, or let etcd-druid apply it \
+             first"
         ))
     }
 
     fn has_own_security(self) -> bool {
-        self.etcd.spec.security != OwnedSecurity::default() || self.etcd.spec.etcd.auth_secret_ref.is_some()
+        self.etcd.spec.security != OwnedSecurity::default()
+            || self.etcd.spec.etcd.auth_secret_ref.is_some()
     }
 
     fn unsupported(self) -> Option<String> {
         let skips = self.etcd.desired().skips_san_verification();
         let Some(minor) = self.etcd.spec.etcd.image.as_deref().and_then(Minor::of_image) else {
-            let fault =
-                "spec.etcd.image must name plain etcd of the running minor, with the version in its tag";
+            let fault = "spec.etcd.image must name plain etcd of the running minor, with the \
+                         version in its tag";
             return Some(fault.to_owned());
         };
 
@@ -162,8 +173,10 @@ impl Takeover<'_> {
 
     /// Checks that etcd-druid can run the cluster.
     pub(super) fn checks_of_way_back(self) -> Vec<Check> {
-        let others =
-            fault_unless(self.etcd.status.other_voters.is_empty(), "let the other members leave first");
+        let others = fault_unless(
+            self.etcd.status.other_voters.is_empty(),
+            "let the other members leave first",
+        );
         vec![
             ("etcd-druid knows the spec", self.unknown_to_druid().map(str::to_owned)),
             ("the cluster has no members of others", others),
@@ -176,7 +189,8 @@ impl Takeover<'_> {
         let status = &self.etcd.status;
         if self.has_own_security() || status.authentication_revision.is_some() {
             Some(
-                "etcd-druid has neither spec.security nor authentication: remove them, and wait until that is done",
+                "etcd-druid has neither spec.security nor authentication: remove them, and wait \
+                 until that is done",
             )
         } else if self.etcd.spec.backup.verification_schedule.is_some() {
             Some("remove spec.backup.verificationSchedule")
@@ -192,11 +206,13 @@ impl Takeover<'_> {
         if let Some(operation) = status.active_operations().next() {
             return Some(format!("{} hasn't ended", operation.title()));
         }
-        let is_idle = status.condition("Reconciling").is_none_or(|condition| condition.status == "False");
+        let is_idle =
+            status.condition("Reconciling").is_none_or(|condition| condition.status == "False");
         fault_unless(is_idle, "a change of the spec is being carried out")
     }
 
-    /// Names an unready pod that makes etcd-druid's rollout unsafe. That rollout begins with the last pod that has an agent, whatever the state of the earlier pods.
+    /// Names an unready pod that makes etcd-druid's rollout unsafe. That rollout begins with the
+    /// last pod that has an agent, whatever the state of the earlier pods.
     fn unsafe_rollout(self) -> Option<String> {
         let replicas = self.etcd.spec.replicas;
         let down = (0..replicas).find(|ordinal| !self.pod(*ordinal).is_some_and(is_ready))?;

@@ -1,10 +1,11 @@
-//! The stages of a takeover. Old pods keep their configuration and their permissions until the last old pod is gone.
+//! The stages of a takeover. Old pods keep their configuration and their permissions until the last
+//! old pod is gone.
 
 use serde_json::{Value, json};
 
 use super::{
-    DRUID_FINALIZER, Takeover, TakeoverStage, hand_over, has_agent, has_druid_finalizer, interim_role,
-    relabel,
+    DRUID_FINALIZER, Takeover, TakeoverStage, hand_over, has_agent, has_druid_finalizer,
+    interim_role, relabel,
 };
 use crate::controller::change::restart::propose;
 use crate::controller::change::returning::progress_of_member;
@@ -42,7 +43,9 @@ impl Takeover<'_> {
         let rendered = match render_for(&self.observed.installation, self.etcd, &target) {
             Ok(rendered) => rendered,
             Err(error) => {
-                return Some(TakeoverStage::without_writes(Progress::Stalled(format!("waits: {error}"))));
+                return Some(TakeoverStage::without_writes(Progress::Stalled(format!(
+                    "waits: {error}"
+                ))));
             }
         };
         let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
@@ -56,7 +59,10 @@ impl Takeover<'_> {
             .or_else(|| self.replace_pod(cluster, plan).map(TakeoverStage::without_writes))
             .or_else(|| self.narrow_objects(&others))
             .or_else(|| {
-                TakeoverStage::writing("what is left of etcd-druid is removed", self.leftovers(&others))
+                TakeoverStage::writing(
+                    "what is left of etcd-druid is removed",
+                    self.leftovers(&others),
+                )
             })
     }
 
@@ -90,7 +96,10 @@ impl Takeover<'_> {
     }
 
     fn relabel_pods(self) -> Option<TakeoverStage> {
-        TakeoverStage::writing("the pods get their new label", relabel(Resource::Pod, self.pods(), MANAGER))
+        TakeoverStage::writing(
+            "the pods get their new label",
+            relabel(Resource::Pod, self.pods(), MANAGER),
+        )
     }
 
     fn adopt_pods(self, sets: Vec<Rendered>) -> Option<TakeoverStage> {
@@ -102,10 +111,14 @@ impl Takeover<'_> {
     }
 
     fn narrow_objects(self, objects: &[Rendered]) -> Option<TakeoverStage> {
-        TakeoverStage::writing("the objects serve the new pods alone", self.apply(objects.iter().cloned()))
+        TakeoverStage::writing(
+            "the objects serve the new pods alone",
+            self.apply(objects.iter().cloned()),
+        )
     }
 
-    /// Returns the form of an object that serves both old and new pods. `None` if etcd-druid's object already serves both.
+    /// Returns the form of an object that serves both old and new pods. `None` if etcd-druid's
+    /// object already serves both.
     fn shared(self, mut wanted: Rendered) -> Option<Rendered> {
         let role = interim_role(&self.etcd.name);
         let change = match wanted.kind {
@@ -115,7 +128,9 @@ impl Takeover<'_> {
             Kind::Service => json!({"spec": {"selector": {MANAGED_BY: null}}}),
             Kind::PodDisruptionBudget => {
                 Hold::Own.apply(&mut wanted, self.observed.target.pods);
-                json!({"spec": {"selector": {"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}}})
+                json!({
+                    "spec": {"selector": {"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}}
+                })
             }
             Kind::ConfigMap | Kind::StatefulSet => json!({}),
         };
@@ -147,8 +162,8 @@ impl Takeover<'_> {
             .any(|member| member.name == name && member.role.as_deref() == Some("Leader"))
     }
 
-    /// Replaces the next old pod: from the first, since etcd-druid's rollout repairs from the last. The leader comes at the end.
-    /// A new pod that doesn't work gets a corrected spec first.
+    /// Replaces the next old pod: from the first, since etcd-druid's rollout repairs from the last.
+    /// The leader comes at the end. A new pod that doesn't work gets a corrected spec first.
     fn replace_pod(self, cluster: ClusterId, plan: &mut Plan) -> Option<Progress> {
         let etcd = self.etcd;
         let observed = self.observed;
@@ -161,21 +176,33 @@ impl Takeover<'_> {
             !is_old(&pod.ordinal) && pod.outdated.is_some() && !pod.is_ready && !pod.is_terminating
         };
         let (pod, proposal) = if let Some(pod) = observed.pods.iter().find(is_broken) {
-            (pod, propose(observed, pod, Write::restart(pod, "the spec has changed"), Priority::Repair))
-        } else if let Some(wait) = all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster)) {
+            (
+                pod,
+                propose(
+                    observed,
+                    pod,
+                    Write::restart(pod, "the spec has changed"),
+                    Priority::Repair,
+                ),
+            )
+        } else if let Some(wait) =
+            all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster))
+        {
             return Some(wait.after(&format!("{preface}waits: ")));
         } else {
-            let next = all.filter(is_old).min_by_key(|ordinal| (self.is_leader(*ordinal), *ordinal))?;
+            let next =
+                all.filter(is_old).min_by_key(|ordinal| (self.is_leader(*ordinal), *ordinal))?;
             let pod = observed.pod(next)?;
             // An Etcd that is being deleted needs no quorum.
             let cost = if etcd.is_terminating { Cost::Nothing } else { Cost::Voter };
             (pod, Proposal::new(Write::restart(pod, "it is taken over"), cost, Priority::Rollout))
         };
 
-        let progress = match plan.pass(observed, Proposal { preface: "waits: ".to_owned(), ..proposal }) {
-            Ok(()) => Progress::Working(format!("{} is next", pod.name)),
-            Err(wait) => wait,
-        };
+        let progress =
+            match plan.pass(observed, Proposal { preface: "waits: ".to_owned(), ..proposal }) {
+                Ok(()) => Progress::Working(format!("{} is next", pod.name)),
+                Err(wait) => wait,
+            };
         Some(progress.after(&preface))
     }
 
@@ -237,7 +264,8 @@ impl Takeover<'_> {
                 etcd.finalizers.iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
             let patch = json!({"metadata": {"finalizers": others}});
             let namespace = etcd.namespace.clone();
-            let patch = MergePatch { resource: Resource::Etcd, namespace, object: etcd.into(), patch };
+            let patch =
+                MergePatch { resource: Resource::Etcd, namespace, object: etcd.into(), patch };
             writes.push(Write::HandOver(patch));
         }
 

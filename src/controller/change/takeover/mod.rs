@@ -1,5 +1,6 @@
-//! Leaves an Etcd of etcd-druid alone, takes it over in place, or hands it back. No other mechanism acts on the Etcd
-//! meanwhile. Each stage follows from the observed objects, and the condition `TakenOver` only stores the direction.
+//! Leaves an Etcd of etcd-druid alone, takes it over in place, or hands it back. No other mechanism
+//! acts on the Etcd meanwhile. Each stage follows from the observed objects, and the condition
+//! `TakenOver` only stores the direction.
 
 mod back;
 mod checks;
@@ -93,7 +94,8 @@ pub(in crate::controller) fn shape(observed: &mut Derived) {
 
 /// Decides the next stage. Returns `None` for an Etcd that the controller runs like any other Etcd.
 pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
-    let takeover = Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
+    let takeover =
+        Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
     let mut plan = Plan::new(observed);
     let (state, TakeoverStage { mut progress, writes }) = takeover.next(&mut plan)?;
     plan.write(writes);
@@ -102,7 +104,10 @@ pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
         && let Some(failure) = observed.failures.first()
         && let Some(stage) = progress.message()
     {
-        progress = Progress::Stalled(format!("{stage}. That fails, and is tried again: {}", failure.message));
+        progress = Progress::Stalled(format!(
+            "{stage}. That fails, and is tried again: {}",
+            failure.message
+        ));
     }
 
     plan.note(Mechanism::Takeover, progress);
@@ -147,15 +152,17 @@ fn wants_back(etcd: &Etcd) -> bool {
     etcd.annotations.get(HAND_BACK).is_some_and(|value| value == "true")
 }
 
-/// Returns the name of the Role and the `RoleBinding` that agents have until etcd-druid's Role can be changed. The controller can't write
-/// a Role with the permissions of both old and new pods.
+/// Returns the name of the Role and the `RoleBinding` that agents have until etcd-druid's Role can
+/// be changed. The controller can't write a Role with the permissions of both old and new pods.
 fn interim_role(etcd: &str) -> String {
     format!("{}:takeover", role_name(etcd))
 }
 
 /// Lists the objects of an inventory.
 pub(in crate::controller) fn object_names(etcd: &str) -> impl Iterator<Item = (Kind, String)> {
-    names(etcd).into_iter().chain([Kind::Role, Kind::RoleBinding].map(|kind| (kind, interim_role(etcd))))
+    names(etcd)
+        .into_iter()
+        .chain([Kind::Role, Kind::RoleBinding].map(|kind| (kind, interim_role(etcd))))
 }
 
 fn label<'v>(object: &'v Value, name: &str) -> &'v str {
@@ -176,10 +183,16 @@ fn hand_over(live: &LiveObject, patch: Value) -> Write {
 }
 
 /// Labels pods or PVCs as managed by `manager`.
-fn relabel<'v>(resource: Resource, all: impl IntoIterator<Item = &'v Value>, manager: &str) -> Vec<Write> {
+fn relabel<'v>(
+    resource: Resource,
+    all: impl IntoIterator<Item = &'v Value>,
+    manager: &str,
+) -> Vec<Write> {
     let patch = json!({"metadata": {"labels": {MANAGED_BY: manager}}});
     let others = all.into_iter().filter(|object| label(object, MANAGED_BY) != manager);
-    others.map(|object| Write::HandOver(MergePatch::for_object(resource, object, patch.clone()))).collect()
+    others
+        .map(|object| Write::HandOver(MergePatch::for_object(resource, object, patch.clone())))
+        .collect()
 }
 
 impl<'a> Takeover<'a> {
@@ -202,7 +215,8 @@ impl<'a> Takeover<'a> {
             return Some(self.begin_way_back(before));
         }
 
-        let is_druids = !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
+        let is_druids =
+            !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
         if !is_druids {
             return before.is_some().then(Self::complete);
         }
@@ -217,9 +231,10 @@ impl<'a> Takeover<'a> {
     fn begin_takeover(self) -> (State, TakeoverStage) {
         match checks::first_fault(self.checks()) {
             None => (State::InProgress, TakeoverStage::waiting("the takeover begins")),
-            Some(fault) => {
-                (State::ChecksFailed, TakeoverStage::waiting(&format!("nothing has changed: {fault}")))
-            }
+            Some(fault) => (
+                State::ChecksFailed,
+                TakeoverStage::waiting(&format!("nothing has changed: {fault}")),
+            ),
         }
     }
 
@@ -249,8 +264,8 @@ impl<'a> Takeover<'a> {
     fn leave_alone(self) -> TakeoverStage {
         let Etcd { name, namespace, .. } = self.etcd;
         let mut stage = TakeoverStage::waiting(&format!(
-            "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden takeover {name} -n \
-             {namespace} --dry-run"
+            "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden \
+             takeover {name} -n {namespace} --dry-run"
         ));
 
         if self.etcd.has_finalizer() {
@@ -264,11 +279,15 @@ impl<'a> Takeover<'a> {
     }
 
     fn record(self) -> Option<&'a LiveObject> {
-        self.observed.own_object(Kind::ConfigMap, &crate::member::ClusterRecord::name(&self.etcd.name))
+        self.observed
+            .own_object(Kind::ConfigMap, &crate::member::ClusterRecord::name(&self.etcd.name))
     }
 
     fn pod(self, ordinal: u32) -> Option<&'a Value> {
-        self.inventory.pods.iter().find(|pod| *at(pod, "metadata.name") == self.etcd.pod_name(ordinal))
+        self.inventory
+            .pods
+            .iter()
+            .find(|pod| *at(pod, "metadata.name") == self.etcd.pod_name(ordinal))
     }
 
     fn pods(self) -> impl Iterator<Item = &'a Value> {
@@ -277,7 +296,8 @@ impl<'a> Takeover<'a> {
 
     /// Lists the members' PVCs, including the PVCs of members that have left.
     fn claims(self) -> impl Iterator<Item = &'a Value> {
-        let prefix = crate::controller::render::claim_name(self.etcd, &format!("{}-", self.etcd.name));
+        let prefix =
+            crate::controller::render::claim_name(self.etcd, &format!("{}-", self.etcd.name));
         self.inventory.claims.iter().filter(move |claim| {
             at(claim, "metadata.name").as_str().is_some_and(|name| name.starts_with(&prefix))
         })
@@ -285,10 +305,14 @@ impl<'a> Takeover<'a> {
 
     /// Deletes a StatefulSet without its pods.
     fn orphan(set: &LiveObject) -> TakeoverStage {
-        let progress = Progress::Working("the StatefulSet is deleted, and its pods stay".to_owned());
+        let progress =
+            Progress::Working("the StatefulSet is deleted, and its pods stay".to_owned());
         if set.is_terminating {
             return TakeoverStage::without_writes(progress);
         }
-        TakeoverStage { progress, writes: vec![Write::OrphanPods { uid: set.uid.clone(), successor: None }] }
+        TakeoverStage {
+            progress,
+            writes: vec![Write::OrphanPods { uid: set.uid.clone(), successor: None }],
+        }
     }
 }

@@ -23,13 +23,21 @@ fn pod(ordinal: u32, first_container: &str, is_ready: bool) -> Value {
     json!({
         "metadata": {"name": format!("main-{ordinal}")},
         "spec": {"initContainers": [{"name": first_container, "image": "any"}]},
-        "status": {"conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}]},
+        "status": {
+            "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}]
+        },
     })
 }
 
 /// Decides about a healthy Etcd of etcd-druid whose takeover is requested, after a change.
 fn decide(change: Change) -> Option<Next> {
-    let metadata = json!({"name": "main", "namespace": "shop", "uid": "u", "annotations": {TAKEOVER: "7"}, "finalizers": [DRUID_FINALIZER]});
+    let metadata = json!({
+        "name": "main",
+        "namespace": "shop",
+        "uid": "u",
+        "annotations": {TAKEOVER: "7"},
+        "finalizers": [DRUID_FINALIZER]
+    });
     let spec = json!({"replicas": 3, "etcd": {"image": "etcd:v3.5.35"}});
     let etcd = json!({"apiVersion": "v", "kind": "Etcd", "metadata": metadata, "spec": spec});
     let mut etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
@@ -67,16 +75,28 @@ fn failed_check_changes_nothing() {
         (|_, all| all.druid = Some("garden/etcd-druid-1".into()), "garden/etcd-druid-1 runs"),
         (|_, all| all.pods[1] = pod(1, "any", false), "main-1 is not ready"),
         (
-            |_, all| all.pods[2]["metadata"]["annotations"] = json!({"etcd-warden.dev/member-report": "{}"}),
+            |_, all| {
+                all.pods[2]["metadata"]["annotations"] =
+                    json!({"etcd-warden.dev/member-report": "{}"})
+            },
             "main-2 has an agent or",
         ),
         (|etcd, _| etcd.spec.replicas = 0, "hibernated"),
         (|etcd, _| etcd.spec.replicas = 1, "spec.replicas differs"),
-        (|etcd, _| etcd.spec.volume_claim_template = Some("data".into()), "spec.volumeClaimTemplate differs"),
-        (|etcd, _| etcd.spec.etcd.image = Some("etcd-wrapper:v0.6.2".into()), "must name plain etcd"),
+        (
+            |etcd, _| etcd.spec.volume_claim_template = Some("data".into()),
+            "spec.volumeClaimTemplate differs",
+        ),
+        (
+            |etcd, _| etcd.spec.etcd.image = Some("etcd-wrapper:v0.6.2".into()),
+            "must name plain etcd",
+        ),
         (|etcd, _| etcd.spec.security.peer_auto_tls = true, "remove spec.security"),
         (
-            |etcd, _| etcd.spec.backup.store = serde_json::from_value(json!({"provider": "openstack"})).ok(),
+            |etcd, _| {
+                etcd.spec.backup.store =
+                    serde_json::from_value(json!({"provider": "openstack"})).ok()
+            },
             "no backups to openstack",
         ),
     ];
@@ -91,9 +111,10 @@ fn failed_check_changes_nothing() {
 
 #[test]
 fn etcd_of_druid_loses_the_finalizer_of_an_earlier_release() {
-    let next =
-        decide(|etcd, _| (etcd.annotations, etcd.finalizers) = ([].into(), vec![LEAVE_FINALIZER.into()]))
-            .unwrap();
+    let next = decide(|etcd, _| {
+        (etcd.annotations, etcd.finalizers) = ([].into(), vec![LEAVE_FINALIZER.into()])
+    })
+    .unwrap();
     assert_eq!(next.state, State::ManagedByDruid, "{next:?}");
     assert!(matches!(next.writes[..], [Write::RemoveFinalizer]), "{next:?}");
     assert!(
@@ -104,21 +125,32 @@ fn etcd_of_druid_loses_the_finalizer_of_an_earlier_release() {
 
 #[test]
 fn commands_find_the_ca_in_the_pods_of_both_managers() {
-    let tls = json!({"tlsCASecretRef": {"name": "ca", "dataKey": "bundle.crt"}, "serverTLSSecretRef": {"name": "server"}});
+    let tls = json!({
+        "tlsCASecretRef": {"name": "ca", "dataKey": "bundle.crt"},
+        "serverTLSSecretRef": {"name": "server"}
+    });
     let spec = json!({"replicas": 1, "etcd": {"clientUrlTls": tls}});
-    let etcd = json!({"apiVersion": "v", "kind": "Etcd", "metadata": {"name": "main", "namespace": "shop", "uid": "u"}, "spec": spec});
+    let etcd = json!({
+        "apiVersion": "v",
+        "kind": "Etcd",
+        "metadata": {"name": "main", "namespace": "shop", "uid": "u"},
+        "spec": spec
+    });
     let etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
 
-    for (items, expected) in [(Value::Null, "bundle.crt"), (json!([{"key": "former.crt"}]), "former.crt")] {
-        let mounts =
-            ["ca", "server"].map(|name| json!({"name": name, "mountPath": format!("/var/etcd/ssl/{name}")}));
+    for (items, expected) in
+        [(Value::Null, "bundle.crt"), (json!([{"key": "former.crt"}]), "former.crt")]
+    {
+        let mounts = ["ca", "server"]
+            .map(|name| json!({"name": name, "mountPath": format!("/var/etcd/ssl/{name}")}));
         let volumes = [
             json!({"name": "ca", "secret": {"secretName": "ca", "items": items}}),
             json!({"name": "server", "secret": {"secretName": "server"}}),
         ];
 
-        let pod =
-            json!({"spec": {"containers": [{"name": "etcd", "volumeMounts": mounts}], "volumes": volumes}});
+        let pod = json!({
+            "spec": {"containers": [{"name": "etcd", "volumeMounts": mounts}], "volumes": volumes}
+        });
         let [ca, ..] = client_secrets(&etcd, &pod).unwrap();
         assert_eq!(ca.key, expected);
     }

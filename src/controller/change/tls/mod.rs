@@ -1,7 +1,9 @@
-//! Switches a port between plain and TLS, by way of a level with both. The port takes the next step when all pods have taken the last step,
-//! so any two members can work together at any time. Each step is a rollout.
+//! Switches a port between plain and TLS, by way of a level with both. The port takes the next step
+//! when all pods have taken the last step, so any two members can work together at any time. Each
+//! step is a rollout.
 //!
-//! At the middle level, a member has certificates and still listens without TLS. The members' ConfigMap stores the level.
+//! At the middle level, a member has certificates and still listens without TLS. The members'
+//! ConfigMap stores the level.
 
 mod compat;
 mod port;
@@ -46,7 +48,8 @@ pub(super) fn next(observed: &Observed) -> Progress {
     Progress::Waits(format!("TLS for {} is being changed", port.name()))
 }
 
-/// Says why no Etcd may join `source` yet: authentication can't be enabled once the cluster has members of other owners.
+/// Says why no Etcd may join `source` yet: authentication can't be enabled once the cluster has
+/// members of other owners.
 pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
     let Etcd { name, namespace, status, .. } = source;
     let is_to_enable = match status.condition("AuthenticationReady") {
@@ -59,8 +62,8 @@ pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
     }
 
     Some(format!(
-        "no member joins before the Etcd {namespace}/{name} has enabled authentication: if it lasts, check \
-         etcd-warden status {name} -n {namespace}"
+        "no member joins before the Etcd {namespace}/{name} has enabled authentication: if it \
+         lasts, check etcd-warden status {name} -n {namespace}"
     ))
 }
 
@@ -69,17 +72,22 @@ fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
     observed.differs_in(pod, SECURITY_HASH) || pod.report().is_some_and(|report| report.ca_changed)
 }
 
-/// Names a member that has the next TLS settings, and no handshake with a peer. One working direction is enough for
-/// etcd, so such a member is ready, and the cluster would fail only when the last member follows.
+/// Names a member that has the next TLS settings, and no handshake with a peer. One working
+/// direction is enough for etcd, so such a member is ready, and the cluster would fail only when
+/// the last member follows.
 pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<String> {
     let (former, changed): (Vec<&Pod>, Vec<&Pod>) =
         observed.pods.iter().partition(|pod| has_former_tls(observed, pod));
     let peers = &observed.security.next.peers;
 
     // After a change is reverted, the only member with other settings is the failing member.
-    let is_taken_back =
-        peers.before == Level::Tls && matches!(former[..], [pod] if pod.failed_handshake().is_some());
-    if peers.level != Level::Tls || former.is_empty() || is_taken_back || !Safeguard::PeerHandshake.is_on() {
+    let is_taken_back = peers.before == Level::Tls
+        && matches!(former[..], [pod] if pod.failed_handshake().is_some());
+    if peers.level != Level::Tls
+        || former.is_empty()
+        || is_taken_back
+        || !Safeguard::PeerHandshake.is_on()
+    {
         return None;
     }
 
@@ -90,7 +98,8 @@ pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<Str
     ))
 }
 
-/// Returns the alternative to restoring the Secrets, if it is safe: all pods restart at once with the new CA.
+/// Returns the alternative to restoring the Secrets, if it is safe: all pods restart at once with
+/// the new CA.
 pub(super) fn advice_to_interrupt(observed: &Derived, is_shared: bool) -> String {
     let Etcd { name, namespace, .. } = &observed.etcd;
     if is_shared {
@@ -98,7 +107,10 @@ pub(super) fn advice_to_interrupt(observed: &Derived, is_shared: bool) -> String
     } else if observed.on_deleted_claims().next().is_some() {
         ". Delete no pod, since a PVC is deleted".to_owned()
     } else {
-        format!(", or interrupt the cluster with kubectl delete pods -n {namespace} -l {}", selector(name))
+        format!(
+            ", or interrupt the cluster with kubectl delete pods -n {namespace} -l {}",
+            selector(name)
+        )
     }
 }
 
@@ -106,8 +118,8 @@ impl Security {
     fn from_observed(observed: &Derived) -> Self {
         let etcd = &observed.etcd;
         let stored = observed.target.frozen.as_ref().map(|frozen| &frozen.protection);
-        let was_dormant =
-            stored.is_some_and(|stored| stored.is_dormant) || compat::reports_dormant_reference(&etcd.status);
+        let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
+            || compat::reports_dormant_reference(&etcd.status);
         let is_dormant = was_dormant
             && etcd.spec.security.authentication.is_none()
             && etcd.spec.etcd.auth_secret_ref.is_some();
@@ -118,8 +130,10 @@ impl Security {
         }
 
         let has_others = observed.target.others.all > 0;
-        let has_related_members =
-            observed.related_etcds.iter().any(|related| !related.is_out && !related.members.is_empty());
+        let has_related_members = observed
+            .related_etcds
+            .iter()
+            .any(|related| !related.is_out && !related.members.is_empty());
         let mut security = Self {
             next: Protection { is_dormant, ..stored.unwrap_or(&wanted).clone() },
             wanted,
@@ -151,7 +165,8 @@ impl Security {
 
         // Other Secrets in the spec put an end to a rejection.
         if security.hazard.is_none() && is_same {
-            let mut current = observed.pods.iter().filter(|pod| !observed.differs_in(pod, SECURITY_HASH));
+            let mut current =
+                observed.pods.iter().filter(|pod| !observed.differs_in(pod, SECURITY_HASH));
             security.hazard = current.find_map(Pod::rejected_certificates);
         }
 
@@ -160,8 +175,9 @@ impl Security {
         security
     }
 
-    /// Says that the running members would reject a member that starts with the present peer Secret. The agents detect that too,
-    /// but only when the kubelet has synced the Secret, which can take longer than a restart.
+    /// Says that the running members would reject a member that starts with the present peer
+    /// Secret. The agents detect that too, but only when the kubelet has synced the Secret, which
+    /// can take longer than a restart.
     fn distrust(&self, observed: &Derived) -> Option<String> {
         let peers = &self.next.peers;
         let secrets = Secrets::from_inputs(observed)?;
@@ -174,12 +190,14 @@ impl Security {
         let distrusts = |pod: &&Pod| distrusts_certificate(pod, secrets, names, is_of_user);
 
         let serving = observed.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
-        // If only one member of a cluster distrusts the certificate, restarting that member is the remedy.
+        // If only one member of a cluster distrusts the certificate, restarting that member is the
+        // remedy.
         let is_alone_with_others = self.is_shared && observed.pods.len() == 1;
         let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
 
         Some(format!(
-            "{} doesn't trust the CA that has signed the certificate in the Secret {}: put back the former Secrets{}",
+            "{} doesn't trust the CA that has signed the certificate in the Secret {}: put back \
+             the former Secrets{}",
             pod.name,
             names.server,
             advice_to_interrupt(observed, self.is_shared)
@@ -204,7 +222,8 @@ impl Security {
 
         self.is_pending |= key.is_err();
         if let Ok(revision) = &key {
-            self.next.authentication = Some(Credentials { root: root.clone(), revision: revision.clone() });
+            self.next.authentication =
+                Some(Credentials { root: root.clone(), revision: revision.clone() });
         }
 
         let passwords = key.and(secrets).and_then(|secrets| secrets.revision_of_passwords(&root));
@@ -215,22 +234,33 @@ impl Security {
     }
 }
 
-/// Whether a pod's member would reject the peer certificate in the Secrets. With `is_of_user`, a user supplies these Secrets.
-fn distrusts_certificate(pod: &Pod, secrets: Secrets<'_>, names: &SecretNames, is_of_user: bool) -> bool {
+/// Whether a pod's member would reject the peer certificate in the Secrets. With `is_of_user`, a
+/// user supplies these Secrets.
+fn distrusts_certificate(
+    pod: &Pod,
+    secrets: Secrets<'_>,
+    names: &SecretNames,
+    is_of_user: bool,
+) -> bool {
     let Some(report) = pod.report() else { return false };
     let Some(security) = pod.security() else { return false };
 
-    // A user's certificate can chain to a CA that the Secret doesn't have any more. The agent then accepts the certificate.
+    // A user's certificate can chain to a CA that the Secret doesn't have any more. The agent then
+    // accepts the certificate.
     let has_accepted = is_of_user && report.ca_changed && security.rejected.is_none();
-    !has_accepted && !security.peer_cas.is_empty() && secrets.is_distrusted(names, &security.peer_cas)
+    !has_accepted
+        && !security.peer_cas.is_empty()
+        && secrets.is_distrusted(names, &security.peer_cas)
 }
 
 /// Whether all members are healthy, and have this protection.
 fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
     let Some(set) = observed.stateful_set().map(|set| &set.object) else { return false };
-    let hash =
-        set.pointer("/spec/template/metadata/annotations").and_then(|all| all.get(SECURITY_HASH)?.as_str());
-    let is_back = |pod: &Pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
+    let hash = set
+        .pointer("/spec/template/metadata/annotations")
+        .and_then(|all| all.get(SECURITY_HASH)?.as_str());
+    let is_back =
+        |pod: &Pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
 
     hash == protection.hash().as_deref()
         && observed.target.pods > 0
@@ -238,10 +268,12 @@ fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
         && observed.pods.iter().all(is_back)
 }
 
-/// Returns `Denied` if a voter reports `Denied`, and otherwise the state on which all voters agree. Members notice a change one after the other.
+/// Returns `Denied` if a voter reports `Denied`, and otherwise the state on which all voters agree.
+/// Members notice a change one after the other.
 fn reported_authentication(observed: &Derived) -> Option<Authentication> {
     let voters = observed.pods.iter().filter(|pod| pod.is_voter());
-    let all: Vec<Authentication> = voters.filter_map(|pod| pod.security()?.authentication).collect();
+    let all: Vec<Authentication> =
+        voters.filter_map(|pod| pod.security()?.authentication).collect();
     if all.contains(&Authentication::Denied) {
         return Some(Authentication::Denied);
     }

@@ -12,7 +12,8 @@ use crate::etcd::desired::{Certificates, Port};
 use crate::member::{Config, Scheme};
 
 impl Side {
-    /// Takes a step towards a level, if the last step is complete. A step that is under way can be reverted.
+    /// Takes a step towards a level, if the last step is complete. A step that is under way can be
+    /// reverted.
     fn advance(&mut self, target: Level) {
         let direction = target.cmp(&self.level);
         if self.level == self.before {
@@ -57,12 +58,13 @@ impl PortSwitch<'_> {
     fn check_bindings(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         let Some((secrets, _)) = self.secrets else { return Ok(()) };
         let Some(why) = secrets.rejected_by_bindings(wanted) else { return Ok(()) };
-        let work_now = self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
+        let work_now =
+            self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
         if work_now { Err(why) } else { Ok(()) }
     }
 
-    /// Checks that peers accept each other while they change over. Peers have nothing to lose if their present Secrets don't work,
-    /// or aren't used by all peers yet.
+    /// Checks that peers accept each other while they change over. Peers have nothing to lose if
+    /// their present Secrets don't work, or aren't used by all peers yet.
     fn check_mutual_trust(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         let has_both = present.certificates.is_some() && wanted.certificates.is_some();
         let is_broken = || self.check(present).is_err() || has_lost_quorum(self.observed);
@@ -94,8 +96,8 @@ impl PortSwitch<'_> {
     }
 }
 
-/// Returns a side with the checks that etcd applies. On the way back to plain, etcd doesn't compare a peer's address with the peer's
-/// certificate.
+/// Returns a side with the checks that etcd applies. On the way back to plain, etcd doesn't compare
+/// a peer's address with the peer's certificate.
 fn as_verified_by_etcd(side: &Side) -> Side {
     let mut effective = side.clone();
     if let Some(Certificates::Secrets(names)) = &mut effective.certificates {
@@ -129,7 +131,8 @@ impl Security {
 
         let usable = valid.clone().and_then(|()| switch.check_changeover(&side, &wanted));
         let target = self.next_level(switch, &side, valid.is_ok(), usable.is_ok());
-        // Without pods, no two levels meet. Peer URLs stay registered, so peers still need their steps.
+        // Without pods, no two levels meet. Peer URLs stay registered, so peers still need their
+        // steps.
         if port == Port::Clients && switch.observed.pods.is_empty() && target == wanted.level {
             side.level = target;
             side.before = target;
@@ -141,8 +144,14 @@ impl Security {
             && let Some((secrets, config)) = switch.secrets
             && let Some(names) = wanted.secrets()
         {
-            self.changeover =
-                client_ca::advance(switch.observed, secrets, config, &mut side, names, switch.was_rolled_out);
+            self.changeover = client_ca::advance(
+                switch.observed,
+                secrets,
+                config,
+                &mut side,
+                names,
+                switch.was_rolled_out,
+            );
             if self.changeover.is_some() {
                 return side;
             }
@@ -154,7 +163,8 @@ impl Security {
         }
 
         let has_wanted = side.certificates == wanted.certificates;
-        let is_complete = switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
+        let is_complete =
+            switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
         let is_unused = has_wanted && switch.observed.is_hibernated();
         if is_complete || is_unused || side.level == Level::Plain {
             side.overlap = None;
@@ -179,7 +189,13 @@ impl Security {
     }
 
     /// Returns the level towards which a port moves now.
-    fn next_level(&mut self, switch: &PortSwitch<'_>, side: &Side, is_valid: bool, is_usable: bool) -> Level {
+    fn next_level(
+        &mut self,
+        switch: &PortSwitch<'_>,
+        side: &Side,
+        is_valid: bool,
+        is_usable: bool,
+    ) -> Level {
         let wanted = self.wanted.side(switch.port);
         let is_peers = switch.port == Port::Peers;
         let is_at_rest = side.level == side.before && side.level != Level::Both;

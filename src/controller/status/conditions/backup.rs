@@ -13,19 +13,22 @@ use crate::etcd::OwnedBackup;
 use crate::etcd::checks::{Duration, Schedule};
 use crate::member::BackupReport;
 
-/// How late the newest recoverable moment may be. A backup process reports that moment every five minutes.
+/// How late the newest recoverable moment may be. A backup process reports that moment every five
+/// minutes.
 const BACKUP_LATE: SignedDuration = SignedDuration::from_mins(15);
-/// After this time without another verification, the backup counts as unverified. People verify backups every night, or every week.
+/// After this time without another verification, the backup counts as unverified. People verify
+/// backups every night, or every week.
 const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
 
-/// Checks the backups of an Etcd that names a store.
-/// The backups have failed if no member's backup works, or if the newest recoverable moment is too old.
+/// Checks the backups of an Etcd that names a store. The backups have failed if no member's backup
+/// works, or if the newest recoverable moment is too old.
 pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
     match Destination::from_etcd(&observed.etcd) {
         Destination::None => return None,
         Destination::Unsupported(provider) => {
-            let message =
-                format!("no backups are taken to {provider}: use a store of aws, azure, gcp or Local");
+            let message = format!(
+                "no backups are taken to {provider}: use a store of aws, azure, gcp or Local"
+            );
             return Some(finding(Reason::NotSupported, message));
         }
         Destination::Store(..) if let Some(why) = &observed.target.refused_store => {
@@ -69,8 +72,9 @@ fn check_reports(observed: &Observed) -> Finding {
         let message = format!("nothing after {until:.0} can be recovered{because}");
         finding(Reason::BackupFailed, message)
     } else if !works && fault.is_some() {
-        let message =
-            format!("no member is backed up, and the last reported backup is of {until:.0}{because}");
+        let message = format!(
+            "no member is backed up, and the last reported backup is of {until:.0}{because}"
+        );
         finding(Reason::BackupFailed, message)
     } else if !works && Safeguard::PresentEvidence.is_on() {
         finding(
@@ -102,7 +106,8 @@ pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option
     Some(finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")))
 }
 
-/// Applies only if the backup was ever verified, or the job has failed: a person who has set up verification expects it to go on.
+/// Applies only if the backup was ever verified, or the job has failed: a person who has set up
+/// verification expects it to go on.
 pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> {
     let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
     let times = reports.filter_map(|report| report.verified.as_ref()?.parse::<Timestamp>().ok());
@@ -111,7 +116,8 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
 
     if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
         let message = format!(
-            "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/name={}",
+            "the verification of {began:.0} has failed: kubectl logs -n {} -l \
+             app.kubernetes.io/name={}",
             etcd.namespace,
             verification_name(&etcd.name)
         );
@@ -129,12 +135,14 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
     let verified = verified?;
     Some(if observed.now.duration_since(verified) > VERIFIED_LONG_AGO {
         let message = format!(
-            "the backup was last recovered and compared at {verified:.0}: look at the job that runs etcd-warden backup verify"
+            "the backup was last recovered and compared at {verified:.0}: look at the job that \
+             runs etcd-warden backup verify"
         );
         finding(Reason::BackupVerifiedLongAgo, message)
     } else {
-        let message =
-            format!("the backup was recovered at {verified:.0}, and contained what the cluster did");
+        let message = format!(
+            "the backup was recovered at {verified:.0}, and contained what the cluster did"
+        );
         finding(Reason::BackupVerified, message)
     })
 }

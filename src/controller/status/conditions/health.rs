@@ -14,12 +14,17 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::State;
 use crate::member::{Alarm, ClusterId, Volume, WaitReason, quorum};
 
-/// A member is ready only as a voter that answers a linearizable read, so one ready member proves a quorum. A member that
-/// reports no quorum proves nothing, even if the kubelet hasn't noticed yet.
+/// A member is ready only as a voter that answers a linearizable read, so one ready member proves a
+/// quorum. A member that reports no quorum proves nothing, even if the kubelet hasn't noticed yet.
 pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
-    if let Some(succession) = observed.succession().filter(|succession| succession.is_between_clusters()) {
+    if let Some(succession) =
+        observed.succession().filter(|succession| succession.is_between_clusters())
+    {
         let operation = succession.operation;
-        return Some(finding(Reason::Restoring, format!("{}: {}", operation.title(), operation.message)));
+        return Some(finding(
+            Reason::Restoring,
+            format!("{}: {}", operation.title(), operation.message),
+        ));
     }
     if observed.target.pods == 0 {
         return Some(stopped(observed));
@@ -34,15 +39,19 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
         let there = voters.available;
         let waits = waits(observed);
         let separator = if waits.is_empty() { "" } else { "; " };
-        let message =
-            format!("quorum needs {needed} voters, and only {there} are available{separator}{waits}");
+        let message = format!(
+            "quorum needs {needed} voters, and only {there} are available{separator}{waits}"
+        );
         return Some(finding(Reason::QuorumLost, message));
     }
 
     Some(if ready > 0 {
         let all = observed.target.pods;
         let unhealthy = describe_unhealthy_others(observed);
-        finding(Reason::Quorate, format!("{ready} of {all} members answer linearizable reads{unhealthy}"))
+        finding(
+            Reason::Quorate,
+            format!("{ready} of {all} members answer linearizable reads{unhealthy}"),
+        )
     } else if !observed.has_members {
         finding(Reason::NoMembersInStatus, no_cluster_yet(plan))
     } else if observed.etcd.is_terminating {
@@ -54,13 +63,20 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     } else if observed.reports().next().is_none() {
         finding(Reason::NotReported, format!("no member reports; {}", waits(observed)))
     } else if observed.pods.iter().any(Pod::serves_without_report) {
-        finding(Reason::NotReported, format!("the members that are ready don't report; {}", waits(observed)))
+        finding(
+            Reason::NotReported,
+            format!("the members that are ready don't report; {}", waits(observed)),
+        )
     } else {
-        finding(Reason::QuorumLost, format!("no member answers linearizable reads; {}", waits(observed)))
+        finding(
+            Reason::QuorumLost,
+            format!("no member answers linearizable reads; {}", waits(observed)),
+        )
     })
 }
 
-/// Names the unhealthy voters of other owners. Each such voter reduces the number of failures that the cluster survives.
+/// Names the unhealthy voters of other owners. Each such voter reduces the number of failures that
+/// the cluster survives.
 fn describe_unhealthy_others(observed: &Observed) -> String {
     let unhealthy: Vec<String> =
         unhealthy_others(observed).iter().map(|(id, name)| format!("{name} ({id})")).collect();
@@ -69,8 +85,8 @@ fn describe_unhealthy_others(observed: &Observed) -> String {
     }
 
     format!(
-        "; voters of others that don't answer: {}. Each counts against the quorum: if its data is gone for good, remove it: \
-         etcdctl member remove ID",
+        "; voters of others that don't answer: {}. Each counts against the quorum: if its data is \
+         gone for good, remove it: etcdctl member remove ID",
         unhealthy.join(", ")
     )
 }
@@ -82,7 +98,8 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     }
 
     let voters = observed.pods.iter().filter(|pod| pod.is_voter());
-    let alarms: BTreeSet<&Alarm> = voters.filter_map(Pod::report).flat_map(|report| &report.alarms).collect();
+    let alarms: BTreeSet<&Alarm> =
+        voters.filter_map(Pod::report).flat_map(|report| &report.alarms).collect();
     let raised = alarms.iter().map(|alarm| format!("{} by member {}", alarm.kind, alarm.member));
     let raised = raised.collect::<Vec<_>>().join(", ");
     let name = &observed.etcd.name;
@@ -90,15 +107,16 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
 
     Some(if alarms.iter().any(|alarm| alarm.kind == CORRUPT) {
         let message = format!(
-            "etcd rejects writes, since members hold different data: {raised}. Compare them (etcdctl endpoint hashkv \
-             --cluster), and replace the one that differs, which also clears the alarm: etcd-warden replace-member {name} \
-             MEMBER -n {namespace}. If it isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm"
+            "etcd rejects writes, since members hold different data: {raised}. Compare them \
+             (etcdctl endpoint hashkv --cluster), and replace the one that differs, which also \
+             clears the alarm: etcd-warden replace-member {name} MEMBER -n {namespace}. If it \
+             isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm"
         );
         finding(Reason::MembersDiffer, message)
     } else if !alarms.is_empty() {
         let advice = format!(
-            "Raise spec.etcd.quota; or delete keys, run etcd-warden compact {name} -n {namespace}, and then etcd-warden \
-             defragment {name} -n {namespace}"
+            "Raise spec.etcd.quota; or delete keys, run etcd-warden compact {name} -n {namespace}, \
+             and then etcd-warden defragment {name} -n {namespace}"
         );
         let next = match plan.status.latest_operation(DEFRAGMENTATION) {
             Some(last) if last.is_active() => {
@@ -112,8 +130,9 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
             None => advice,
         };
 
-        let message =
-            format!("etcd rejects writes, since its database has reached the quota: {raised}. {next}");
+        let message = format!(
+            "etcd rejects writes, since its database has reached the quota: {raised}. {next}"
+        );
         finding(Reason::NoSpace, message)
     } else if has_quorum(observed) {
         finding(Reason::NoAlarm, "no alarm is raised, and a quorum answers")
@@ -176,8 +195,9 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Findin
     }
 
     // Until a new cluster answers, an empty volume looks lost.
-    let is_lost =
-        |pod: &&Pod| matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData));
+    let is_lost = |pod: &&Pod| {
+        matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
+    };
     if Safeguard::PresentEvidence.is_on()
         && observed.succession().is_none()
         && let Some(lost) = observed.pods.iter().find(is_lost)
@@ -186,17 +206,22 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Findin
     }
 
     // Only an etcd that answers shows that the data of a member can be read.
-    let is_proved =
-        |pod: &Pod| pod.role().is_some() || !observed.lists(pod) || !Safeguard::PresentEvidence.is_on();
-    let has_reported =
-        |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod));
+    let is_proved = |pod: &Pod| {
+        pod.role().is_some() || !observed.lists(pod) || !Safeguard::PresentEvidence.is_on()
+    };
+    let has_reported = |ordinal: &u32| {
+        observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod))
+    };
     let missing = (0..wanted).filter(|ordinal| !has_reported(ordinal));
     let missing: Vec<String> = missing.map(|ordinal| observed.etcd.pod_name(ordinal)).collect();
 
     Some(if missing.is_empty() {
         finding(Reason::VolumesMounted, format!("all {wanted} volumes are mounted and readable"))
     } else {
-        finding(Reason::NotReported, format!("no report yet of the volumes of {}", missing.join(", ")))
+        finding(
+            Reason::NotReported,
+            format!("no report yet of the volumes of {}", missing.join(", ")),
+        )
     })
 }
 

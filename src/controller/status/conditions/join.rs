@@ -1,4 +1,5 @@
-//! The conditions about a migration: the join, the comparison of the members' keys, and the removal of the source.
+//! The conditions about a migration: the join, the comparison of the members' keys, and the removal
+//! of the source.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +12,15 @@ use crate::controller::plan::Plan;
 use crate::etcd::{MEMBERS_AGREE, SOURCES_LEFT};
 use crate::member::comparison::Verdict;
 
-/// `True` only on proof, and after the cluster is recorded. The condition stays `True` once the record of the join exists.
+/// `True` only on proof, and after the cluster is recorded. The condition stays `True` once the
+/// record of the join exists.
 pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
-    let done =
-        || finding(Reason::BootstrapSucceeded, "All members have successfully joined the existing cluster");
+    let done = || {
+        finding(
+            Reason::BootstrapSucceeded,
+            "All members have successfully joined the existing cluster",
+        )
+    };
     if observed.is_joined() {
         return Some(done());
     }
@@ -23,13 +29,15 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
     let wanted = observed.target.pods;
     Some(match (observed.join()?, observed.cluster()) {
         (Join::Complete(cluster), Some(recorded)) if recorded == cluster => done(),
-        (Join::Complete(cluster), Some(recorded)) => {
-            progress(format!("{wanted}/{wanted} joined cluster {cluster}, but {recorded} is recorded"))
-        }
+        (Join::Complete(cluster), Some(recorded)) => progress(format!(
+            "{wanted}/{wanted} joined cluster {cluster}, but {recorded} is recorded"
+        )),
         (Join::Complete(_), None) => {
             progress(format!("{wanted}/{wanted} joined; the cluster is being recorded"))
         }
-        (Join::Waits { joined, why }, _) => progress(format!("{joined}/{wanted} joined; {}", why.join("; "))),
+        (Join::Waits { joined, why }, _) => {
+            progress(format!("{joined}/{wanted} joined; {}", why.join("; ")))
+        }
     })
 }
 
@@ -37,26 +45,34 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
 pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
     let uncompared = explain_uncompared(observed);
     if let Some(difference) = observed.difference() {
-        let reason =
-            if observed.has_difference_in_hashes() { Reason::HashesDiffer } else { Reason::DataDiffers };
+        let reason = if observed.has_difference_in_hashes() {
+            Reason::HashesDiffer
+        } else {
+            Reason::DataDiffers
+        };
         let Some(uncompared) = uncompared else { return Some(finding(reason, difference)) };
 
         let reported = observed.reported_difference();
         // The stored message begins with the uncompared members already.
-        let difference = reported.as_deref().unwrap_or_else(|| without_uncompared_members(&difference));
+        let difference =
+            reported.as_deref().unwrap_or_else(|| without_uncompared_members(&difference));
         return Some(finding(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
     }
 
     let before = observed.etcd.status.condition(MEMBERS_AGREE);
     if let Some(message) = uncompared {
-        let others =
-            observed.latest_comparison().map(|comparison| format!("{OF_THE_OTHERS}{}", comparison.message));
+        let others = observed
+            .latest_comparison()
+            .map(|comparison| format!("{OF_THE_OTHERS}{}", comparison.message));
         return Some(finding(Reason::LeftUncompared, message + &others.unwrap_or_default()));
     }
 
     let down = observed.held_and_down_sources();
     if !down.is_empty() {
-        return Some(finding(Reason::NotCompared, format!("not compared, and down: {}", down.join(", "))));
+        return Some(finding(
+            Reason::NotCompared,
+            format!("not compared, and down: {}", down.join(", ")),
+        ));
     }
 
     let reason = |is_equal| if is_equal { Reason::HashesEqual } else { Reason::NotCompared };
@@ -66,7 +82,9 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
         {
             Some(finding(Reason::EqualOnRequest, &comparison.message))
         }
-        Some(comparison) => Some(finding(reason(comparison.verdict == Verdict::Equal), &comparison.message)),
+        Some(comparison) => {
+            Some(finding(reason(comparison.verdict == Verdict::Equal), &comparison.message))
+        }
         None => before.map(|before| finding(reason(before.status == "True"), &before.message)),
     }
 }
@@ -80,7 +98,8 @@ fn explain_uncompared(observed: &Observed) -> Option<String> {
         names.extend(uncompared_members(&before.message));
     }
 
-    let sentences: BTreeSet<String> = names.iter().map(|name| format!("{name}{UNCOMPARED}")).collect();
+    let sentences: BTreeSet<String> =
+        names.iter().map(|name| format!("{name}{UNCOMPARED}")).collect();
     sentences.into_iter().reduce(|all, sentence| format!("{all}; {sentence}"))
 }
 

@@ -16,7 +16,9 @@ use crate::controller::change::takeover::TAKEN_OVER;
 use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Plan;
-use crate::etcd::{BOOTSTRAPPED, MEMBERS_AGREE, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
+use crate::etcd::{
+    BOOTSTRAPPED, MEMBERS_AGREE, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
+};
 use crate::text::{escaped, shortened};
 use backup::{backup_ready, backup_verified, verification_scheduled};
 use health::{all_members_ready, cluster_id_mismatch, data_volumes_ready, ready, writable};
@@ -40,7 +42,8 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
     Finding { reason, message: message.into() }
 }
 
-/// The function that checks one condition. Returns `None` if the condition doesn't apply to the Etcd.
+/// The function that checks one condition. Returns `None` if the condition doesn't apply to the
+/// Etcd.
 type Check = fn(&Observed, &Plan) -> Option<Finding>;
 
 /// Every condition that the controller writes. Conditions of other controllers stay unchanged.
@@ -75,8 +78,10 @@ pub fn conditions_written() -> impl Iterator<Item = &'static str> {
 /// Checks every condition, and keeps the conditions of other controllers.
 pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition> {
     let before = &observed.etcd.status;
-    let is_foreign = |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| *kind != condition.kind);
-    let mut conditions: Vec<OwnedCondition> = before.conditions.iter().filter(is_foreign).cloned().collect();
+    let is_foreign =
+        |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| *kind != condition.kind);
+    let mut conditions: Vec<OwnedCondition> =
+        before.conditions.iter().filter(is_foreign).cloned().collect();
     for (kind, check) in CONDITIONS {
         if let Some(finding) = check(observed, plan) {
             conditions.push(condition(observed, kind, finding));
@@ -92,11 +97,22 @@ pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> OwnedCondition {
     condition(observed, STALLED, stalled(observed, plan))
 }
 
-fn condition(observed: &Derived, kind: &str, Finding { reason, message }: Finding) -> OwnedCondition {
+fn condition(
+    observed: &Derived,
+    kind: &str,
+    Finding { reason, message }: Finding,
+) -> OwnedCondition {
     #[cfg(test)]
     assert!(reason.explain().conditions.contains(&kind), "{reason:?} isn't explained for {kind}");
     let before = observed.etcd.status.condition(kind);
-    dated_condition(kind, reason.status(), format!("{reason:?}"), &message, before, &time(observed.now))
+    dated_condition(
+        kind,
+        reason.status(),
+        format!("{reason:?}"),
+        &message,
+        before,
+        &time(observed.now),
+    )
 }
 
 /// Returns a condition whose times change only if the status, the reason or the message changes.
@@ -110,7 +126,9 @@ pub(super) fn dated_condition(
 ) -> OwnedCondition {
     let message = escaped(&shortened(message, MESSAGE_MAX));
     let before = before.filter(|before| before.status == status);
-    if let Some(before) = before.filter(|before| before.reason == reason && before.message == message) {
+    if let Some(before) =
+        before.filter(|before| before.reason == reason && before.message == message)
+    {
         return before.clone();
     }
 
@@ -128,15 +146,17 @@ pub(super) fn dated_condition(
 /// Says why there are no pods.
 fn stopped(observed: &Observed) -> Finding {
     match observed.succession() {
-        Some(succession) => {
-            finding(Reason::NotQuorate, format!("{} has stopped the members", succession.operation.title()))
-        }
+        Some(succession) => finding(
+            Reason::NotQuorate,
+            format!("{} has stopped the members", succession.operation.title()),
+        ),
         None => finding(Reason::Hibernated, "hibernated: spec.replicas is 0"),
     }
 }
 
 fn supported(observed: &Observed, _: &Plan) -> Option<Finding> {
-    // Security comes first, since `tls::compat` and earlier releases read the message back, and a long message is cut at the end.
+    // Security comes first, since `tls::compat` and earlier releases read the message back, and a
+    // long message is cut at the end.
     let mut unsupported = unsupported_security(&observed.security);
     unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));
     unsupported.extend(observed.installation.platform.refusals(&observed.etcd));

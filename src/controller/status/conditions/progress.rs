@@ -20,7 +20,8 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
         return Some(finding(Reason::NotAllMembersUpdated, "it is being deleted"));
     }
 
-    let first = updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
+    let first =
+        updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
     Some(match (first, plan.progress(Mechanism::Upgrade)) {
         (Some(Progress::Waits(why) | Progress::Stalled(why)), _) => {
             finding(Reason::NotAllMembersUpdated, format!("waits: {why}"))
@@ -31,8 +32,8 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
     })
 }
 
-/// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD: `Ready` stays `True` meanwhile.
-/// Flux doesn't read `Stalled` while `Reconciling` is `True`.
+/// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD:
+/// `Ready` stays `True` meanwhile. Flux doesn't read `Stalled` while `Reconciling` is `True`.
 pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let phase = Phase::now(observed, plan, observed.is_joined());
     let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
@@ -44,7 +45,9 @@ pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
         Phase::Running if plan.is_open(Mechanism::Return) => {
             finding(Reason::NothingInProgress, "no change is under way")
         }
-        Phase::Running | Phase::Hibernated => finding(Reason::NothingInProgress, "the spec is carried out"),
+        Phase::Running | Phase::Hibernated => {
+            finding(Reason::NothingInProgress, "the spec is carried out")
+        }
         phase => finding(Reason::InProgress, format!("the phase is {phase}")),
     })
 }
@@ -54,18 +57,23 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
         && !observed.etcd.is_terminating
         && observed.target.pods > 0
     {
-        let also = find_unrelated_stall(plan).map(|why| format!(". Also, {why}")).unwrap_or_default();
+        let also =
+            find_unrelated_stall(plan).map(|why| format!(". Also, {why}")).unwrap_or_default();
         return finding(Reason::MembersDisagree, difference + &also);
     }
 
     let keeps_failing = plan.waits.keeps_failing();
     let partition = observed.explain_partition();
     if let Some(why) = stall_messages(plan).next().or(partition.as_deref()) {
-        let is_lasting = has_outlasted_patience(observed) || keeps_failing || plan.overdue.is_some();
+        let is_lasting =
+            has_outlasted_patience(observed) || keeps_failing || plan.overdue.is_some();
         return finding(if is_lasting { Reason::NoProgress } else { Reason::Hindered }, why);
     }
     if keeps_failing && let Some(attempt) = plan.progress(Mechanism::Return).message() {
-        return finding(Reason::NoProgress, format!("{attempt}, and its last attempts have failed"));
+        return finding(
+            Reason::NoProgress,
+            format!("{attempt}, and its last attempts have failed"),
+        );
     }
 
     let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
@@ -111,8 +119,9 @@ fn has_outlasted_patience(observed: &Derived) -> bool {
     }
 }
 
-/// The type and the reasons are etcd-druid's, for programs that wait for this condition. The condition exists before any member leaves, since
-/// it tells admission that a controller removes members.
+/// The type and the reasons are etcd-druid's, for programs that wait for this condition. The
+/// condition exists before any member leaves, since it tells admission that a controller removes
+/// members.
 pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.etcd.is_terminating {
         return None;
@@ -124,9 +133,12 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
     let wanted = observed.target.members;
     let present = observed.target.pods;
     if let Some(next) = plan.progress(Mechanism::Hibernation).message() {
-        let is_needed =
-            plan.progress(Mechanism::Hibernation).is_stalled() && check_other_votes(observed).is_err();
-        return Some(finding(if is_needed { Reason::VotesNeeded } else { Reason::Hibernating }, next));
+        let is_needed = plan.progress(Mechanism::Hibernation).is_stalled()
+            && check_other_votes(observed).is_err();
+        return Some(finding(
+            if is_needed { Reason::VotesNeeded } else { Reason::Hibernating },
+            next,
+        ));
     }
 
     let new: Vec<String> = new_members(observed).collect();
@@ -135,9 +147,10 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
         Some(next) if wanted < present => {
             finding(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
         }
-        Some(next) => {
-            finding(Reason::BootstrapMembersRemoval, format!("members of the source cluster leave: {next}"))
-        }
+        Some(next) => finding(
+            Reason::BootstrapMembersRemoval,
+            format!("members of the source cluster leave: {next}"),
+        ),
         None if observed.is_joining() || is_growing => {
             let joining = if new.is_empty() {
                 "the join is being completed".to_owned()

@@ -1,7 +1,8 @@
 //! Why a condition has its status. Each reason belongs to one status, and has an explanation.
 
 use crate::controller::status::explanation::{
-    BACKUP_PAGE, CERTIFICATE_PAGE, CHANGE_PAGE, DISK_PAGE, DOWN_PAGE, Explanation, FULL_PAGE, MEMBER_PAGE,
+    BACKUP_PAGE, CERTIFICATE_PAGE, CHANGE_PAGE, DISK_PAGE, DOWN_PAGE, Explanation, FULL_PAGE,
+    MEMBER_PAGE,
 };
 
 macro_rules! reasons {
@@ -28,45 +29,61 @@ reasons! {
     Quorate: "True", "Ready", "",
         "A member answers linearizable reads, so the cluster has a quorum.";
     QuorumLost: "False", "Ready", DOWN_PAGE,
-        "Too few voters answer, so clients can neither read nor write. If their volumes won't return, run `etcd-warden recover NAME --dry-run`.";
+        "Too few voters answer, so clients can neither read nor write. If their volumes won't \
+         return, run `etcd-warden recover NAME --dry-run`.";
     Restoring: "False", "Ready", "replace-cluster.md",
-        "A restore, a recovery or a revert has stopped the members, and the new cluster hasn't started yet.";
+        "A restore, a recovery or a revert has stopped the members, and the new cluster hasn't \
+         started yet.";
     NotQuorateYet: "Unknown", "Ready", MEMBER_PAGE,
         "The cluster is being created or joined, and no member has answered yet.";
     NoMembersInStatus: "Unknown", "Ready AllMembersReady", "operate.md#create-a-cluster",
         "The Etcd has no cluster yet. The message says what the controller waits for.";
     Terminating: "Unknown", "Ready", "delete.md#delete",
         "The Etcd is being deleted.";
-    NotReported: "Unknown", "Ready DataVolumesReady BackupReady TLSReady AuthenticationReady", MEMBER_PAGE,
+    NotReported: "Unknown",
+    "Ready DataVolumesReady BackupReady TLSReady AuthenticationReady",
+    MEMBER_PAGE,
         "The members that would know don't run, or haven't reported yet.";
-    Hibernated: "Unknown", "Ready Writable AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", "operate.md#hibernate",
+    Hibernated: "Unknown",
+    "Ready Writable AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete",
+    "operate.md#hibernate",
         "`spec.replicas` is 0, so no member runs.";
     NoAlarm: "True", "Writable", "",
         "A quorum answers, and no alarm is raised.";
     NoSpace: "False", "Writable", FULL_PAGE,
-        "The database has reached its quota, so etcd has raised the alarm NOSPACE, and rejects writes. Raise `spec.etcd.quota`, or delete keys.", alarm "NOSPACE";
+        "The database has reached its quota, so etcd has raised the alarm NOSPACE, and rejects \
+         writes. Raise `spec.etcd.quota`, or delete keys.",
+        alarm "NOSPACE";
     MembersDiffer: "False", "Writable", "member-down.md#members-have-different-data",
-        "etcd has raised the alarm CORRUPT, and rejects writes. Replace the member whose data differs.", alarm "CORRUPT";
-    NotQuorate: "Unknown", "Writable Ready AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", DOWN_PAGE,
+        "etcd has raised the alarm CORRUPT, and rejects writes. Replace the member whose data \
+         differs.",
+        alarm "CORRUPT";
+    NotQuorate: "Unknown",
+    "Writable Ready AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete",
+    DOWN_PAGE,
         "The condition can't be checked without a quorum.";
     AllMembersReady: "True", "AllMembersReady", "",
         "Every member has a vote, and answers.";
     NotAllMembersReady: "False", "AllMembersReady", MEMBER_PAGE,
-        "A member has no vote, or doesn't answer. The word in brackets in the message is the member's own reason.";
+        "A member has no vote, or doesn't answer. The word in brackets in the message is the \
+         member's own reason.";
     MembersPartitioned: "False", "AllMembersReady", "member-down.md#members-cant-reach-each-other",
-        "All members serve, but some can't reach each other. Repair the network between them: evictions wait until then.";
+        "All members serve, but some can't reach each other. Repair the network between them: \
+         evictions wait until then.";
     AllMembersUpdated: "True", "AllMembersUpdated", "",
         "Every pod is as the spec wants it, and its member has started in it.";
     NotAllMembersUpdated: "False", "AllMembersUpdated", CHANGE_PAGE,
         "A pod is being replaced or resized, or waits for that.";
     UpgradePending: "False", "AllMembersUpdated", "upgrade.md#members-restart",
-        "The members still run the agent of an earlier etcd-warden, and wait for their turn or their maintenance window.";
+        "The members still run the agent of an earlier etcd-warden, and wait for their turn or \
+         their maintenance window.";
     StatefulSetNotFound: "Unknown", "AllMembersUpdated", CHANGE_PAGE,
         "The StatefulSet doesn't exist. If that lasts, `status.lastErrors` says why.";
     VolumesMounted: "True", "DataVolumesReady", "",
         "Each member's etcd answers from its volume.";
     ClaimDeleted: "False", "DataVolumesReady", "deleted-pvc.md",
-        "A member's PVC is deleted, and Kubernetes keeps its volume only until the pod ends. Delete no pod, and run `etcd-warden rescue-volumes NAME`.";
+        "A member's PVC is deleted, and Kubernetes keeps its volume only until the pod ends. \
+         Delete no pod, and run `etcd-warden rescue-volumes NAME`.";
     VolumeUnreadable: "False", "DataVolumesReady", DISK_PAGE,
         "The data in a volume can't be read. The message names the member and the error.";
     DataLost: "False", "DataVolumesReady", DISK_PAGE,
@@ -74,7 +91,8 @@ reasons! {
     NoClusterIDMismatchDetected: "False", "ClusterIDMismatch", "",
         "All members report the same cluster.";
     MultipleClusterIDsDetected: "True", "ClusterIDMismatch", DISK_PAGE,
-        "Members report different clusters, mostly because a PVC was swapped or reused. Find out whose data it has before you delete it.";
+        "Members report different clusters, mostly because a PVC was swapped or reused. Find out \
+         whose data it has before you delete it.";
     NoClusterIDDetected: "Unknown", "ClusterIDMismatch", MEMBER_PAGE,
         "No member reports a cluster.";
     NothingInProgress: "False", "Reconciling", "",
@@ -88,13 +106,16 @@ reasons! {
     Hindered: "Unknown", "Stalled", CHANGE_PAGE,
         "Something has hindered the controller for less than two minutes.";
     NoProgress: "True", "Stalled", CHANGE_PAGE,
-        "Something has hindered the controller for two minutes. Correct the cause in the message; the controller keeps trying.";
+        "Something has hindered the controller for two minutes. Correct the cause in the message; \
+         the controller keeps trying.";
     DeadlineExceeded: "True", "Stalled", CHANGE_PAGE,
-        "A wait that normally ends by itself has passed its deadline. The message says what the Etcd waits for, and `etcd-warden status NAME` shows more.";
+        "A wait that normally ends by itself has passed its deadline. The message says what the \
+         Etcd waits for, and `etcd-warden status NAME` shows more.";
     MembersDisagree: "True", "Stalled", "members-differ.md",
         "A migration has stopped, because the members in the message have different keys.";
     NotWritable: "True", "Stalled", FULL_PAGE,
-        "etcd rejects writes, and the controller can't repair that. The condition `Writable` names the alarm.";
+        "etcd rejects writes, and the controller can't repair that. The condition `Writable` names \
+         the alarm.";
     AllFieldsSupported: "True", "Supported", "",
         "Every field of the spec has its effect.";
     FieldsNotSupported: "False", "Supported", "fields.md",
@@ -102,9 +123,11 @@ reasons! {
     BackupSucceeded: "True", "BackupReady", "",
         "A member's backup works, and is at most 15 minutes behind.";
     BackupFailed: "False", "BackupReady", BACKUP_PAGE,
-        "The backups of all members fail, or the newest backup is over 15 minutes late. Later writes can't be restored.";
+        "The backups of all members fail, or the newest backup is over 15 minutes late. Later \
+         writes can't be restored.";
     OtherBackupsFound: "False", "BackupReady", "restore-new.md",
-        "This cluster began empty, and its prefix has the backups of another cluster. Restore those, or back up to another prefix.";
+        "This cluster began empty, and its prefix has the backups of another cluster. Restore \
+         those, or back up to another prefix.";
     NotSupported: "False", "BackupReady", "backup-stores.md",
         "No backups are taken, because the controller doesn't support or allow this store.";
     BackupVerified: "True", "BackupVerified", "",
@@ -120,13 +143,17 @@ reasons! {
     AsWanted: "True", "TLSReady AuthenticationReady", "",
         "The cluster has what the spec wants, and its certificates or passwords work.";
     Changing: "False", "TLSReady AuthenticationReady", CHANGE_PAGE,
-        "Certificates, passwords or users are being changed. If that lasts, the message quotes the error.";
+        "Certificates, passwords or users are being changed. If that lasts, the message quotes the \
+         error.";
     InvalidSecret: "False", "TLSReady AuthenticationReady", CERTIFICATE_PAGE,
-        "A Secret is missing or lacks a key, or its certificate has expired or doesn't fit. Correct the Secret in the message.";
+        "A Secret is missing or lacks a key, or its certificate has expired or doesn't fit. \
+         Correct the Secret in the message.";
     SharedCluster: "False", "TLSReady AuthenticationReady", "migrate.md#leave-the-source-behind",
-        "The change waits until the members of the source, and of other Etcds, have left the cluster.";
+        "The change waits until the members of the source, and of other Etcds, have left the \
+         cluster.";
     EnabledByHand: "False", "AuthenticationReady", "users.md#authentication",
-        "Authentication was enabled with etcdctl, and the agents have no user. Name root's password in `spec.etcd.authSecretRef`.";
+        "Authentication was enabled with etcdctl, and the agents have no user. Name root's \
+         password in `spec.etcd.authSecretRef`.";
     LoginFailed: "False", "AuthenticationReady", "users.md#authentication",
         "etcd rejects the password in a Secret. Request the operation `syncAuthentication`.";
     WithinBounds: "True", "Autoscaling", "",
@@ -149,32 +176,45 @@ reasons! {
         "Members are leaving, one at a time.";
     Hibernating: "False", "ScaleOperationComplete", "operate.md#hibernate",
         "`spec.replicas` is 0, and the members are about to stop.";
-    VotesNeeded: "False", "ScaleOperationComplete Left", "operate.md#stop-an-etcd-that-shares-its-cluster",
-        "The Etcd is to hibernate or is being deleted, and its members keep running, because the other members of the cluster need their votes.";
-    BootstrapMembersRemoval: "False", "ScaleOperationComplete", "migrate.md#leave-the-source-behind",
+    VotesNeeded: "False",
+    "ScaleOperationComplete Left",
+    "operate.md#stop-an-etcd-that-shares-its-cluster",
+        "The Etcd is to hibernate or is being deleted, and its members keep running, because the \
+         other members of the cluster need their votes.";
+    BootstrapMembersRemoval: "False", "ScaleOperationComplete",
+    "migrate.md#leave-the-source-behind",
         "The members of the source are leaving, one at a time.";
     BootstrapSucceeded: "True", "BootstrappedWithExistingCluster", "",
-        "Every new member has a vote in the source's cluster, and every source member was still in it.";
+        "Every new member has a vote in the source's cluster, and every source member was still in \
+         it.";
     BootstrapInProgress: "False", "BootstrappedWithExistingCluster", "prepare-join.md",
-        "The message counts the members that have joined, and says what each of the others waits for.";
+        "The message counts the members that have joined, and says what each of the others waits \
+         for.";
     HashesEqual: "True", "MembersAgree", "",
         "At the revision in the message, the members of a migration had the same keys.";
     DataDiffers: "False", "MembersAgree", "members-differ.md",
-        "The members have different keys, so the source stays, and a learner that finds this gets no vote. You must choose the right copy.";
+        "The members have different keys, so the source stays, and a learner that finds this gets \
+         no vote. You must choose the right copy.";
     HashesDiffer: "False", "MembersAgree", "members-differ.md#request-a-comparison",
-        "A comparison with `allow-pause` has found a difference, perhaps only in old revisions. Only another such comparison ends it.";
+        "A comparison with `allow-pause` has found a difference, perhaps only in old revisions. \
+         Only another such comparison ends it.";
     NotCompared: "Unknown", "MembersAgree", "members-differ.md#nothing-was-compared",
-        "A member is down, or can't be compared without stopping it. The join goes on, but that member doesn't leave yet.";
+        "A member is down, or can't be compared without stopping it. The join goes on, but that \
+         member doesn't leave yet.";
     LeftUncompared: "Unknown", "MembersAgree", "members-differ.md#when-a-source-member-leaves",
-        "A source member was dead, and left without a comparison. Keep its data directory until you have checked your keys.";
+        "A source member was dead, and left without a comparison. Keep its data directory until \
+         you have checked your keys.";
     EqualOnRequest: "True", "MembersAgree", "",
-        "The comparison that the annotation `etcd-warden.dev/compare` requests has found the same keys on all voters.";
+        "The comparison that the annotation `etcd-warden.dev/compare` requests has found the same \
+         keys on all voters.";
     SourceMembersRemoved: "True", "SourcesLeft", "",
         "The source's members have left, and the cluster belongs to this Etcd alone.";
     LeaveInProgress: "False", "Left", "migrate.md#cancel-a-move",
-        "The Etcd is being deleted, and its members first leave the cluster that they share with others.";
+        "The Etcd is being deleted, and its members first leave the cluster that they share with \
+         others.";
     GivingUp: "False", "Left", "migrate.md#cancel-a-move",
-        "The Etcd is deleted although some members can't leave. If their cluster still exists, remove them with `etcdctl member remove`.";
+        "The Etcd is deleted although some members can't leave. If their cluster still exists, \
+         remove them with `etcdctl member remove`.";
     ObjectsBeingDeleted: "True", "Left", "",
         "No member has to leave any more, and the pods and other objects are being deleted.";
     AllObjectsDeleted: "True", "Left", "",

@@ -1,4 +1,5 @@
-//! The conditions about TLS and authentication. An Etcd has each condition only if the feature is used or wanted.
+//! The conditions about TLS and authentication. An Etcd has each condition only if the feature is
+//! used or wanted.
 
 use super::reason::Reason;
 use super::{Finding, finding};
@@ -16,14 +17,16 @@ use crate::etcd::desired::Port;
 use crate::etcd::operation::Source;
 use crate::member::Authentication;
 
-/// Returns why a Secret can't be read, written or issued. Such an error is the cause of any fault in the Secret's content.
+/// Returns why a Secret can't be read, written or issued. Such an error is the cause of any fault
+/// in the Secret's content.
 fn secrets_error(plan: &Plan) -> Option<&String> {
     if let Progress::Stalled(why) = plan.progress(Mechanism::Secrets) { Some(why) } else { None }
 }
 
 pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let security = &observed.security;
-    let is_used = |port| security.next.side(port).before.max(security.wanted.side(port).level) > Level::Plain;
+    let is_used =
+        |port| security.next.side(port).before.max(security.wanted.side(port).level) > Level::Plain;
     if !Port::ALL.into_iter().any(is_used) {
         return None;
     }
@@ -49,7 +52,10 @@ fn check_tls(observed: &Observed, plan: &Plan) -> Finding {
     }
     if security.keeps_peer_scheme {
         let peers = describe_port(security, Port::Peers);
-        return finding(Reason::SharedCluster, format!("{peers} while the cluster has members of others"));
+        return finding(
+            Reason::SharedCluster,
+            format!("{peers} while the cluster has members of others"),
+        );
     }
     if let Some(why) = rejected_certificate(observed) {
         return finding(Reason::InvalidSecret, why);
@@ -75,7 +81,10 @@ fn describe_tls_change(security: &Security) -> Option<String> {
     if switching.is_empty() {
         return None;
     }
-    Some(format!("TLS for {} is being changed, with two rounds of restarts", switching.join(" and ")))
+    Some(format!(
+        "TLS for {} is being changed, with two rounds of restarts",
+        switching.join(" and ")
+    ))
 }
 
 fn describe_port(security: &Security, port: Port) -> String {
@@ -110,8 +119,9 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
     let is_denied = security.authentication == Some(Authentication::Denied);
     if security.wanted.authentication.is_none() && security.next.authentication.is_none() {
         let message = format!(
-            "authentication was enabled by hand, and the agents have no user: {STOPPED}. Put root's password into the key \
-             password of a Secret, name that in spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run etcdctl \
+            "authentication was enabled by hand, and the agents have no user: {STOPPED}. Put \
+             root's password into the key password of a Secret, name that in \
+             spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run etcdctl \
              auth disable"
         );
         return is_denied.then(|| finding(Reason::EnabledByHand, message));
@@ -127,7 +137,10 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
     }
 
     Some(if is_denied {
-        finding(Reason::Changing, format!("until a member has restarted with its credentials, its {STOPPED}"))
+        finding(
+            Reason::Changing,
+            format!("until a member has restarted with its credentials, its {STOPPED}"),
+        )
     } else if observed.pods.is_empty() {
         finding(Reason::NotReported, "no member runs")
     } else if !has_quorum(observed) {
@@ -158,8 +171,9 @@ fn check_shared_users(observed: &Observed) -> Finding {
 fn check_own_users(observed: &Observed, plan: &Plan) -> Finding {
     let security = &observed.security;
     let mut operations = plan.status.operations.iter();
-    let last = operations
-        .rfind(|operation| operation.is_from(Source::Spec) && operation.kind == SYNC_AUTHENTICATION);
+    let last = operations.rfind(|operation| {
+        operation.is_from(Source::Spec) && operation.kind == SYNC_AUTHENTICATION
+    });
     let is_pending = pending_authentication(observed).is_some();
     let is_applied = authentication_revision(observed, &plan.status.operations)
         != observed.etcd.status.authentication_revision;
@@ -201,14 +215,18 @@ fn check_logins(observed: &Observed) -> Finding {
         (Some(rejected), true) => finding(Reason::SharedCluster, format!("{rejected}: {FROZEN}")),
         (Some(rejected), false) => finding(
             Reason::LoginFailed,
-            format!("{rejected}: to undo a change by etcdctl, request the operation {SYNC_AUTHENTICATION}"),
+            format!(
+                "{rejected}: to undo a change by etcdctl, request the operation \
+                 {SYNC_AUTHENTICATION}"
+            ),
         ),
         _ if users.is_some() && security.logins.is_none() => {
             finding(Reason::NotReported, "no member has logged in with the passwords yet")
         }
-        (None, true) if is_outdated => {
-            finding(Reason::SharedCluster, format!("the users of the spec aren't applied yet: {FROZEN}"))
-        }
+        (None, true) if is_outdated => finding(
+            Reason::SharedCluster,
+            format!("the users of the spec aren't applied yet: {FROZEN}"),
+        ),
         (None, true) => finding(Reason::AsWanted, format!("enabled; {FROZEN}")),
         (None, false) => finding(Reason::AsWanted, "enabled, with the passwords in the Secrets"),
     }

@@ -1,4 +1,5 @@
-//! A cluster in which every write of the controller succeeds at once. The matches are exhaustive, so a new write needs a place.
+//! A cluster in which every write of the controller succeeds at once. The matches are exhaustive,
+//! so a new write needs a place.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +51,9 @@ impl Cluster {
 
         // No pod starts before its Secrets exist.
         let writes = cluster.world.reconcile_once().writes.into_iter();
-        writes.filter(|write| matches!(write, Write::PutSecret(_))).for_each(|write| cluster.take(write));
+        writes
+            .filter(|write| matches!(write, Write::PutSecret(_)))
+            .for_each(|write| cluster.take(write));
         cluster.run();
         cluster
     }
@@ -71,7 +74,10 @@ impl Cluster {
     /// Reconciles until nothing changes.
     pub(super) fn run(&mut self) {
         self.world.installation.platform.allowances.service_accounts = vec!["other".to_owned()];
-        self.world.etcd.annotations.insert("etcd-warden.dev/client-ca-overlap".to_owned(), "0s".to_owned());
+        self.world
+            .etcd
+            .annotations
+            .insert("etcd-warden.dev/client-ca-overlap".to_owned(), "0s".to_owned());
         let mut last = None;
         for _ in 0..60 {
             let decided = self.step();
@@ -98,11 +104,18 @@ impl Cluster {
             self.take(write);
         }
 
-        for operation in
-            self.world.etcd.status.operations.clone().iter().filter(|operation| operation.is_active())
+        for operation in self
+            .world
+            .etcd
+            .status
+            .operations
+            .clone()
+            .iter()
+            .filter(|operation| operation.is_active())
         {
             match (operation.kind.as_str(), operation.stage()) {
-                // The model of the cluster follows the later stages, which end with new PVCs for all members.
+                // The model of the cluster follows the later stages, which end with new PVCs for
+                // all members.
                 ("replaceVolumes", Some(Stage::Spare)) => {
                     self.has_lost_volumes = true;
                     self.world.etcd.status.operations.retain(|other| other.id != operation.id);
@@ -126,13 +139,18 @@ impl Cluster {
                 let pod = self.pod(&pod.name);
                 (pod.is_ready, pod.removal_requested) = (false, report_mut(pod).id);
                 let report = report_mut(pod);
-                (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
+                (report.left, report.role, report.waiting) =
+                    (true, None, waits(WaitReason::Removed));
             }
             Write::PutSecret(secret) => issuers::store(&mut self.world, secret),
             Write::ApplyCertificate(certificate) => issuers::issue(&mut self.world, certificate),
-            Write::OrphanPods { successor, .. } => self.apply(Kind::StatefulSet, "main", successor.unwrap()),
+            Write::OrphanPods { successor, .. } => {
+                self.apply(Kind::StatefulSet, "main", successor.unwrap())
+            }
             Write::DeleteClaim { .. } => self.has_lost_volumes = true,
-            Write::ApplyJob(job, _) => self.world.verification.insert(job)["metadata"]["uid"] = "job".into(),
+            Write::ApplyJob(job, _) => {
+                self.world.verification.insert(job)["metadata"]["uid"] = "job".into()
+            }
             Write::DeleteJob(_) => self.world.verification = None,
             Write::RequestTask(pod, request) => self.answer(&pod.name, request),
             Write::CreateOpsTask(name) => {
@@ -141,7 +159,9 @@ impl Cluster {
                 tasks.push(OpsTask::read(&serde_json::from_value(task).unwrap()));
                 self.world.tasks = Some(tasks);
             }
-            Write::RevokeRequests(pod) | Write::RevokeTask(pod) => self.pod(&pod.name).set_task(None),
+            Write::RevokeRequests(pod) | Write::RevokeTask(pod) => {
+                self.pod(&pod.name).set_task(None)
+            }
             // Pods follow their template at once here, so these would have another cause.
             Write::ReplacePod { .. }
             | Write::ResizePod { .. }
@@ -167,7 +187,8 @@ impl Cluster {
         let kind = task.kind().to_owned();
         match task {
             Action::SyncUsers { .. } => {
-                let wanted: Users = decode(self.world.object_text("main-config", Users::KEY)).unwrap();
+                let wanted: Users =
+                    decode(self.world.object_text("main-config", Users::KEY)).unwrap();
                 (self.root, self.users) = (Some(wanted.root), wanted.declared);
             }
             Action::CompareMembers | Action::HashMembers => {
@@ -213,12 +234,19 @@ impl Cluster {
         world.pods.retain(|pod| pod.ordinal < replicas);
 
         for ordinal in (0..replicas).skip(world.pods.len()) {
-            world.pods.push(Pod { claim: None, backup: Some(BackupReport::default()), ..voter(ordinal) });
+            world.pods.push(Pod {
+                claim: None,
+                backup: Some(BackupReport::default()),
+                ..voter(ordinal)
+            });
             self.members.insert(world.etcd.member(ordinal));
         }
 
         let listed = self.members.iter().map(|name| {
-            let id = world.etcd.ordinal(name).map_or_else(|| 100 + u64::from(name.as_bytes()[4]), u64::from);
+            let id = world
+                .etcd
+                .ordinal(name)
+                .map_or_else(|| 100 + u64::from(name.as_bytes()[4]), u64::from);
             Listed { id: MemberId(id), name: name.clone(), learner: false, unhealthy: false }
         });
         let listed: Vec<Listed> = listed.collect();
@@ -229,11 +257,14 @@ impl Cluster {
         for pod in &mut world.pods {
             if pod.claim.is_none() {
                 let template = &set["spec"]["volumeClaimTemplates"][0]["spec"];
-                let size = template["resources"]["requests"]["storage"].as_str().unwrap().to_owned();
+                let size =
+                    template["resources"]["requests"]["storage"].as_str().unwrap().to_owned();
                 let new = pod.claim.insert(Claim {
                     requested: size.clone(),
                     capacity: Some(size),
-                    class: Some(template["storageClassName"].as_str().unwrap_or("standard").to_owned()),
+                    class: Some(
+                        template["storageClassName"].as_str().unwrap_or("standard").to_owned(),
+                    ),
                     ..claim(&pod.name)
                 });
                 world.claims.insert(pod.name.clone(), new.clone());

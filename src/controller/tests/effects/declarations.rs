@@ -14,7 +14,11 @@ use crate::long::is_short;
 /// Returns the ids of the warnings that announce an effect.
 const fn warnings(effect: Effect) -> &'static [&'static str] {
     match effect {
-        Effect::Nothing | Effect::OfFields | Effect::OfParent | Effect::Immutable | Effect::Ignored(_) => &[],
+        Effect::Nothing
+        | Effect::OfFields
+        | Effect::OfParent
+        | Effect::Immutable
+        | Effect::Ignored(_) => &[],
         Effect::Ineffective => &["change-ignored"],
         Effect::Restart
         | Effect::RestartWithBackups
@@ -43,7 +47,8 @@ fn each_field_of_the_crd_declares_its_effects() {
     assert!(undeclared.is_empty(), "these fields need an #[effect(…)]: {undeclared:?}");
 }
 
-/// Whether a field itself differs. A block whose fields declare their own effects differs only by its presence.
+/// Whether a field itself differs. A block whose fields declare their own effects differs only by
+/// its presence.
 fn differs(path: &str, specs: &[Value; 2]) -> bool {
     let [old, new] =
         specs.each_ref().map(|spec| path.strip_prefix("spec.").map_or(spec, |path| at(spec, path)));
@@ -60,9 +65,13 @@ fn fields_declare_all_that_they_do_and_no_more() {
     let mut seen: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     let mut faults = BTreeSet::new();
     for trial in SINGLE_CHANGES.iter() {
-        let changed: Vec<_> = declared().iter().filter(|field| differs(&field.path, &trial.specs)).collect();
-        let possible: Vec<_> =
-            changed.iter().flat_map(|field| field.effects).flat_map(|effect| warnings(*effect)).collect();
+        let changed: Vec<_> =
+            declared().iter().filter(|field| differs(&field.path, &trial.specs)).collect();
+        let possible: Vec<_> = changed
+            .iter()
+            .flat_map(|field| field.effects)
+            .flat_map(|effect| warnings(*effect))
+            .collect();
         let paths: Vec<&str> = changed.iter().map(|field| field.path.as_str()).collect();
         faults.extend(
             trial

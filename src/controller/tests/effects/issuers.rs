@@ -10,8 +10,10 @@ use crate::pki::cluster::{Authority, Subject};
 const LIFE: Duration = Duration::from_hours(8760);
 
 pub(in crate::controller) fn secret(name: &str, values: &[(&str, &str)]) -> Secret {
-    let data =
-        values.iter().map(|(key, value)| ((*key).to_owned(), value.as_bytes().to_vec().into())).collect();
+    let data = values
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), value.as_bytes().to_vec().into()))
+        .collect();
     Secret { name: name.to_owned(), data, ..Secret::default() }
 }
 
@@ -25,8 +27,9 @@ pub(in crate::controller) fn signed(
     static ISSUERS: Mutex<BTreeMap<String, Authority>> = Mutex::new(BTreeMap::new());
     let create = || Authority::create(issuer, "", None, now, LIFE).unwrap();
     let ca = ISSUERS.lock().unwrap().entry(issuer.to_owned()).or_insert_with(create).clone();
-    let (certificate, key) =
-        ca.issue(&Subject { common_name: "root".to_owned(), hosts: hosts.collect() }, now, LIFE).unwrap();
+    let (certificate, key) = ca
+        .issue(&Subject { common_name: "root".to_owned(), hosts: hosts.collect() }, now, LIFE)
+        .unwrap();
     secret(name, &[("ca.crt", &ca.bundle()), ("tls.crt", &certificate), ("tls.key", &key)])
 }
 
@@ -37,10 +40,11 @@ pub(super) fn secrets_of_user(now: Timestamp) -> Vec<Secret> {
             .map(|ordinal| format!("main-{ordinal}.main-peer.shop.svc"))
             .chain(["a.example", "main-client.shop.svc"].map(str::to_owned))
     };
-    let first = ["ca", "server", "renewed", "client"].map(|name| signed(name, "first", hosts(), now));
+    let first =
+        ["ca", "server", "renewed", "client"].map(|name| signed(name, "first", hosts(), now));
     let second = ["other-ca", "other"].map(|name| signed(name, "second", hosts(), now));
-    let passwords =
-        ["root", "admin"].map(|name| secret(name, &[("password", name), ("other", &name.repeat(2))]));
+    let passwords = ["root", "admin"]
+        .map(|name| secret(name, &[("password", name), ("other", &name.repeat(2))]));
     [&first[..], &second, &passwords].concat()
 }
 
@@ -54,7 +58,8 @@ pub(super) fn store(world: &mut World, secret: Secret) {
 pub(super) fn issue(world: &mut World, mut certificate: Value) {
     let spec = &certificate["spec"];
     let name = spec["secretName"].as_str().unwrap().to_owned();
-    let hosts = spec["dnsNames"].as_array().unwrap().iter().map(|host| host.as_str().unwrap().to_owned());
+    let hosts =
+        spec["dnsNames"].as_array().unwrap().iter().map(|host| host.as_str().unwrap().to_owned());
     store(world, signed(&name, &spec["issuerRef"].to_string(), hosts, world.now));
     certificate["status"] = json!({"conditions": [{"type": "Ready", "status": "True"}]});
     world.certificates.insert(name, certificate);

@@ -1,4 +1,5 @@
-//! Holds what admission announces about a change against what the controller then does, for every field of the CRD.
+//! Holds what admission announces about a change against what the controller then does, for every
+//! field of the CRD.
 
 mod client_ca;
 mod cluster;
@@ -38,7 +39,10 @@ static SINGLE_CHANGES: LazyLock<Vec<Trial>> = LazyLock::new(|| {
         for old in &specs {
             let cluster = Cluster::at_rest(old);
             trials.extend(
-                specs.iter().filter(|new| *new != old).filter_map(|new| Trial::run(&cluster, old, new)),
+                specs
+                    .iter()
+                    .filter(|new| *new != old)
+                    .filter_map(|new| Trial::run(&cluster, old, new)),
             );
         }
     }
@@ -55,9 +59,14 @@ fn spec_schema() -> Value {
 /// Returns the warnings about a change or a creation, or `None` if it is rejected.
 fn review(old: Option<(&Value, &World)>, new: &Value) -> Option<Vec<Warning>> {
     let text = |spec: &Value| {
-        let metadata = json!({"name": "main", "namespace": "shop", "finalizers": [LEAVE_FINALIZER]});
-        json!({"metadata": metadata, "spec": spec, "status": old.map(|(_, world)| &world.etcd.status)})
-            .to_string()
+        let metadata =
+            json!({"name": "main", "namespace": "shop", "finalizers": [LEAVE_FINALIZER]});
+        json!({
+            "metadata": metadata,
+            "spec": spec,
+            "status": old.map(|(_, world)| &world.etcd.status)
+        })
+        .to_string()
     };
     let texts = [text(old.map_or(new, |(old, _)| old)), text(new)];
     let [Field::Set(before), Field::Set(after)] =
@@ -66,10 +75,14 @@ fn review(old: Option<(&Value, &World)>, new: &Value) -> Option<Vec<Warning>> {
         panic!("{texts:?}")
     };
 
-    let settings = rules::Settings { controller_user: Some("controller".to_owned()), ..Default::default() };
+    let settings =
+        rules::Settings { controller_user: Some("controller".to_owned()), ..Default::default() };
     let (before, new) = (&View::new(&before, "shop"), &View::new(&after, "shop"));
-    let request =
-        if old.is_some() { rules::Request::Update { old: before, new } } else { rules::Request::Create(new) };
+    let request = if old.is_some() {
+        rules::Request::Update { old: before, new }
+    } else {
+        rules::Request::Create(new)
+    };
     let verdict = rules::validate(&request, &settings, "alice");
     verdict.violations.is_empty().then_some(verdict.warnings)
 }
@@ -103,10 +116,14 @@ impl Trial {
                 .flat_map(|warning| [&warning.text, " "])
                 .collect()
         };
-        // These changes take effect later: when members are busy or trust both CAs, or when the source has left.
+        // These changes take effect later: when members are busy or trust both CAs, or when the
+        // source has left.
         let is_shared = before.members.iter().any(|name| name.starts_with("src"));
-        let is_about_users =
-            |id| ["authentication is", "password", "the user "].iter().any(|word| said(id).contains(word));
+        let is_about_users = |id| {
+            ["authentication is", "password", "the user "]
+                .iter()
+                .any(|word| said(id).contains(word))
+        };
         let is_due_later = |id| {
             id == "restart" && said(id).contains("may be")
                 || after.refuses_peer_ca()
@@ -124,7 +141,9 @@ impl Trial {
         let mut expect = |holds: bool, what: &str| faults.extend((!holds).then(|| what.to_owned()));
         let is_resize = said("restart").contains("other CPU or memory");
         expect(
-            !outcome["restart"] || is_due_later("restart") || is_resize != outcome::restarts(before, &after),
+            !outcome["restart"]
+                || is_due_later("restart")
+                || is_resize != outcome::restarts(before, &after),
             "resize or restart",
         );
         let named = |id| before.members.iter().filter(move |name| said(id).contains(*name));
@@ -148,9 +167,13 @@ impl Trial {
             .filter(|warning| warning.id == "change-ignored")
             .filter_map(|warning| warning.field.as_deref());
         // The condition has one name for all fields that decide about the peers' scheme.
-        let ignored = ignored
-            .map(|field| if field.starts_with("spec.security") { "spec.etcd.peerUrlTls" } else { field });
-        expect(ignored.collect::<BTreeSet<_>>() == after.kept_fields(), "which changes are ignored");
+        let ignored = ignored.map(|field| {
+            if field.starts_with("spec.security") { "spec.etcd.peerUrlTls" } else { field }
+        });
+        expect(
+            ignored.collect::<BTreeSet<_>>() == after.kept_fields(),
+            "which changes are ignored",
+        );
 
         let faults = faults.iter().map(|fault| format!("{fault}: {old} -> {new}")).collect();
         let deserved =
@@ -183,7 +206,10 @@ fn downgrade_needs_a_store_that_gets_snapshots() {
     for (provider, is_accepted) in [(Some("aws"), true), (Some("Swift"), false), (None, false)] {
         let store = json!({"container": "all", "prefix": "a", "provider": provider});
         let mut spec = spec_with([]);
-        json_patch::merge(&mut spec, &json!({"backup": {"store": store}, "etcd": {"allowDowngrade": true}}));
+        json_patch::merge(
+            &mut spec,
+            &json!({"backup": {"store": store}, "etcd": {"allowDowngrade": true}}),
+        );
         assert_eq!(review(None, &spec).is_some(), is_accepted, "{provider:?}");
     }
 }

@@ -1,4 +1,5 @@
-//! What has happened between two states of a cluster. It is read from the written objects and Secrets, never from the spec.
+//! What has happened between two states of a cluster. It is read from the written objects and
+//! Secrets, never from the spec.
 
 use std::collections::BTreeSet;
 
@@ -45,21 +46,26 @@ fn deletes_backups(old: &Cluster, new: &Cluster) -> bool {
         return false;
     }
 
-    let retention = |cluster: &Cluster| cluster.flag("--keep-log=").and_then(Duration::read).unwrap();
-    let keeps_fewer = match [old, new].map(|cluster| cluster.flag("--keep=").unwrap().parse::<u32>().ok()) {
-        [Some(old), Some(new)] => new < old,
-        [old, new] => old != new,
-    };
+    let retention =
+        |cluster: &Cluster| cluster.flag("--keep-log=").and_then(Duration::read).unwrap();
+    let keeps_fewer =
+        match [old, new].map(|cluster| cluster.flag("--keep=").unwrap().parse::<u32>().ok()) {
+            [Some(old), Some(new)] => new < old,
+            [old, new] => old != new,
+        };
     keeps_fewer || old.flag("--keep-all").is_some() || retention(new) < retention(old)
 }
 
 fn locks_clients_out(old: &Cluster, new: &Cluster) -> bool {
     let [before, after] = [old, new].map(|cluster| cluster.world.config().unwrap());
     let [had, has] = [old, new].map(|cluster| cluster.side(Port::Clients).level);
-    let restricts =
-        |setting| new.flag(setting).is_some() && old.flag(setting).is_none() && old.flag(MINIMUM).is_none();
+    let restricts = |setting| {
+        new.flag(setting).is_some() && old.flag(setting).is_none() && old.flag(MINIMUM).is_none()
+    };
     let fails_handshake = || {
-        is_distrusted(Port::Clients, old, new) || restricts(MINIMUM) || restricts("--setting=cipher-suites")
+        is_distrusted(Port::Clients, old, new)
+            || restricts(MINIMUM)
+            || restricts("--setting=cipher-suites")
     };
 
     before.endpoints.client_port != after.endpoints.client_port
@@ -81,7 +87,8 @@ fn is_distrusted(port: Port, old: &Cluster, new: &Cluster) -> bool {
         (Some(before), Some(after)) => (before, Pair { authorities: before.authorities, ..after }),
         (before, after) => return before.is_some() || after.is_some(),
     };
-    let serves = |pair: Pair<'_>, host: &str| pair.check_server(&[host.to_owned()], new.world.now).is_ok();
+    let serves =
+        |pair: Pair<'_>, host: &str| pair.check_server(&[host.to_owned()], new.world.now).is_ok();
     ["main-0.main-peer.shop.svc", "etcd.example"]
         .iter()
         .any(|host| serves(before, host) && !serves(after, host))
@@ -93,11 +100,13 @@ fn lowers_protection(old: &Cluster, new: &Cluster) -> bool {
     let loses = |has: &dyn Fn(&Cluster) -> bool| has(old) && !has(new);
     let [old_clients, new_clients] = [old, new].map(|cluster| cluster.side(Port::Clients));
     let [old_peers, new_peers] = [old, new].map(|cluster| cluster.side(Port::Peers));
-    let skips_names = |side: &Side| side.secrets().is_some_and(|names| names.skips_san_verification);
+    let skips_names =
+        |side: &Side| side.secrets().is_some_and(|names| names.skips_san_verification);
 
     new_clients.level < old_clients.level
         || new_peers.level < old_peers.level
-        || old_clients.secrets().is_some() && new_clients.certificates == Some(Certificates::Automatic)
+        || old_clients.secrets().is_some()
+            && new_clients.certificates == Some(Certificates::Automatic)
         || old_peers.level == Level::Tls && !skips_names(&old_peers) && skips_names(&new_peers)
         || old_clients.level > Level::Plain && loses(&|cluster| cluster.flag(MINIMUM).is_some())
         || loses(&|cluster| cluster.template()["spec"]["securityContext"]["runAsNonRoot"] == true)
@@ -138,18 +147,24 @@ impl Cluster {
     fn store(&self) -> Option<Value> {
         let pod = &self.template()["spec"];
         let url = pod["containers"][1]["args"].as_array()?.last()?.as_str()?;
-        let find =
-            |list: &Value, key: &str| list.as_array().unwrap().iter().find_map(|item| item.get(key)).cloned();
+        let find = |list: &Value, key: &str| {
+            list.as_array().unwrap().iter().find_map(|item| item.get(key)).cloned()
+        };
 
         Some(match find(&pod["volumes"], "hostPath") {
-            Some(directory) => json!([directory, find(&pod["containers"][1]["volumeMounts"], "subPath")]),
+            Some(directory) => {
+                json!([directory, find(&pod["containers"][1]["volumeMounts"], "subPath")])
+            }
             None => json!([url.trim_end_matches('/'), self.flag("--endpoint-url=")]),
         })
     }
 
     fn side(&self, port: Port) -> Side {
-        let text =
-            self.world.objects.iter().find_map(|object| object.object["data"]["security.json"].as_str());
+        let text = self
+            .world
+            .objects
+            .iter()
+            .find_map(|object| object.object["data"]["security.json"].as_str());
         text.map(|text| decode::<Protection>(text).unwrap()).unwrap_or_default().side(port).clone()
     }
 
@@ -169,10 +184,15 @@ impl Cluster {
     }
 
     fn says(&self, condition: &str, text: &str) -> bool {
-        self.world.etcd.status.condition(condition).is_some_and(|condition| condition.message.contains(text))
+        self.world
+            .etcd
+            .status
+            .condition(condition)
+            .is_some_and(|condition| condition.message.contains(text))
     }
 
-    /// Whether the controller holds another CA for peers back, until the user has made the members trust both.
+    /// Whether the controller holds another CA for peers back, until the user has made the members
+    /// trust both.
     pub(super) fn refuses_peer_ca(&self) -> bool {
         self.says("TLSReady", "switch TLS off in between")
     }
@@ -188,12 +208,12 @@ impl Cluster {
 
         let named = named.into_iter().filter(|field| self.says("Supported", &format!("{field}: ")));
         let class =
-            self.stateful_set()["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"].as_str();
-        let keeps_class = self
-            .world
-            .pods
-            .iter()
-            .any(|pod| self.world.claims[&pod.name].class.as_deref() != class.or(Some("standard")));
+            self.stateful_set()["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
+                .as_str();
+        let keeps_class =
+            self.world.pods.iter().any(|pod| {
+                self.world.claims[&pod.name].class.as_deref() != class.or(Some("standard"))
+            });
         named.chain(keeps_class.then_some("spec.storageClass")).collect()
     }
 }

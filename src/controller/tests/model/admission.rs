@@ -1,4 +1,5 @@
-//! Admission in the model. A person's request passes both of the product's webhooks before it is stored.
+//! Admission in the model. A person's request passes both of the product's webhooks before it is
+//! stored.
 
 use std::collections::BTreeSet;
 
@@ -42,10 +43,15 @@ impl Stored for Watched {
         }
     }
 
-    fn with_backups_at(&self, place: &BackupPlace, (namespace, name): (&str, &str)) -> Option<String> {
+    fn with_backups_at(
+        &self,
+        place: &BackupPlace,
+        (namespace, name): (&str, &str),
+    ) -> Option<String> {
         let is_there = |etcd: &&Value| {
             let json = etcd.to_string();
-            BackupPlace::of(&crate::etcd::Etcd::parse(&json).unwrap(), namespace).as_ref() == Some(place)
+            BackupPlace::of(&crate::etcd::Etcd::parse(&json).unwrap(), namespace).as_ref()
+                == Some(place)
         };
         let other = self.0.iter().filter(|etcd| etcd["metadata"]["name"] != name).find(is_there)?;
         Some(format!("{namespace}/{}", other["metadata"]["name"].as_str()?))
@@ -55,8 +61,13 @@ impl Stored for Watched {
 /// Returns an Etcd as the API server has it.
 fn manifest(etcd: &Etcd) -> Value {
     let mut metadata = json!({
-        "name": etcd.name, "namespace": etcd.namespace, "uid": etcd.uid, "resourceVersion": etcd.resource_version,
-        "generation": etcd.generation, "annotations": etcd.annotations, "finalizers": etcd.finalizers,
+        "name": etcd.name,
+        "namespace": etcd.namespace,
+        "uid": etcd.uid,
+        "resourceVersion": etcd.resource_version,
+        "generation": etcd.generation,
+        "annotations": etcd.annotations,
+        "finalizers": etcd.finalizers,
     });
 
     if etcd.is_terminating {
@@ -64,7 +75,13 @@ fn manifest(etcd: &Etcd) -> Value {
     }
 
     let version = format!("{GROUP}/{VERSION}");
-    json!({"apiVersion": version, "kind": KIND, "metadata": metadata, "spec": etcd.spec, "status": etcd.status})
+    json!({
+        "apiVersion": version,
+        "kind": KIND,
+        "metadata": metadata,
+        "spec": etcd.spec,
+        "status": etcd.status
+    })
 }
 
 impl World {
@@ -105,9 +122,17 @@ impl World {
     pub(super) fn scale(&mut self, at: usize, replicas: u32) -> bool {
         let etcd = &self.sites[at].etcd;
         let scale = |replicas: u32| {
-            let metadata =
-                json!({"name": etcd.name, "uid": etcd.uid, "resourceVersion": etcd.resource_version});
-            json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metadata, "spec": {"replicas": replicas}})
+            let metadata = json!({
+                "name": etcd.name,
+                "uid": etcd.uid,
+                "resourceVersion": etcd.resource_version
+            });
+            json!({
+                "apiVersion": "autoscaling/v1",
+                "kind": "Scale",
+                "metadata": metadata,
+                "spec": {"replicas": replicas}
+            })
         };
 
         let (old, new) = (scale(etcd.spec.replicas), scale(replicas));
@@ -125,7 +150,8 @@ impl World {
 
     /// Does the same as `kubectl delete`.
     pub(super) fn delete(&mut self, at: usize) -> bool {
-        let mut request = json!({"operation": "DELETE", "oldObject": self.shown(&self.sites[at].etcd)});
+        let mut request =
+            json!({"operation": "DELETE", "oldObject": self.shown(&self.sites[at].etcd)});
         if !self.submit(at, &mut request) {
             return false;
         }
@@ -146,7 +172,10 @@ impl World {
         }
 
         let about = json!({
-            "uid": "review", "name": etcd.name, "namespace": etcd.namespace, "userInfo": {"username": "alice"},
+            "uid": "review",
+            "name": etcd.name,
+            "namespace": etcd.namespace,
+            "userInfo": {"username": "alice"},
             "resource": {"group": GROUP, "version": VERSION, "resource": RESOURCE},
         });
         json_patch::merge(request, &about);
@@ -155,9 +184,11 @@ impl World {
             self.deliver_to_server();
         }
 
-        let answer: Value = serde_json::from_slice(&self.call(at, Stage::Mutate, request).body).unwrap();
+        let answer: Value =
+            serde_json::from_slice(&self.call(at, Stage::Mutate, request).body).unwrap();
         if let Some(patch) = answer["response"]["patch"].as_str() {
-            let patch = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, patch).unwrap();
+            let patch =
+                base64::Engine::decode(&base64::engine::general_purpose::STANDARD, patch).unwrap();
             let patch: json_patch::Patch = serde_json::from_slice(&patch).unwrap();
             json_patch::patch(&mut request["object"], &patch).unwrap();
         }
@@ -170,7 +201,9 @@ impl World {
             facts.decision, facts.rules, facts.warnings
         ));
 
-        if facts.decision == Decision::Rejected || facts.rules.iter().any(|rule| IN_CRD.contains(rule)) {
+        if facts.decision == Decision::Rejected
+            || facts.rules.iter().any(|rule| IN_CRD.contains(rule))
+        {
             return false;
         }
 
@@ -181,7 +214,11 @@ impl World {
     fn call(&self, at: usize, stage: Stage, request: &Value) -> Outcome {
         let is_waived = self.lacks("rules_in_deletion") && self.sites[at].etcd.is_terminating;
         let settings = Settings {
-            allowed_images: if is_waived { Vec::new() } else { ALLOWED_IMAGES.map(str::to_owned).into() },
+            allowed_images: if is_waived {
+                Vec::new()
+            } else {
+                ALLOWED_IMAGES.map(str::to_owned).into()
+            },
             controller_user: Some("controller".to_owned()),
             ..Settings::default()
         };
@@ -191,8 +228,11 @@ impl World {
             stored: Some(&self.admission.watched),
             ..Policy::new(&settings, Audited::Nothing)
         };
-        let body =
-            json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request});
+        let body = json!({
+            "apiVersion": "admission.k8s.io/v1",
+            "kind": "AdmissionReview",
+            "request": request
+        });
         review(stage, body.to_string().as_bytes(), &policy).unwrap()
     }
 }

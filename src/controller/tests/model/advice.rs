@@ -19,12 +19,18 @@ pub(super) fn assert_accepted(inputs: &Inputs, status: &OwnedStatus) {
             _ => continue,
         };
         let task = json!({
-            "metadata": {"name": "advised", "uid": "advised", "creationTimestamp": inputs.now.to_string()},
+            "metadata": {
+                "name": "advised",
+                "uid": "advised",
+                "creationTimestamp": inputs.now.to_string()
+            },
             "spec": {"etcdName": inputs.etcd.name, "config": config},
         });
         let mut copy = inputs.clone();
         copy.etcd.status = status.clone();
-        copy.tasks.get_or_insert_default().push(OpsTask::read(&serde_json::from_value(task).unwrap()));
+        copy.tasks
+            .get_or_insert_default()
+            .push(OpsTask::read(&serde_json::from_value(task).unwrap()));
 
         // The first decision admits the operation, and the second takes its first step.
         copy.etcd.status = decide(copy.clone()).status;

@@ -1,5 +1,6 @@
-//! An agent in the model. It makes the product's own decisions, between reads and writes that may fail, in a process
-//! that may be killed before each of them. The work of `src/agent` around a decision is repeated here in short.
+//! An agent in the model. It makes the product's own decisions, between reads and writes that may
+//! fail, in a process that may be killed before each of them. The work of `src/agent` around a
+//! decision is repeated here in short.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -19,8 +20,9 @@ use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::agent::withdrawal::{can_withdraw, must_stay_closed};
 use crate::member::stamp::RestoredVolume;
 use crate::member::{
-    Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed, MemberId,
-    RemovalRequest, Report, Role, SeenStarts, Starts, Task, TaskResult, WaitReason, Waiting,
+    Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed,
+    MemberId, RemovalRequest, Report, Role, SeenStarts, Starts, Task, TaskResult, WaitReason,
+    Waiting,
 };
 use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
@@ -30,8 +32,8 @@ use super::obstacles::Obstacle;
 use super::run::pause;
 use super::world::Shared;
 
-/// Number of new entries after which a running member reports its committed index again. The product's agent waits for
-/// more of them, but runs of the model are short.
+/// Number of new entries after which a running member reports its committed index again. The
+/// product's agent waits for more of them, but runs of the model are short.
 const COMMITTED_MORE: u64 = 50;
 /// Number of its own steps for which an agent defragments.
 const DEFRAGMENTS: usize = 12;
@@ -173,7 +175,9 @@ impl Agent {
                 return self.etcd(&facts, record, StartMode::Again).await;
             }
             Step::Bootstrap(permit) => return self.form(&facts, permit).await,
-            Step::StartExisting(id) => return self.start_joiner(&facts, FirstStart { id, tries: 0 }).await,
+            Step::StartExisting(id) => {
+                return self.start_joiner(&facts, FirstStart { id, tries: 0 }).await;
+            }
             Step::RemoveOwn(id) => {
                 let cluster = facts.live()?.cluster;
                 self.write(&facts.next_record(MembershipState::Rejoining { id, cluster }));
@@ -208,14 +212,18 @@ impl Agent {
     }
 
     fn check_room(&self, facts: &Facts) -> Option<Blocked> {
-        let free = if self.world.borrow().has(Obstacle::NewClaimWithoutRoom) { 0 } else { u64::MAX };
+        let free =
+            if self.world.borrow().has(Obstacle::NewClaimWithoutRoom) { 0 } else { u64::MAX };
         blocker_of_rejoin(facts, "3.6.16".parse().unwrap(), Room { database: 0, free })
     }
 
     fn lacks_memory(&self) -> bool {
         let site = &self.world.borrow().sites[self.site];
         site.least_memory > 0
-            && site.pods.get(&self.ordinal).is_some_and(|pod| memory(&pod.template) < site.least_memory)
+            && site
+                .pods
+                .get(&self.ordinal)
+                .is_some_and(|pod| memory(&pod.template) < site.least_memory)
     }
 
     fn check_restored(&mut self, facts: &Facts, step: Step) -> Step {
@@ -229,12 +237,17 @@ impl Agent {
         let Some(pod) = site.pods.get_mut(&self.ordinal) else { return step };
 
         pod.stamp.restored = None;
-        let (true, Some(log), Some(view)) = (is_checked, log, facts.controller_view()) else { return step };
+        let (true, Some(log), Some(view)) = (is_checked, log, facts.controller_view()) else {
+            return step;
+        };
         let with_stamp = |sibling: &Sibling| {
             let pod = site.pods.get(&site.etcd.ordinal(&sibling.pod).unwrap());
             // One read has both the wait and the stamp.
             let why = pod.and_then(|pod| Some(pod.report.as_ref()?.1.waiting.as_ref()?.why));
-            (Sibling { why, ..sibling.clone() }, pod.map(|pod| pod.stamp.clone()).unwrap_or_default())
+            (
+                Sibling { why, ..sibling.clone() },
+                pod.map(|pod| pod.stamp.clone()).unwrap_or_default(),
+            )
         };
 
         let members = world.clusters[&log.cluster].members(log.length);
@@ -271,19 +284,23 @@ impl Agent {
         let Some(pod) = world.sites[self.site].pods.get(&self.ordinal) else { return false };
         let request = pod.task_request.clone().filter(|request| request.task.is_about_volume());
         let before = std::mem::replace(&mut self.volume_task, request.clone());
-        if before != request && before.is_some_and(|before| matches!(before.task, Action::Prepare(_))) {
+        if before != request
+            && before.is_some_and(|before| matches!(before.task, Action::Prepare(_)))
+        {
             world.abandon_preparation(&self.volume);
         }
 
         let Some(ActionRequest { occasion, task, .. }) = request else { return false };
         let own = world.volumes[&self.volume].log.map(|log| log.cluster);
-        let stops_etcd = matches!(&task, Action::Prepare(new) if new.from.is_some() && new.from == own);
+        let stops_etcd =
+            matches!(&task, Action::Prepare(new) if new.from.is_some() && new.from == own);
         let report = self.report.as_mut().unwrap();
         if report.result_of(&occasion).is_none() && !(stops_etcd && etcd_runs) {
             let done = world.work_on_volume(&self.volume, facts, &task);
             world.event(format!("{}: {} for {occasion}: {done:?}", self.volume, task.kind()));
             let (kind, failed) = (task.kind().to_owned(), done.is_none());
-            report.tasks = vec![TaskResult { kind, occasion, message: done.unwrap_or_default(), failed }];
+            report.tasks =
+                vec![TaskResult { kind, occasion, message: done.unwrap_or_default(), failed }];
         }
 
         stops_etcd
@@ -292,9 +309,11 @@ impl Agent {
     /// Whether an entry in the member list is another one than it was when the facts were observed.
     fn has_changed(&self, facts: &Facts, id: MemberId) -> bool {
         let Some(live) = facts.live() else { return true };
-        let now = self.world.borrow().members(live.cluster).into_iter().find(|member| member.id == id);
+        let now =
+            self.world.borrow().members(live.cluster).into_iter().find(|member| member.id == id);
         let before = live.members.iter().find(|member| member.id == id);
-        now.map(|now| (now.name, now.learner)) != before.map(|before| (before.name.clone(), before.learner))
+        now.map(|now| (now.name, now.learner))
+            != before.map(|before| (before.name.clone(), before.learner))
     }
 
     /// Checks that the member which this one removes as its own doesn't run on another volume.
@@ -381,7 +400,9 @@ impl Agent {
         }
 
         let view = match starts {
-            Ok(starts) => self.controller_view(&config, &starts).await.map_err(|blocked| blocked.message),
+            Ok(starts) => {
+                self.controller_view(&config, &starts).await.map_err(|blocked| blocked.message)
+            }
             Err(blocked) => Err(blocked.message),
         };
 
@@ -418,7 +439,8 @@ impl Agent {
 
     fn peers(&self, cluster: &Result<Live, Unseen>) -> Vec<crate::agent::etcd::peer::Peer> {
         let world = self.world.borrow();
-        let (Some(log), Err(_), false) = (world.volumes[&self.volume].log, cluster, world.source.is_empty())
+        let (Some(log), Err(_), false) =
+            (world.volumes[&self.volume].log, cluster, world.source.is_empty())
         else {
             return Vec::new();
         };
@@ -446,12 +468,17 @@ impl Agent {
         let world = self.world.borrow();
         let site = &world.sites[self.site];
         let text = |key| site.text(&Config::name(&site.etcd.name), key);
-        let config = text(Config::KEY).and_then(|text| Config::read(text).ok()).ok_or_else(unanswered)?;
+        let config =
+            text(Config::KEY).and_then(|text| Config::read(text).ok()).ok_or_else(unanswered)?;
         let starts = text(Starts::KEY).and_then(|text| Starts::read(text).ok()).unwrap_or_default();
         Ok((config, starts))
     }
 
-    async fn controller_view(&self, config: &Config, starts: &Starts) -> Result<ControllerView, Blocked> {
+    async fn controller_view(
+        &self,
+        config: &Config,
+        starts: &Starts,
+    ) -> Result<ControllerView, Blocked> {
         self.call_api_server().await?;
         let formed = self.world.borrow().sites[self.site].formed();
         let formed = formed.filter(|_| !self.world.borrow().lacks("cluster_record"));
@@ -485,7 +512,8 @@ impl Agent {
         })
     }
 
-    /// Returns the linearizable member list that the Etcd's own Service, or an endpoint of the source, gives.
+    /// Returns the linearizable member list that the Etcd's own Service, or an endpoint of the
+    /// source, gives.
     fn observe_cluster(&mut self) -> Result<Live, Unseen> {
         let world = &mut *self.world.borrow_mut();
         let mut clusters: Vec<ClusterId> = Vec::new();
@@ -517,17 +545,23 @@ impl Agent {
             }
         };
 
-        let running: Vec<MemberId> = world.running_in(cluster).iter().map(|(_, log)| log.member).collect();
+        let running: Vec<MemberId> =
+            world.running_in(cluster).iter().map(|(_, log)| log.member).collect();
         self.healthy_since.retain(|id, _| running.contains(id));
         for id in running {
             self.healthy_since.entry(id).or_insert(world.now);
         }
 
         let member = |member: super::etcd::Member| Member {
-            healthy_for: self.healthy_since.get(&member.id).map(|since| world.now.saturating_sub(*since)),
+            healthy_for: self
+                .healthy_since
+                .get(&member.id)
+                .map(|since| world.now.saturating_sub(*since)),
             unhealthy: None,
             release: self.healthy_since.get(&member.id).and_then(|_| "3.6.16".parse().ok()),
-            listed_for: world.now.saturating_sub(*self.listed_since.entry(member.id).or_insert(world.now)),
+            listed_for: world
+                .now
+                .saturating_sub(*self.listed_since.entry(member.id).or_insert(world.now)),
             id: member.id,
             name: member.name,
             peer_urls: member.urls,
@@ -545,9 +579,17 @@ impl Agent {
     fn prepare_report(&mut self, facts: &Facts) {
         let began = format!("2026-12-01T00:00:{:02}Z", self.container % 60);
         let name = facts.name();
-        let mut report =
-            self.report.take().unwrap_or_else(|| Report::new(facts.config.owner.uid.clone(), began, name));
-        describe_volume(&mut report, &facts.pod(), &facts.data, &facts.record, self.first_start.is_some());
+        let mut report = self
+            .report
+            .take()
+            .unwrap_or_else(|| Report::new(facts.config.owner.uid.clone(), began, name));
+        describe_volume(
+            &mut report,
+            &facts.pod(),
+            &facts.data,
+            &facts.record,
+            self.first_start.is_some(),
+        );
 
         let origin = facts.record.copied_from(&facts.config.owner.namespace);
         report.id = report.id.filter(|_| origin.is_none());
@@ -557,8 +599,10 @@ impl Agent {
 
         report.role = None;
         report.alarms.clear();
-        report.etcd_version =
-            self.world.borrow().sites[self.site].pods.get(&self.ordinal).map(|pod| pod.release().to_owned());
+        report.etcd_version = self.world.borrow().sites[self.site]
+            .pods
+            .get(&self.ordinal)
+            .map(|pod| pod.release().to_owned());
         report.committed = report.committed.max(facts.last_entry);
 
         if let Some(live) = facts.live() {
@@ -570,8 +614,8 @@ impl Agent {
         self.report = Some(report);
     }
 
-    /// Writes the report. With a version, writes it only if the pod hasn't changed since. Returns whether the API
-    /// server has confirmed it.
+    /// Writes the report. With a version, writes it only if the pod hasn't changed since. Returns
+    /// whether the API server has confirmed it.
     async fn send(&self, report: &Report, version: Option<u64>) -> bool {
         pause().await;
         if self.is_mute() {
@@ -581,8 +625,10 @@ impl Agent {
         let mut world = self.world.borrow_mut();
         let choice = world.choices.choose(3);
         let next = world.sites[self.site].next();
-        let pod = world.sites[self.site].pods.get_mut(&self.ordinal).filter(|pod| pod.uid == self.pod);
-        let Some(pod) = pod.filter(|pod| version.is_none_or(|version| version == pod.version)) else {
+        let pod =
+            world.sites[self.site].pods.get_mut(&self.ordinal).filter(|pod| pod.uid == self.pod);
+        let Some(pod) = pod.filter(|pod| version.is_none_or(|version| version == pod.version))
+        else {
             return false;
         };
         if choice == 2 {
@@ -603,8 +649,10 @@ impl Agent {
             since: String::new(),
         });
 
-        let last =
-            self.world.borrow().sites[self.site].pods.get(&self.ordinal).and_then(|pod| pod.report.clone());
+        let last = self.world.borrow().sites[self.site]
+            .pods
+            .get(&self.ordinal)
+            .and_then(|pod| pod.report.clone());
         if last != Some((self.container, report.clone())) && self.send(&report, None).await {
             if before != report.waiting
                 && let Some(blocked) = blocked
@@ -616,7 +664,8 @@ impl Agent {
     }
 
     async fn form(&mut self, facts: &Facts, permit: BootstrapPermit) -> Option<Blocked> {
-        let record = facts.next_record(MembershipState::Bootstrapping { token: permit.token.clone() });
+        let record =
+            facts.next_record(MembershipState::Bootstrapping { token: permit.token.clone() });
         self.write(&record);
         let pod = match self.own_pod().await {
             Ok(pod) => pod,
@@ -629,7 +678,8 @@ impl Agent {
 
         if pod.report.and_then(|report| report.used_permit).as_ref() != Some(&permit.token) {
             let before = self.report.clone()?;
-            let accepted = Report { used_permit: Some(permit.token.clone()), waiting: None, ..before };
+            let accepted =
+                Report { used_permit: Some(permit.token.clone()), waiting: None, ..before };
             if !self.send(&accepted, Some(pod.version)).await {
                 return Some(unanswered());
             }
@@ -650,7 +700,10 @@ impl Agent {
         };
 
         if lags && !self.world.borrow().lacks("lags_behind_add") {
-            return Some(Blocked::new(WaitReason::CatchingUp, "a member has not applied the add yet"));
+            return Some(Blocked::new(
+                WaitReason::CatchingUp,
+                "a member has not applied the add yet",
+            ));
         }
 
         let record = facts.next_record(MembershipState::Running { id, cluster: live.cluster });
@@ -663,7 +716,8 @@ impl Agent {
         self.report = Some(report);
         self.first_start = Some(FirstStart { id, tries: tries + 1 });
         let seen = self.world.borrow().now;
-        let begin = StartMode::Existing { cluster: live.cluster, members: live.members.len(), seen };
+        let begin =
+            StartMode::Existing { cluster: live.cluster, members: live.members.len(), seen };
         self.etcd(facts, record, begin).await
     }
 
@@ -678,7 +732,9 @@ impl Agent {
         match answer {
             Answer::Done(id) => {
                 pause().await;
-                self.write(&facts.next_record(MembershipState::Prepared { id, cluster: live.cluster }));
+                self.write(
+                    &facts.next_record(MembershipState::Prepared { id, cluster: live.cluster }),
+                );
                 None
             }
             Answer::Rejected(why) => {
@@ -702,7 +758,12 @@ impl Agent {
         Some(Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it"))
     }
 
-    async fn etcd(&mut self, facts: &Facts, mut record: Record, begin: StartMode) -> Option<Blocked> {
+    async fn etcd(
+        &mut self,
+        facts: &Facts,
+        mut record: Record,
+        begin: StartMode,
+    ) -> Option<Blocked> {
         if self.lacks_memory() {
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd lacks memory"));
         }
@@ -730,12 +791,14 @@ impl Agent {
         }
     }
 
-    /// Restarts etcd without clients before it leaves or defragments, and for them afterwards. Returns whether it has.
+    /// Restarts etcd without clients before it leaves or defragments, and for them afterwards.
+    /// Returns whether it has.
     async fn withdraw(&mut self, facts: &Facts, log: Log) -> bool {
         if !self.world.borrow().upkeep.has_clients {
             return false;
         }
-        let Some(pod) = self.world.borrow().sites[self.site].pods.get(&self.ordinal).cloned() else {
+        let Some(pod) = self.world.borrow().sites[self.site].pods.get(&self.ordinal).cloned()
+        else {
             return false;
         };
 
@@ -743,22 +806,31 @@ impl Agent {
             matches!(request.task, Action::Task(Task::Defragment { .. }))
                 && self.report.as_ref().unwrap().result_of(&request.occasion).is_none()
         });
-        let leaving = [pod.removal_request.map(|it| it.member), pod.eviction_request.map(|it| it.member)];
+        let leaving =
+            [pod.removal_request.map(|it| it.member), pod.eviction_request.map(|it| it.member)];
 
         let is_needed = defragments || leaving.contains(&Some(log.member));
         if is_needed == (pod.withdrawn == Some(pod.container))
             || is_needed
-                && !self.observe_cluster().is_ok_and(|live| can_withdraw(&live, &facts.config, log.member))
+                && !self
+                    .observe_cluster()
+                    .is_ok_and(|live| can_withdraw(&live, &facts.config, log.member))
         {
             return false;
         }
         if !is_needed
-            && self.observe_cluster().is_ok_and(|live| must_stay_closed(&live, &facts.config, log.member))
+            && self
+                .observe_cluster()
+                .is_ok_and(|live| must_stay_closed(&live, &facts.config, log.member))
         {
             return false;
         }
 
-        self.event(if is_needed { "restarts etcd without clients" } else { "restarts etcd for clients" });
+        self.event(if is_needed {
+            "restarts etcd without clients"
+        } else {
+            "restarts etcd for clients"
+        });
         self.set_withdrawn(is_needed);
         self.world.borrow_mut().stop(&self.volume);
         self.world.borrow_mut().probe();
@@ -766,7 +838,8 @@ impl Agent {
 
         let urls = facts.config.peer_urls(self.ordinal);
         // The next check finds an etcd that hasn't started.
-        let _ = self.world.borrow_mut().start(&self.volume, &facts.name(), &urls, &StartMode::Again);
+        let _ =
+            self.world.borrow_mut().start(&self.volume, &facts.name(), &urls, &StartMode::Again);
         true
     }
 
@@ -785,7 +858,8 @@ impl Agent {
 
             let log = self.log()?;
             if matches!(record.membership, MembershipState::Bootstrapping { .. }) {
-                record.membership = MembershipState::Running { id: log.member, cluster: log.cluster };
+                record.membership =
+                    MembershipState::Running { id: log.member, cluster: log.cluster };
                 self.write(&record);
             }
 
@@ -793,7 +867,13 @@ impl Agent {
             let mut report = self.report.clone()?;
             let data = Data::Log { member: log.member, cluster: log.cluster };
             let pod = self.world.borrow().sites[self.site].pod(self.ordinal);
-            describe_volume(&mut report, &pod, &data, &RecordState::Record(Box::new(record.clone())), false);
+            describe_volume(
+                &mut report,
+                &pod,
+                &data,
+                &RecordState::Record(Box::new(record.clone())),
+                false,
+            );
 
             let length = log.length as u64;
             if report.committed.is_none_or(|committed| length >= committed + COMMITTED_MORE) {
@@ -802,8 +882,11 @@ impl Agent {
 
             self.report = Some(report);
             if log.length == 0 {
-                self.report_wait(Some(&Blocked::new(WaitReason::CatchingUp, "etcd does not answer yet")))
-                    .await;
+                self.report_wait(Some(&Blocked::new(
+                    WaitReason::CatchingUp,
+                    "etcd does not answer yet",
+                )))
+                .await;
                 continue;
             }
 
@@ -823,7 +906,9 @@ impl Agent {
                         }
                         Some(blocked) => self.report_wait(Some(&blocked)).await,
                     },
-                    Err(unseen) => self.report_wait(Some(&Blocked::new(unseen.why, unseen.message))).await,
+                    Err(unseen) => {
+                        self.report_wait(Some(&Blocked::new(unseen.why, unseen.message))).await
+                    }
                 }
                 continue;
             }
@@ -851,7 +936,10 @@ impl Agent {
                     Ok(Some(member)) => {
                         let world = self.world.borrow();
                         let was_dismissed = world.upkeep.replaced.contains(&member.name)
-                            || world.editing.as_ref().is_some_and(|it| it.dismissed.contains(&member.name));
+                            || world
+                                .editing
+                                .as_ref()
+                                .is_some_and(|it| it.dismissed.contains(&member.name));
                         let is_wanted = world.is_wanted(&member.name) && !was_dismissed;
                         drop(world);
 
@@ -871,7 +959,8 @@ impl Agent {
         self.report.as_mut().unwrap().eviction = eviction;
     }
 
-    /// Carries out a task. The probes don't notice that a member defragments, since that is often over too soon.
+    /// Carries out a task. The probes don't notice that a member defragments, since that is often
+    /// over too soon.
     async fn carry_out(&mut self, log: Log, ActionRequest { occasion, task, .. }: ActionRequest) {
         if task.is_comparison() || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
             return;
@@ -888,16 +977,22 @@ impl Agent {
                 true
             }
             Action::Task(Task::Lead) | Action::Compact { .. } => true,
-            Action::Compare { without } => self.world.borrow().voters_agree(log.cluster, Some(without)),
+            Action::Compare { without } => {
+                self.world.borrow().voters_agree(log.cluster, Some(without))
+            }
             Action::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
             Action::EnableAuthentication { .. } => {
                 panic!("that is the request for an agent of an earlier release")
             }
             Action::SyncUsers { ref revision } => {
                 let world = &mut *self.world.borrow_mut();
-                let is_wanted =
-                    world.sites[self.site].wanted_users().is_some_and(|wanted| wanted.revision == *revision);
-                world.upkeep.authenticated.extend(is_wanted.then(|| (log.cluster, revision.clone())));
+                let is_wanted = world.sites[self.site]
+                    .wanted_users()
+                    .is_some_and(|wanted| wanted.revision == *revision);
+                world
+                    .upkeep
+                    .authenticated
+                    .extend(is_wanted.then(|| (log.cluster, revision.clone())));
                 is_wanted
             }
             Action::DisableAuthentication => {
@@ -920,13 +1015,16 @@ impl Agent {
             }
         };
         let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
-        self.report.as_mut().unwrap().tasks = vec![TaskResult { kind, occasion, message, failed: !is_done }];
+        self.report.as_mut().unwrap().tasks =
+            vec![TaskResult { kind, occasion, message, failed: !is_done }];
     }
 
     fn report_security(&self, cluster: ClusterId) {
         let world = &mut *self.world.borrow_mut();
         let site = &world.sites[self.site];
-        let Some(pod) = site.pods.get(&self.ordinal).filter(|_| !site.secrets.is_empty()) else { return };
+        let Some(pod) = site.pods.get(&self.ordinal).filter(|_| !site.secrets.is_empty()) else {
+            return;
+        };
 
         let report = world.security_report(self.site, pod, cluster);
         if report != pod.security {
@@ -939,18 +1037,27 @@ impl Agent {
         self.world.borrow_mut().check_minor(self.site, self.ordinal, log.cluster);
         if let Ok(pod) = self.own_pod().await {
             self.evict(pod.eviction_request);
-            self.world.borrow_mut().compare(self.site, self.ordinal, log.cluster, pod.task_request.as_ref());
-            if let Some(request) = pod.task_request.filter(|request| !request.task.is_about_volume()) {
+            self.world.borrow_mut().compare(
+                self.site,
+                self.ordinal,
+                log.cluster,
+                pod.task_request.as_ref(),
+            );
+            if let Some(request) =
+                pod.task_request.filter(|request| !request.task.is_about_volume())
+            {
                 self.carry_out(log, request).await;
             }
         }
 
-        self.report.as_mut().unwrap().alarms = self.world.borrow().upkeep.alarms.iter().cloned().collect();
+        self.report.as_mut().unwrap().alarms =
+            self.world.borrow().upkeep.alarms.iter().cloned().collect();
         let leader = self.world.borrow_mut().leader(log.cluster);
         let role = if leader.as_ref() == Some(&self.volume) { Role::Leader } else { Role::Voter };
         let blocked = match self.observe_cluster() {
             Ok(live) if live.cluster == log.cluster => {
-                self.report.as_mut().unwrap().members = live.members.iter().map(Listed::from).collect();
+                self.report.as_mut().unwrap().members =
+                    live.members.iter().map(Listed::from).collect();
                 self.world.borrow_mut().note_unhealthy(
                     self.site,
                     self.ordinal,
@@ -985,7 +1092,10 @@ impl Agent {
 
         let now = self.world.borrow().now;
         let may_vote = promoted.is_some_and(|asked| now.saturating_sub(asked) < PROMOTION);
-        if !may_vote && self.world.borrow_mut().choices.choose(2) == 1 && live.is_learner(log.member) {
+        if !may_vote
+            && self.world.borrow_mut().choices.choose(2) == 1
+            && live.is_learner(log.member)
+        {
             self.event("gives its join up");
             record.membership = MembershipState::Rejoining { id: log.member, cluster: log.cluster };
             self.write(record);

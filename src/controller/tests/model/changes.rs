@@ -159,8 +159,9 @@ impl Change {
                 spec.security = from(json!({"tls": {}, "authentication": {}}));
             }
             Self::RenewIssuer => {
-                spec.security =
-                    from(json!({"tls": {"peerIssuerRef": {"name": "peers"}}, "authentication": {}}));
+                spec.security = from(
+                    json!({"tls": {"peerIssuerRef": {"name": "peers"}}, "authentication": {}}),
+                );
             }
             Self::Busy | Self::Lasting(Obstacle::BusyUnderQuota) => {
                 spec.autoscaling.compute = from(json!({"maxAllowed": {"memory": "4Gi"}}));
@@ -187,7 +188,8 @@ impl Change {
     pub(super) fn is_gentle(self) -> bool {
         match self {
             Self::Lasting(obstacle) => {
-                obstacle == Obstacle::WrongImage || obstacle.cost() == 0 && obstacle != Obstacle::DeadSource
+                obstacle == Obstacle::WrongImage
+                    || obstacle.cost() == 0 && obstacle != Obstacle::DeadSource
             }
             change => ![
                 RESTORE,
@@ -208,10 +210,14 @@ impl Change {
         world.event(format!("{self:?} at {}", world.sites[at].etcd.name));
         let (time, site) = (world.time(), &mut world.sites[at]);
         let (replicas, number) = (site.etcd.spec.replicas, site.next());
-        let second = site.pods.get(&u32::from(replicas != 1)).and_then(|pod| pod.report.as_ref()?.1.id);
+        let second =
+            site.pods.get(&u32::from(replicas != 1)).and_then(|pod| pod.report.as_ref()?.1.id);
 
         let mut raise = |kind: &str| {
-            world.upkeep.alarms.extend(second.map(|member| Alarm { kind: kind.to_owned(), member }));
+            world
+                .upkeep
+                .alarms
+                .extend(second.map(|member| Alarm { kind: kind.to_owned(), member }));
         };
         match self {
             Self::LoseStatus => {
@@ -243,15 +249,18 @@ impl Change {
                 }
 
                 if self == RESCUE {
-                    let deleted = site.pods.iter().filter(|(ordinal, _)| !site.claims.contains_key(ordinal));
-                    let moved = deleted.map(|(ordinal, _)| *ordinal).flat_map(|ordinal| [ordinal, replicas]);
+                    let deleted =
+                        site.pods.iter().filter(|(ordinal, _)| !site.claims.contains_key(ordinal));
+                    let moved = deleted
+                        .map(|(ordinal, _)| *ordinal)
+                        .flat_map(|ordinal| [ordinal, replicas]);
                     world.upkeep.replaced.extend(moved.map(|ordinal| site.etcd.member(ordinal)));
                 }
                 let mut tasks = &mut site.tasks;
                 if self == RECOVER {
-                    world
-                        .damaged
-                        .extend((1..replicas.max(3)).filter_map(|ordinal| site.claims.remove(&ordinal)));
+                    world.damaged.extend(
+                        (1..replicas.max(3)).filter_map(|ordinal| site.claims.remove(&ordinal)),
+                    );
                     site.pods.retain(|ordinal, _| *ordinal == 0);
                     tasks = &mut world.upkeep.recoveries;
                 }
@@ -274,11 +283,14 @@ impl Change {
                 if let Some(authentication) = &mut etcd.spec.security.authentication
                     && authentication.users.pop().is_none()
                 {
-                    authentication.users.push(from(json!({"name": "orders", "readWrite": ["/orders/"]})));
+                    authentication
+                        .users
+                        .push(from(json!({"name": "orders", "readWrite": ["/orders/"]})));
                 }
             }),
             Self::Resize => site.change(|etcd| {
-                let resources = json!({"requests": {"cpu": format!("{number}m"), "memory": "128Mi"}});
+                let resources =
+                    json!({"requests": {"cpu": format!("{number}m"), "memory": "128Mi"}});
                 etcd.spec.etcd.resources = serde_json::from_value(resources).unwrap();
             }),
             Self::ScaleIn => drop(world.scale(at, 1)),
@@ -313,12 +325,20 @@ impl Change {
                     from(if etcd.spec.etcd.settings.is_empty() { slow } else { json!({}) });
             }),
             Self::GrowVolumes => {
-                site.change(|etcd| etcd.spec.storage_capacity = from(json!(format!("{}Gi", 16 + number))));
+                site.change(|etcd| {
+                    etcd.spec.storage_capacity = from(json!(format!("{}Gi", 16 + number)))
+                });
             }
             Self::Busy => site.usage.memory_bytes = 400 << 20,
-            Self::Swell => (site.usage.database_bytes, site.usage.in_use_bytes) = (6 << 30, 6 << 30),
+            Self::Swell => {
+                (site.usage.database_bytes, site.usage.in_use_bytes) = (6 << 30, 6 << 30)
+            }
             Self::RenewCa => site.change(|etcd| {
-                etcd.spec.security.tls.iter_mut().for_each(|tls| tls.ca_lifetime = "720h".to_owned());
+                etcd.spec
+                    .security
+                    .tls
+                    .iter_mut()
+                    .for_each(|tls| tls.ca_lifetime = "720h".to_owned());
             }),
             Self::RenewIssuer => {
                 site.issuer += 1;
@@ -330,16 +350,20 @@ impl Change {
                 world.check_trust(at);
             }
             Self::ClientIssuer => site.change(|etcd| {
-                etcd.annotations.insert("etcd-warden.dev/client-ca-overlap".to_owned(), "10s".to_owned());
+                etcd.annotations
+                    .insert("etcd-warden.dev/client-ca-overlap".to_owned(), "10s".to_owned());
                 if let Some(tls) = &mut etcd.spec.security.tls {
-                    tls.issuer_ref = tls.issuer_ref.is_none().then(|| from(json!({"name": "clients"})));
+                    tls.issuer_ref =
+                        tls.issuer_ref.is_none().then(|| from(json!({"name": "clients"})));
                 }
             }),
             Self::Verify => site.change(|etcd| {
                 let schedule = &mut etcd.spec.backup.verification_schedule;
                 *schedule = schedule.is_none().then(|| "0 3 * * *".to_owned());
             }),
-            Self::HandBack => drop(site.etcd.annotations.insert(HAND_BACK.to_owned(), "true".to_owned())),
+            Self::HandBack => {
+                drop(site.etcd.annotations.insert(HAND_BACK.to_owned(), "true".to_owned()))
+            }
             Self::Lasting(obstacle) => obstacle.begin(world),
             Self::Nothing => {}
             Self::Corrupt => {

@@ -1,5 +1,5 @@
-//! Everything in a run that may happen in different ways is a numbered choice. So a run can be repeated, and tests can
-//! try every run with one or two deviations.
+//! Everything in a run that may happen in different ways is a numbered choice. So a run can be
+//! repeated, and tests can try every run with one or two deviations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,8 +22,8 @@ pub(super) struct Choices {
 }
 
 impl Choices {
-    /// Returns the choices of every run that deviates once from a run with these choices. `may_hit` leaves out faults, by their
-    /// option, that change nothing.
+    /// Returns the choices of every run that deviates once from a run with these choices. `may_hit`
+    /// leaves out faults, by their option, that change nothing.
     pub(super) fn deviations(
         made: &[(usize, u64)],
         may_hit: impl Fn(usize) -> bool,
@@ -31,12 +31,14 @@ impl Choices {
         let mut tried = BTreeSet::new();
         let mut deviations = Vec::new();
         for (number, (options, state)) in made.iter().enumerate() {
-            // Only faults between two steps have so many options. All other choices belong to the step of one actor.
+            // Only faults between two steps have so many options. All other choices belong to the
+            // step of one actor.
             let is_fault = *options > OPTIONS_OF_STEPS;
             if !is_fault || tried.insert(*state) {
                 let differs = |option: &usize| !is_fault || may_hit(*option);
-                deviations
-                    .extend((1..*options).filter(differs).map(|option| BTreeMap::from([(number, option)])));
+                deviations.extend(
+                    (1..*options).filter(differs).map(|option| BTreeMap::from([(number, option)])),
+                );
             }
         }
 

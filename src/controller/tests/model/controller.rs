@@ -1,4 +1,5 @@
-//! The controller in the model. It runs the product's own reconciliation, with watches that lag and writes that fail.
+//! The controller in the model. It runs the product's own reconciliation, with watches that lag and
+//! writes that fail.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -48,7 +49,8 @@ pub(super) async fn run(world: Shared, site: usize, disruption: Disruption) {
     const BACKOFF: Duration = Duration::from_secs(5);
 
     let known = world.borrow().sites.clone();
-    let (mut controller, mut memory) = (Controller { world, site, disruption, known }, Memory::default());
+    let (mut controller, mut memory) =
+        (Controller { world, site, disruption, known }, Memory::default());
     let (mut seen, mut due) = (0, Duration::ZERO);
     loop {
         pause().await;
@@ -76,7 +78,12 @@ impl Controller {
 
     fn refresh(&mut self) {
         let world = self.world.borrow();
-        if self.known.iter().map(Kubernetes::version).ne(world.sites.iter().map(Kubernetes::version)) {
+        if self
+            .known
+            .iter()
+            .map(Kubernetes::version)
+            .ne(world.sites.iter().map(Kubernetes::version))
+        {
             self.known.clone_from(&world.sites);
         }
         if world.lacks("cluster_record") {
@@ -84,22 +91,28 @@ impl Controller {
         }
     }
 
-    /// Takes all other Etcds in this Kubernetes cluster for candidates, as if they had the same cluster id and source.
+    /// Takes all other Etcds in this Kubernetes cluster for candidates, as if they had the same
+    /// cluster id and source.
     fn related_etcds(&self, world: &World) -> Vec<RelatedEtcd> {
-        let others = self.known.iter().filter(|other| other.place == self.own().place && !other.is_gone);
+        let others =
+            self.known.iter().filter(|other| other.place == self.own().place && !other.is_gone);
         let others = others.filter(|other| other.etcd.key() != self.own().etcd.key());
         let related_etcd = |other: &Kubernetes| {
             let config = other.text(&Config::name(&other.etcd.name), Config::KEY);
-            let (config, pods) = (config.and_then(|text| Config::read(text).ok()), other.read_pods());
-            let budget =
-                other.object(Kind::PodDisruptionBudget, &other.etcd.name).map(|budget| &budget.object);
+            let (config, pods) =
+                (config.and_then(|text| Config::read(text).ok()), other.read_pods());
+            let budget = other
+                .object(Kind::PodDisruptionBudget, &other.etcd.name)
+                .map(|budget| &budget.object);
 
             RelatedEtcd::new(
                 &other.etcd,
                 config.as_ref(),
                 &pods,
                 budget.filter(|_| !world.lacks("neighbours")),
-                other.object(Kind::StatefulSet, &other.etcd.name).filter(|_| !world.lacks("other_sets")),
+                other
+                    .object(Kind::StatefulSet, &other.etcd.name)
+                    .filter(|_| !world.lacks("other_sets")),
             )
         };
         connected(&self.own().etcd, &self.own().read_pods(), others.map(related_etcd).collect())
@@ -107,7 +120,8 @@ impl Controller {
 
     fn inputs(&self, world: &World) -> Inputs {
         let own = self.own();
-        let settings = Settings { etcd_image: Some(ETCD.to_owned()), agent_image: world.agent_image() };
+        let settings =
+            Settings { etcd_image: Some(ETCD.to_owned()), agent_image: world.agent_image() };
         let reconnect_time = Duration::from_secs(if world.upkeep.has_clients { 6 } else { 0 });
         let mut inputs = Inputs {
             etcd: own.etcd.clone(),
@@ -126,19 +140,23 @@ impl Controller {
             secrets: Some(own.secrets.to_vec()),
             certificates: own.certificates.clone(),
             verification: own.job.as_deref().cloned(),
-            upgrade_waits: world.has(Obstacle::UpgradeQueue).then(|| "other Etcds come first".to_owned()),
+            upgrade_waits: world
+                .has(Obstacle::UpgradeQueue)
+                .then(|| "other Etcds come first".to_owned()),
             quotas: own.read_quotas(),
             inventory: may_concern(&own.etcd).then(|| own.inventory()),
             now: world.time(),
             ..Inputs::default()
         };
 
-        if (inputs.inventory.is_some() || world.lacks("orphans")) && inputs.stateful_set().is_none() {
+        if (inputs.inventory.is_some() || world.lacks("orphans")) && inputs.stateful_set().is_none()
+        {
             inputs.pods.clear();
         }
 
         let read = |task: &Value| OpsTask::read(&serde_json::from_value(task.clone()).unwrap());
-        inputs.tasks = (!world.has(Obstacle::NoTaskDefinition)).then(|| own.tasks.iter().map(read).collect());
+        inputs.tasks =
+            (!world.has(Obstacle::NoTaskDefinition)).then(|| own.tasks.iter().map(read).collect());
         withhold(&mut inputs, world);
         inputs
     }
@@ -146,7 +164,8 @@ impl Controller {
 
 /// Takes from the inputs what a disabled guard needs.
 fn withhold(inputs: &mut Inputs, world: &World) {
-    let forgets_others = world.lacks("other_voters") && inputs.tasks.iter().flatten().next().is_some();
+    let forgets_others =
+        world.lacks("other_voters") && inputs.tasks.iter().flatten().next().is_some();
     if forgets_others {
         let status = &mut inputs.etcd.status;
         status.other_voters.clear();
@@ -157,9 +176,12 @@ fn withhold(inputs: &mut Inputs, world: &World) {
         pod.task_requested.take_if(|_| world.lacks("open_requests"));
         if let ReportState::Current(report) = &mut pod.report_state {
             report.waiting.take_if(|waiting| {
-                world.lacks("remedy") && matches!(waiting.why, WaitReason::Unhealthy | WaitReason::Space)
+                world.lacks("remedy")
+                    && matches!(waiting.why, WaitReason::Unhealthy | WaitReason::Space)
             });
-            report.members.retain(|member| !forgets_others || member.name.starts_with(&inputs.etcd.name));
+            report
+                .members
+                .retain(|member| !forgets_others || member.name.starts_with(&inputs.etcd.name));
         }
     }
 }
@@ -183,10 +205,9 @@ impl Environment for Controller {
             super::advice::assert_accepted(&inputs, &outcome.status);
         }
 
-        self.world
-            .borrow_mut()
-            .seen
-            .extend(outcome.progress.iter().map(|(mechanism, _)| format!("mechanism {mechanism:?}")));
+        self.world.borrow_mut().seen.extend(
+            outcome.progress.iter().map(|(mechanism, _)| format!("mechanism {mechanism:?}")),
+        );
         outcome
     }
 
@@ -203,7 +224,11 @@ impl Environment for Controller {
         Alone(Rc::clone(&self.disruption))
     }
 
-    async fn write_status(&mut self, etcd: &Etcd, status: &OwnedStatus) -> Result<Option<Problem>, ()> {
+    async fn write_status(
+        &mut self,
+        etcd: &Etcd,
+        status: &OwnedStatus,
+    ) -> Result<Option<Problem>, ()> {
         pause().await;
         let world = &mut *self.world.borrow_mut();
         let (answer, is_checked) = (world.choices.choose(3), !world.lacks("preconditions"));

@@ -1,4 +1,5 @@
-//! etcd-druid in the model. It gets a cluster back and replaces its pods; then a person requests the takeover again.
+//! etcd-druid in the model. It gets a cluster back and replaces its pods; then a person requests
+//! the takeover again.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -24,7 +25,13 @@ impl Kubernetes {
     pub(super) fn inventory(&self) -> Inventory {
         let claim = |(ordinal, volume): (&u32, &String)| {
             let manager = if self.of_druid.contains(volume) { DRUID } else { MANAGER };
-            json!({"metadata": {"name": claim_name(&self.etcd, &self.pod(*ordinal)), "uid": volume, "labels": {MANAGED_BY: manager}}})
+            json!({
+                "metadata": {
+                    "name": claim_name(&self.etcd, &self.pod(*ordinal)),
+                    "uid": volume,
+                    "labels": {MANAGED_BY: manager}
+                }
+            })
         };
         let pods = self.pods.iter().map(|(ordinal, pod)| pod.whole(self.pod(*ordinal))).collect();
         Inventory { pods, claims: self.claims.iter().map(claim).collect(), druid: None }
@@ -60,11 +67,25 @@ impl Kubernetes {
 
     fn set_of_druid(&self) -> Value {
         let labels = json!({MANAGED_BY: DRUID, PART_OF: self.etcd.name});
-        let claim = json!({"metadata": {"name": self.etcd.name}, "spec": {"resources": {"requests": {"storage": "16Gi"}}}});
-        let container =
-            json!({"name": "etcd", "image": "etcd-wrapper:v3.6.16", "command": [], "volumeMounts": []});
+        let claim = json!({
+            "metadata": {"name": self.etcd.name},
+            "spec": {"resources": {"requests": {"storage": "16Gi"}}}
+        });
+        let container = json!({
+            "name": "etcd",
+            "image": "etcd-wrapper:v3.6.16",
+            "command": [],
+            "volumeMounts": []
+        });
         let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [container]}});
-        json!({"metadata": {"labels": labels}, "spec": {"replicas": self.etcd.spec.replicas, "template": template, "volumeClaimTemplates": [claim]}})
+        json!({
+            "metadata": {"labels": labels},
+            "spec": {
+                "replicas": self.etcd.spec.replicas,
+                "template": template,
+                "volumeClaimTemplates": [claim]
+            }
+        })
     }
 }
 
@@ -96,9 +117,9 @@ impl World {
         site.change(|etcd| {
             etcd.annotations = [(TAKEOVER.to_owned(), cluster.to_string())].into();
             etcd.spec.etcd.image.get_or_insert_with(|| ETCD.to_owned());
-            etcd.status
-                .conditions
-                .push(serde_json::from_value(json!({"type": "BackupReady", "status": "True"})).unwrap());
+            etcd.status.conditions.push(
+                serde_json::from_value(json!({"type": "BackupReady", "status": "True"})).unwrap(),
+            );
         });
         self.event("a person requests the takeover");
     }

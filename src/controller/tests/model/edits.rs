@@ -1,4 +1,5 @@
-//! Runs in which people edit the Etcds of a cluster at random: at any moment, and several times before the controller reacts.
+//! Runs in which people edit the Etcds of a cluster at random: at any moment, and several times
+//! before the controller reacts.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -98,7 +99,8 @@ pub(super) struct Edits {
 }
 
 impl Edits {
-    /// Does the run without some guards. Returns what it has covered. The error has the violations, and everything that happened before.
+    /// Does the run without some guards. Returns what it has covered. The error has the violations,
+    /// and everything that happened before.
     pub(super) fn run(self, without: &'static str) -> Result<BTreeSet<String>, String> {
         let mut random = Rng::with_seed(self.seed);
         let (scenario, joiner) = self.cluster.scenario();
@@ -151,7 +153,8 @@ impl Edits {
         self.finish(run, &mut random)
     }
 
-    /// Lets the controller get as far as it can. Where it doesn't stop members, it must say why, and the annotation must end that.
+    /// Lets the controller get as far as it can. Where it doesn't stop members, it must say why,
+    /// and the annotation must end that.
     fn finish(self, mut run: Run, random: &mut Rng) -> Result<BTreeSet<String>, String> {
         run.world.borrow_mut().choices.calm = true;
         until_quiet(&mut run, 18);
@@ -223,7 +226,8 @@ impl Edit {
             world.event(format!("a person patches {}: {patch}", etcd.name));
             world.update(at, |manifest| json_patch::merge(manifest, &patch))
         };
-        let set_etcd = |world: &mut World, patch: Value| set(world, json!({"spec": {"etcd": patch}}));
+        let set_etcd =
+            |world: &mut World, patch: Value| set(world, json!({"spec": {"etcd": patch}}));
         let switch = |world: &mut World, key: &str| {
             let value = (!etcd.annotations.contains_key(key)).then_some("true");
             set(world, json!({"metadata": {"annotations": {key: value}}}))
@@ -231,14 +235,18 @@ impl Edit {
 
         let is_admitted = match self {
             Self::ScaleIn => world.resize(at, random.u32(1..etcd.spec.replicas.max(2)), random),
-            Self::ScaleOut => world.resize(at, random.u32(etcd.spec.replicas.min(4) + 1..=5), random),
+            Self::ScaleOut => {
+                world.resize(at, random.u32(etcd.spec.replicas.min(4) + 1..=5), random)
+            }
             Self::Hibernate => world.resize(at, 0, random),
             Self::SwitchSource => {
-                let former = etcd.spec.source().is_none().then(|| world.spec["etcd"][SOURCE].clone());
+                let former =
+                    etcd.spec.source().is_none().then(|| world.spec["etcd"][SOURCE].clone());
                 set_etcd(world, json!({SOURCE: former}))
             }
             Self::DropSourceMember => {
-                let mut members = etcd.spec.source().map(|source| source.members.clone()).unwrap_or_default();
+                let mut members =
+                    etcd.spec.source().map(|source| source.members.clone()).unwrap_or_default();
                 members.pop().is_some() && set_etcd(world, json!({SOURCE: {"members": members}}))
             }
             Self::AllowQuorumLoss => switch(world, ALLOW_QUORUM_LOSS),
@@ -253,14 +261,25 @@ impl Edit {
             ),
             Self::ImageWithTypo => set_etcd(world, json!({"image": format!("{TYPO}{ETCD}")})),
             Self::ForbiddenImage => set_etcd(world, json!({"image": format!("elsewhere/{ETCD}")})),
-            Self::OverLimit => set_etcd(world, json!({"resources": {"requests": {"memory": "2Gi"}}})),
+            Self::OverLimit => {
+                set_etcd(world, json!({"resources": {"requests": {"memory": "2Gi"}}}))
+            }
             Self::ReplaceVolumes => set(
                 world,
-                json!({"spec": {"replaceVolumes": true, "storageClass": format!("class-{}", random.u8(..2))}}),
+                json!({
+                    "spec": {
+                        "replaceVolumes": true,
+                        "storageClass": format!("class-{}", random.u8(..2))
+                    }
+                }),
             ),
             Self::SwitchSecurity => {
-                let wanted =
-                    etcd.spec.security.tls.is_none().then(|| json!({"tls": {}, "authentication": {}}));
+                let wanted = etcd
+                    .spec
+                    .security
+                    .tls
+                    .is_none()
+                    .then(|| json!({"tls": {}, "authentication": {}}));
                 set(world, json!({"spec": {"security": wanted}}))
             }
             Self::Field => {
@@ -271,20 +290,23 @@ impl Edit {
             }
         };
 
-        world.seen.insert(format!("edit {self:?} {}", if is_admitted { "admitted" } else { "rejected" }));
+        world
+            .seen
+            .insert(format!("edit {self:?} {}", if is_admitted { "admitted" } else { "rejected" }));
         if is_admitted {
             let moments = [
                 (etcd.is_terminating, "a deletion"),
                 (
-                    etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none(),
+                    etcd.spec.source().is_some()
+                        && etcd.status.bootstrap_with_existing_cluster.is_none(),
                     "a join",
                 ),
                 (etcd.status.observed_generation != Some(etcd.generation), "another edit"),
             ];
 
-            world
-                .seen
-                .extend(moments.iter().filter(|(is, _)| *is).map(|(_, what)| format!("edit during {what}")));
+            world.seen.extend(
+                moments.iter().filter(|(is, _)| *is).map(|(_, what)| format!("edit during {what}")),
+            );
             world.note_dismissals(at);
 
             let spec = &world.sites[at].etcd.spec;
@@ -331,11 +353,14 @@ impl World {
     /// Notes the members that an Etcd's spec asks to leave, or to move to other volumes.
     fn note_dismissals(&mut self, at: usize) {
         let (etcd, editing) = (&self.sites[at].etcd, self.editing.as_mut().unwrap());
-        let first =
-            if etcd.spec.replace_volumes { Some(0) } else { Some(etcd.spec.replicas).filter(|it| *it > 0) };
-        editing
-            .dismissed
-            .extend(first.into_iter().flat_map(|first| first..6).map(|ordinal| etcd.member(ordinal)));
+        let first = if etcd.spec.replace_volumes {
+            Some(0)
+        } else {
+            Some(etcd.spec.replicas).filter(|it| *it > 0)
+        };
+        editing.dismissed.extend(
+            first.into_iter().flat_map(|first| first..6).map(|ordinal| etcd.member(ordinal)),
+        );
 
         let kept = || etcd.spec.source().into_iter().flat_map(|source| &source.members);
         let joined = self.spec["etcd"][SOURCE]["members"].as_array();
@@ -347,7 +372,8 @@ impl World {
 
     /// Lists the Etcds that are yet to stop their members. Each must say why.
     fn explained_waits(&mut self) -> Vec<usize> {
-        let waiting = (0..self.sites.len()).filter(|at| !self.is_over() && self.sites[*at].is_yet_to_stop());
+        let waiting =
+            (0..self.sites.len()).filter(|at| !self.is_over() && self.sites[*at].is_yet_to_stop());
         let waiting: Vec<usize> = waiting.collect();
         for at in &waiting {
             let etcd = &self.sites[*at].etcd;

@@ -1,10 +1,10 @@
-//! A small model of etcd: its log, its possible leaders, membership changes, and a joining member that gets its id from
-//! one peer.
+//! A small model of etcd: its log, its possible leaders, membership changes, and a joining member
+//! that gets its id from one peer.
 //!
-//! The model has only committed entries, and a member's log is a prefix of them. A member may lead if a quorum of the
-//! voters, as its own log lists them, run and have no longer logs. If its log then lacks committed entries,
-//! acknowledged writes are lost. Raft excludes that, as long as no member votes with lost or old data, or with a
-//! removed identity.
+//! The model has only committed entries, and a member's log is a prefix of them. A member may lead
+//! if a quorum of the voters, as its own log lists them, run and have no longer logs. If its log
+//! then lacks committed entries, acknowledged writes are lost. Raft excludes that, as long as no
+//! member votes with lost or old data, or with a removed identity.
 
 use std::time::Duration;
 
@@ -138,20 +138,24 @@ impl World {
                 view.iter().filter(|member| !member.learner).map(|member| member.id).collect();
             let agrees = |voter: &&MemberId| {
                 // One direction is enough for etcd.
-                let is_cut_off = |peer: &str| self.rejects(volume, peer) && self.rejects(peer, volume);
+                let is_cut_off =
+                    |peer: &str| self.rejects(volume, peer) && self.rejects(peer, volume);
                 running.iter().any(|(peer, other)| {
                     other.member == **voter && other.length <= log.length && !is_cut_off(peer)
                 })
             };
 
-            if !voters.contains(&log.member) || voters.iter().filter(agrees).count() < quorum(voters.len()) {
+            if !voters.contains(&log.member)
+                || voters.iter().filter(agrees).count() < quorum(voters.len())
+            {
                 continue;
             }
 
             if log.length < committed {
                 let length = log.length;
                 self.violation(format!(
-                    "{volume} can lead with {length} of {committed} committed entries: acknowledged writes are lost"
+                    "{volume} can lead with {length} of {committed} committed entries: \
+                     acknowledged writes are lost"
                 ));
             } else {
                 leader = Some(volume.clone());
@@ -201,7 +205,9 @@ impl World {
 
     /// Extends a member's log to this length. A member that finds itself removed ends.
     fn store(&mut self, volume: &str, length: usize) {
-        let Some(log) = self.volumes.get_mut(volume).and_then(|volume| volume.log.as_mut()) else { return };
+        let Some(log) = self.volumes.get_mut(volume).and_then(|volume| volume.log.as_mut()) else {
+            return;
+        };
         log.length = length;
         let log = *log;
         let view = self.clusters[&log.cluster].members(length);
@@ -211,7 +217,8 @@ impl World {
         }
     }
 
-    /// Members receive missing entries and publish their names. Requests without a response take effect, or never do.
+    /// Members receive missing entries and publish their names. Requests without a response take
+    /// effect, or never do.
     pub(super) fn replicate(&mut self) {
         for (until, cluster, entry) in std::mem::take(&mut self.delayed) {
             match self.choices.choose(3) {
@@ -224,11 +231,15 @@ impl World {
             }
         }
         for volume in self.running.keys().cloned().collect::<Vec<_>>() {
-            let (Some(log), Some(name)) = (self.volumes[&volume].log, self.running.get(&volume).cloned())
+            let (Some(log), Some(name)) =
+                (self.volumes[&volume].log, self.running.get(&volume).cloned())
             else {
                 continue;
             };
-            if self.leader(log.cluster).is_none() || self.lags(&volume) || self.choices.choose(2) == 1 {
+            if self.leader(log.cluster).is_none()
+                || self.lags(&volume)
+                || self.choices.choose(2) == 1
+            {
                 continue;
             }
 
@@ -263,7 +274,8 @@ impl World {
         };
 
         if let Some(other) = self.running.keys().find(|other| is_same(other)).cloned() {
-            // Two pods have the same URL, and both start the entry that one of them has just added. See docs/safety.md.
+            // Two pods have the same URL, and both start the entry that one of them has just added.
+            // See docs/safety.md.
             if place(&other) != place(volume) {
                 self.event(format!("{volume} and {other} have one peer URL"));
                 self.shares_url = true;
@@ -300,7 +312,8 @@ impl World {
         Ok(Log { member, cluster, length })
     }
 
-    /// Takes the id next to its own URLs in the member list of the first peer that answers. That peer may lag behind.
+    /// Takes the id next to its own URLs in the member list of the first peer that answers. That
+    /// peer may lag behind.
     fn start_existing(
         &mut self,
         urls: &[String],
@@ -328,14 +341,18 @@ impl World {
         if self.members(cluster).iter().all(|member| member.id != own.id)
             && self.is_unchanged_since(volume, seen)
         {
-            self.violation(format!("a member starts with the identity {}, which was removed", own.id));
+            self.violation(format!(
+                "a member starts with the identity {}, which was removed",
+                own.id
+            ));
         }
         Ok(Log { member: own.id, cluster, length: 0 })
     }
 
     /// Performs a membership change that a client has requested.
     fn change(&mut self, cluster: ClusterId, entry: Entry) -> bool {
-        // If there is only one voter, the second one may end the moment it is promoted. Nothing can exclude that.
+        // If there is only one voter, the second one may end the moment it is promoted. Nothing can
+        // exclude that.
         let voters = self.members(cluster).iter().filter(|member| !member.learner).count();
         let had_quorum = voters > 1 && self.leader(cluster).is_some();
         let what = format!("{entry:?}");
@@ -376,7 +393,8 @@ impl World {
 
         self.last_id += 1;
         let id = MemberId(self.last_id);
-        let member = Member { id, name: String::new(), urls: urls.clone(), learner: true, started: false };
+        let member =
+            Member { id, name: String::new(), urls: urls.clone(), learner: true, started: false };
         match self.ask(cluster, Entry::Add(member)) {
             Answer::Done(()) => Answer::Done(id),
             Answer::Rejected(why) => Answer::Rejected(why),
@@ -384,7 +402,8 @@ impl World {
         }
     }
 
-    /// Removes a member. `own` is whether the member itself requests it, or the member is no longer wanted.
+    /// Removes a member. `own` is whether the member itself requests it, or the member is no longer
+    /// wanted.
     pub(super) fn remove(&mut self, cluster: ClusterId, id: MemberId, own: bool) -> Answer<()> {
         let members = self.members(cluster);
         let Some(member) = members.iter().find(|member| member.id == id) else {
@@ -409,16 +428,27 @@ impl World {
         self.ask(cluster, Entry::Remove(id))
     }
 
-    /// Promotes a learner that has at least nine tenths of the log. The cluster must be able to do without it, unless
-    /// the cluster had one voter, or lost one after `seen`.
-    pub(super) fn promote(&mut self, cluster: ClusterId, id: MemberId, seen: Duration) -> Answer<()> {
-        let voters: Vec<Member> =
-            self.members(cluster).into_iter().filter(|member| !member.learner && member.id != id).collect();
+    /// Promotes a learner that has at least nine tenths of the log. The cluster must be able to do
+    /// without it, unless the cluster had one voter, or lost one after `seen`.
+    pub(super) fn promote(
+        &mut self,
+        cluster: ClusterId,
+        id: MemberId,
+        seen: Duration,
+    ) -> Answer<()> {
+        let voters: Vec<Member> = self
+            .members(cluster)
+            .into_iter()
+            .filter(|member| !member.learner && member.id != id)
+            .collect();
         let is_counted = |voter: &&Member| {
-            let has_log =
-                |volume: &&String| self.volumes[*volume].log.is_some_and(|log| log.member == voter.id);
+            let has_log = |volume: &&String| {
+                self.volumes[*volume].log.is_some_and(|log| log.member == voter.id)
+            };
             match self.volumes.keys().find(has_log) {
-                Some(volume) => self.running.contains_key(volume) || !self.is_unchanged_since(volume, seen),
+                Some(volume) => {
+                    self.running.contains_key(volume) || !self.is_unchanged_since(volume, seen)
+                }
                 None => self.lost.get(&voter.id).is_some_and(|lost| *lost >= seen),
             }
         };
@@ -430,10 +460,15 @@ impl World {
             ));
         }
 
-        let length =
-            self.running_in(cluster).iter().find(|(_, log)| log.member == id).map(|(_, log)| log.length);
+        let length = self
+            .running_in(cluster)
+            .iter()
+            .find(|(_, log)| log.member == id)
+            .map(|(_, log)| log.length);
         if length.unwrap_or_default() * 10 < self.clusters[&cluster].length * 9 {
-            return Answer::Rejected("can only promote a learner member which is in sync with leader");
+            return Answer::Rejected(
+                "can only promote a learner member which is in sync with leader",
+            );
         }
         self.ask(cluster, Entry::Promote(id))
     }
@@ -452,7 +487,9 @@ fn is_valid(members: &[Member], entry: &Entry) -> bool {
     let find = |id: &MemberId| members.iter().find(|member| member.id == *id);
     match entry {
         Entry::Write => true,
-        Entry::Add(new) => members.iter().all(|member| member.urls.iter().all(|url| !new.urls.contains(url))),
+        Entry::Add(new) => {
+            members.iter().all(|member| member.urls.iter().all(|url| !new.urls.contains(url)))
+        }
         Entry::Promote(id) => find(id).is_some_and(|member| member.learner),
         Entry::Publish(id, _) | Entry::Remove(id) => find(id).is_some(),
     }

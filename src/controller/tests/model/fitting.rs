@@ -14,14 +14,22 @@ impl World {
         let pod = &site.pods[&ordinal];
         let all: Vec<[u64; 2]> =
             site.pods.values().map(|pod| times(&settings_of_pod(&pod.template))).collect();
-        let quota =
-            site.etcd.status.autoscaling.as_ref().and_then(|scaled| Quantity::read(scaled.quota.as_ref()?));
+        let quota = site
+            .etcd
+            .status
+            .autoscaling
+            .as_ref()
+            .and_then(|scaled| Quantity::read(scaled.quota.as_ref()?));
         let faults = [
             (
-                all.iter().any(|[heartbeat, _]| all.iter().any(|[_, timeout]| *timeout < 5 * heartbeat)),
+                all.iter()
+                    .any(|[heartbeat, _]| all.iter().any(|[_, timeout]| *timeout < 5 * heartbeat)),
                 "a member calls elections between another's heartbeats",
             ),
-            (pod.release().starts_with("3.7") && self.holds_v2(), "etcd 3.7 starts on a log of 3.5"),
+            (
+                pod.release().starts_with("3.7") && self.holds_v2(),
+                "etcd 3.7 starts on a log of 3.5",
+            ),
             (quota > site.volumes[&pod.claim].capacity(), "the quota is larger than a volume"),
         ];
 

@@ -65,9 +65,12 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
         let find = |scenario, changes, wrong| find_without(guard.into(), scenario, changes, wrong);
         match guard {
             Safeguard::CountVoters => {
-                let world =
-                    Run::new(&one(1, 1, Some(Wish::StopSource)), Choices::given([].into()), guard.into())
-                        .finish();
+                let world = Run::new(
+                    &one(1, 1, Some(Wish::StopSource)),
+                    Choices::given([].into()),
+                    guard.into(),
+                )
+                .finish();
                 assert_eq!(
                     world.borrow().violations,
                     ["a source member is stopped for good, and the others are no quorum"]
@@ -87,9 +90,14 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
             Safeguard::CompareBeforeRemoval => {
                 for wish in [Wish::Retire, Wish::StopSource] {
                     let loses_keys = |without| {
-                        let run = Run::new(&one(1, 3, Some(wish)), Choices::given([].into()), without);
+                        let run =
+                            Run::new(&one(1, 3, Some(wish)), Choices::given([].into()), without);
                         run.world.borrow_mut().upkeep.source_differs = true;
-                        run.finish().borrow().violations.iter().any(|found| found.contains("lack keys"))
+                        run.finish()
+                            .borrow()
+                            .violations
+                            .iter()
+                            .any(|found| found.contains("lack keys"))
                     };
 
                     assert!(loses_keys(guard.into()));
@@ -97,19 +105,35 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 }
             }
             Safeguard::NeededWritesOnly => {
-                find(BOOTSTRAP, [Lasting(Obstacle::ServiceLabels), RECOVER], "a write that it doesn't need");
+                find(
+                    BOOTSTRAP,
+                    [Lasting(Obstacle::ServiceLabels), RECOVER],
+                    "a write that it doesn't need",
+                );
             }
             Safeguard::CorrectedTakeover => {
-                find(single, [Change::HandBack, Lasting(Obstacle::WrongImage)], "never comes about");
+                find(
+                    single,
+                    [Change::HandBack, Lasting(Obstacle::WrongImage)],
+                    "never comes about",
+                );
             }
             Safeguard::UpgradeInTurn => {
                 find(single, [Lasting(Obstacle::UpgradeQueue), Change::Busy], "out of turn");
             }
             Safeguard::ReturnTurn => {
-                find(one(3, 1, None), [Lasting(Obstacle::DeadSource), Change::Upgrade], "keeps its turn");
+                find(
+                    one(3, 1, None),
+                    [Lasting(Obstacle::DeadSource), Change::Upgrade],
+                    "keeps its turn",
+                );
             }
             Safeguard::AwaitReturn => {
-                find(single, [Lasting(Obstacle::WrongImage), Nothing], "says condition Reconciling False");
+                find(
+                    single,
+                    [Lasting(Obstacle::WrongImage), Nothing],
+                    "says condition Reconciling False",
+                );
             }
             Safeguard::PresentEvidence => {
                 find(single, [Lasting(Obstacle::TooMuchData), Nothing], "says health Ready");
@@ -126,10 +150,18 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 );
             }
             Safeguard::DowngradeSnapshot => {
-                find(single, [Lasting(Obstacle::NoTaskDefinition), DOWNGRADE], "no snapshot precedes");
+                find(
+                    single,
+                    [Lasting(Obstacle::NoTaskDefinition), DOWNGRADE],
+                    "no snapshot precedes",
+                );
             }
             Safeguard::PeerHandshake => {
-                find(BOOTSTRAP, [Lasting(Obstacle::WrongCertificate), Nothing], "has lost its quorum");
+                find(
+                    BOOTSTRAP,
+                    [Lasting(Obstacle::WrongCertificate), Nothing],
+                    "has lost its quorum",
+                );
             }
             Safeguard::TrySuccessor => {
                 find(single, [Lasting(Obstacle::OverLimit), Nothing], "were given up");
@@ -139,8 +171,13 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 find(BOOTSTRAP, [Lasting(Obstacle::BrokenPeers), Nothing], "never comes about");
             }
             Safeguard::ProvePresence => {
-                assert!(hibernate_without_reports(guard.into()).unwrap_err().contains("two of four voters"));
-                hibernate_without_reports("").unwrap_or_else(|too| panic!("with the guard, too: {too}"));
+                assert!(
+                    hibernate_without_reports(guard.into())
+                        .unwrap_err()
+                        .contains("two of four voters")
+                );
+                hibernate_without_reports("")
+                    .unwrap_or_else(|too| panic!("with the guard, too: {too}"));
             }
             Safeguard::SkipLostPods => find_in_repair(
                 guard,
@@ -152,9 +189,16 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 find_in_repair(guard, Obstacle::ReadOnlyDisk, REPLACE, "the repair waits");
             }
             Safeguard::CountLinks => {
-                find_in_repair(guard, Obstacle::BrokenLink, Change::Drain, "can't reach each other");
+                find_in_repair(
+                    guard,
+                    Obstacle::BrokenLink,
+                    Change::Drain,
+                    "can't reach each other",
+                );
             }
-            Safeguard::RecallStatus => find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed"),
+            Safeguard::RecallStatus => {
+                find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed")
+            }
             Safeguard::KeepDeletedClaims
             | Safeguard::KeepLastingVoters
             | Safeguard::RetainClaims
@@ -179,9 +223,27 @@ const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
 
     let (claims, set) = (Object(Resource::Claim, Act::Delete), Resource::Object(Kind::StatefulSet));
     [
-        ("KeepDeletedClaims", Formed(1), claims, Change::Nothing, "says condition DataVolumesReady True"),
-        ("KeepDeletedClaims statuses", Formed(1), claims, Change::Update, "the data of a quorum is gone"),
-        ("KeepDeletedClaims statuses", Formed(3), claims, Change::Hibernate, "the data of a quorum is gone"),
+        (
+            "KeepDeletedClaims",
+            Formed(1),
+            claims,
+            Change::Nothing,
+            "says condition DataVolumesReady True",
+        ),
+        (
+            "KeepDeletedClaims statuses",
+            Formed(1),
+            claims,
+            Change::Update,
+            "the data of a quorum is gone",
+        ),
+        (
+            "KeepDeletedClaims statuses",
+            Formed(3),
+            claims,
+            Change::Hibernate,
+            "the data of a quorum is gone",
+        ),
         (
             "KeepDeletedClaims statuses",
             Formed(1),
@@ -196,9 +258,27 @@ const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
             Change::ScaleIn,
             "lasting volumes were given up",
         ),
-        ("RetainClaims", Formed(1), Incident::CostPolicy, Change::Hibernate, "the data of a quorum is gone"),
-        ("another_namespaces_data", Formed(3), Incident::CopyNamespace, Change::Nothing, "both run member"),
-        ("TrustedCa", Formed(3), Incident::OtherCa, super::changes::SYNC, "doesn't trust the certificate"),
+        (
+            "RetainClaims",
+            Formed(1),
+            Incident::CostPolicy,
+            Change::Hibernate,
+            "the data of a quorum is gone",
+        ),
+        (
+            "another_namespaces_data",
+            Formed(3),
+            Incident::CopyNamespace,
+            Change::Nothing,
+            "both run member",
+        ),
+        (
+            "TrustedCa",
+            Formed(3),
+            Incident::OtherCa,
+            super::changes::SYNC,
+            "doesn't trust the certificate",
+        ),
         ("ProveConnection", Moved, Incident::Stranger, RESTORE, "another namespace hinders a task"),
         ("ReportsExpire", Formed(1), Incident::Mute, Change::Fill, "says condition Writable True"),
         (
@@ -227,12 +307,16 @@ const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
 
 #[test]
 fn without_a_guard_against_others_a_promise_is_broken() {
-    let first_line =
-        |found: Result<_, String>| found.err().and_then(|found| found.lines().next().map(str::to_owned));
+    let first_line = |found: Result<_, String>| {
+        found.err().and_then(|found| found.lines().next().map(str::to_owned))
+    };
     for (guard, past, incident, change, wrong) in AROUND.into_iter().take(at_most(1)) {
         let run = Surrounded { past, incident, change };
         let found = first_line(run.run(guard));
-        assert!(found.as_ref().is_some_and(|found| found.contains(wrong)), "without {guard}: {found:?}");
+        assert!(
+            found.as_ref().is_some_and(|found| found.contains(wrong)),
+            "without {guard}: {found:?}"
+        );
         run.run("").unwrap_or_else(|too| panic!("with {guard}, too: {too}"));
     }
 
@@ -250,37 +334,49 @@ fn find_in_edits(first: Edits, [without, only_without]: [&'static str; 2], wrong
         let edits = Edits { seed, ..first };
         let found = edits.run(without).err()?;
         let found = found.lines().next().filter(|found| found.contains(wrong))?.to_owned();
-        edits.run(only_without).map_or_else(|too| panic!("with the guard, too: {too}"), |_| Some(found))
+        edits
+            .run(only_without)
+            .map_or_else(|too| panic!("with the guard, too: {too}"), |_| Some(found))
     });
-    println!("{without}: {}", found.unwrap_or_else(|| panic!("nothing goes wrong without {without}")));
+    println!(
+        "{without}: {}",
+        found.unwrap_or_else(|| panic!("nothing goes wrong without {without}"))
+    );
 }
 
-/// Admission counts the members in the status, since those of a scale-in vote until they have left. The gate would hide a mistake.
+/// Admission counts the members in the status, since those of a scale-in vote until they have left.
+/// The gate would hide a mistake.
 #[test]
 fn without_the_count_of_members_two_edits_cost_a_quorum() {
     let kinds = &[Edit::ScaleIn, Edit::Hibernate];
-    let edits = Edits { seed: 2, cluster: Cluster::ThreeJoinThree, enforcement: Enforcement::Deny, kinds };
+    let edits =
+        Edits { seed: 2, cluster: Cluster::ThreeJoinThree, enforcement: Enforcement::Deny, kinds };
     find_in_edits(edits, ["members_in_status CountOtherVoters", "CountOtherVoters"], "its quorum");
 }
 
-/// Admission checks the spec of a terminating Etcd, since the controller still replaces a pod that doesn't run.
+/// Admission checks the spec of a terminating Etcd, since the controller still replaces a pod that
+/// doesn't run.
 #[test]
 fn without_rules_in_a_deletion_a_forbidden_image_runs() {
     let kinds = &[Edit::ImageWithTypo, Edit::Delete, Edit::ForbiddenImage];
-    let edits = Edits { seed: 15, cluster: Cluster::OneJoinsThree, enforcement: Enforcement::Deny, kinds };
+    let edits =
+        Edits { seed: 15, cluster: Cluster::OneJoinsThree, enforcement: Enforcement::Deny, kinds };
     find_in_edits(edits, ["rules_in_deletion", ""], "--allowed-images forbids");
 }
 
-/// The gate reads the `StatefulSets` of the other Etcds, whose pods may outlast the grant of a hibernation.
+/// The gate reads the `StatefulSets` of the other Etcds, whose pods may outlast the grant of a
+/// hibernation.
 #[test]
 fn without_the_other_sets_two_hibernations_cost_a_quorum() {
     let kinds = &[Edit::Hibernate];
-    let edits = Edits { seed: 2, cluster: Cluster::TwoEtcdsJoin, enforcement: Enforcement::Deny, kinds };
+    let edits =
+        Edits { seed: 2, cluster: Cluster::TwoEtcdsJoin, enforcement: Enforcement::Deny, kinds };
     find_in_edits(edits, ["other_sets", ""], "its quorum");
 }
 
-/// The guards. Each one has its name (a row of the agent's decision table, or what its comment describes), a
-/// scenario, the fault against which it protects, the violation without it, and a seed that shows this soon.
+/// The guards. Each one has its name (a row of the agent's decision table, or what its comment
+/// describes), a scenario, the fault against which it protects, the violation without it, and a
+/// seed that shows this soon.
 const GUARDS: [(&str, Scenario, &str, &str, u64); 12] = [
     ("rolled_back", BOOTSTRAP, "Restore", "acknowledged writes are lost", 1),
     ("another_members_data", JOIN_THREE, "Swap", "runs with the identity of", 1),
@@ -301,7 +397,8 @@ const GUARDS: [(&str, Scenario, &str, &str, u64); 12] = [
     ("preconditions", BOOTSTRAP, "Lose", "reaches the pod that has replaced it", 3),
 ];
 
-/// `GUARD=collision` prints everything that happened without that guard. The short form tries the first two.
+/// `GUARD=collision` prints everything that happened without that guard. The short form tries the
+/// first two.
 #[test]
 fn without_a_guard_a_promise_is_broken() {
     let wanted = std::env::var("GUARD").ok();
@@ -327,7 +424,10 @@ fn without_a_guard_a_promise_is_broken() {
                 let guarded = Run::new(&scenario, Choices::seeded(*seed), "").often(fault).finish();
                 let guarded = guarded.borrow();
                 let history = guarded.history.join("\n");
-                assert!(guarded.violations.is_empty(), "seed {seed} fails with {guard}, too:\n{history}");
+                assert!(
+                    guarded.violations.is_empty(),
+                    "seed {seed} fails with {guard}, too:\n{history}"
+                );
                 Err(format!("seed {seed}: {found}\n{}", world.history.join("\n")))
             })
         });
@@ -339,7 +439,8 @@ fn without_a_guard_a_promise_is_broken() {
     }
 }
 
-/// No member starts while another one still lists the identity that the member gave up. Random faults rarely lead there.
+/// No member starts while another one still lists the identity that the member gave up. Random
+/// faults rarely lead there.
 #[test]
 fn without_the_wait_for_a_lagging_peer_a_removed_id_runs() {
     let [unguarded, guarded] = ["lags_behind_add", ""].map(|without| {

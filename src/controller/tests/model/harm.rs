@@ -1,4 +1,5 @@
-//! The promises about edits: none costs a cluster its quorum or its data unannounced, and none brings in a forbidden image.
+//! The promises about edits: none costs a cluster its quorum or its data unannounced, and none
+//! brings in a forbidden image.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,9 +25,11 @@ pub(super) struct Editing {
     pub(super) source: Option<usize>,
     /// The members that a spec has asked to leave, if only for a moment.
     pub(super) dismissed: BTreeSet<String>,
-    /// Whether an Etcd has lost its source before any member joined, and rightly gets a cluster of its own.
+    /// Whether an Etcd has lost its source before any member joined, and rightly gets a cluster of
+    /// its own.
     pub(super) is_apart: bool,
-    /// Whether a spec was edited at 0 replicas. Such a change may take its last steps after the members have woken.
+    /// Whether a spec was edited at 0 replicas. Such a change may take its last steps after the
+    /// members have woken.
     pub(super) has_edit_in_hibernation: bool,
     /// When each Etcd last had the annotation that allows a loss of the quorum.
     allowed: BTreeMap<usize, Duration>,
@@ -48,16 +51,22 @@ impl World {
         let (serves, now) = (self.leader(cluster).is_some(), self.now);
         let voters = self.members(cluster).into_iter().filter(|member| !member.learner);
         let place = |name: &str| {
-            self.sites.iter().enumerate().find_map(|(at, site)| Some((at, site.etcd.ordinal(name)?)))
+            self.sites
+                .iter()
+                .enumerate()
+                .find_map(|(at, site)| Some((at, site.etcd.ordinal(name)?)))
         };
         let dropped = voters.clone().filter(|voter| self.is_dropped(&voter.name)).count();
         let voters: Vec<Option<(usize, u32)>> = voters.map(|voter| place(&voter.name)).collect();
-        let stopped = voters.iter().flatten().filter(|(at, ordinal)| self.sites[*at].has_stopped(*ordinal));
+        let stopped =
+            voters.iter().flatten().filter(|(at, ordinal)| self.sites[*at].has_stopped(*ordinal));
         let stopped: Vec<usize> = stopped.map(|(at, _)| *at).collect();
-        let owners: BTreeSet<Option<usize>> = voters.iter().map(|place| place.map(|(at, _)| at)).collect();
+        let owners: BTreeSet<Option<usize>> =
+            voters.iter().map(|place| place.map(|(at, _)| at)).collect();
 
         let Some(editing) = &mut self.editing else { return };
-        let allowing = self.sites.iter().enumerate().filter(|(_, site)| site.etcd.allows_quorum_loss());
+        let allowing =
+            self.sites.iter().enumerate().filter(|(_, site)| site.etcd.allows_quorum_loss());
         editing.allowed.extend(allowing.map(|(at, _)| (at, now)));
         if let [Some(owner)] = Vec::from_iter(owners)[..] {
             editing.alone = Some((now, owner));
@@ -76,14 +85,16 @@ impl World {
         }
     }
 
-    /// Says why a cluster with so many voters may lose its quorum. `stopped` has the Etcd of each voter that was stopped.
+    /// Says why a cluster with so many voters may lose its quorum. `stopped` has the Etcd of each
+    /// voter that was stopped.
     fn excuse(&self, voters: usize, stopped: &[usize]) -> Option<&'static str> {
         let editing = self.editing.as_ref()?;
         let is_recent = |time: &Duration| self.now.saturating_sub(*time) < NEWS_TAKE;
 
         // Without admission, there are no warnings.
         let is_warned = |at: usize, id| {
-            self.admission.enforcement == Enforcement::Warn || self.admission.warnings.contains(&(at, id))
+            self.admission.enforcement == Enforcement::Warn
+                || self.admission.warnings.contains(&(at, id))
         };
 
         if stopped.iter().any(|at| editing.allowed.get(at).is_some_and(is_recent)) {
@@ -91,7 +102,8 @@ impl World {
         }
 
         // The warning about a hibernation says nothing of the members of others.
-        let owner = editing.alone.filter(|(time, owner)| is_recent(time) && stopped.contains(owner));
+        let owner =
+            editing.alone.filter(|(time, owner)| is_recent(time) && stopped.contains(owner));
         match owner.map(|(_, owner)| (owner, &self.sites[owner])) {
             Some((_, site)) if site.etcd.is_terminating => return Some("by deletion"),
             Some((at, site)) if site.wanted_pods() == Some(0) && is_warned(at, "scale-in") => {
@@ -100,8 +112,8 @@ impl World {
             _ => {}
         }
 
-        let restarts =
-            (0..self.sites.len()).any(|at| is_warned(at, "restart")) || editing.has_edit_in_hibernation;
+        let restarts = (0..self.sites.len()).any(|at| is_warned(at, "restart"))
+            || editing.has_edit_in_hibernation;
         (voters <= 2 && stopped.is_empty() && restarts).then_some("by restart")
     }
 
@@ -112,7 +124,8 @@ impl World {
         if let Some(editing) =
             self.editing.as_mut().filter(|_| self.admission.enforcement == Enforcement::Warn)
         {
-            let was_to_join = !self.source.is_empty() || editing.source.is_some_and(|source| source != at);
+            let was_to_join =
+                !self.source.is_empty() || editing.source.is_some_and(|source| source != at);
             editing.is_apart |= was_to_join && !has_member;
         }
     }

@@ -1,4 +1,5 @@
-//! What other people and tools do to the objects around an Etcd. The match is exhaustive, so a new kind of object needs its place here.
+//! What other people and tools do to the objects around an Etcd. The match is exhaustive, so a new
+//! kind of object needs its place here.
 
 use std::rc::Rc;
 
@@ -53,8 +54,8 @@ pub(super) enum Incident {
 
 impl Incident {
     pub(super) fn all() -> Vec<Self> {
-        let acts =
-            Resource::all().flat_map(|resource| Act::iter().map(move |act| Self::Object(resource, act)));
+        let acts = Resource::all()
+            .flat_map(|resource| Act::iter().map(move |act| Self::Object(resource, act)));
         let restores = [true, false].map(|has_data| Self::RestoreNamespace { has_data });
         let others = [
             Self::OneClaim,
@@ -74,7 +75,10 @@ impl Incident {
         matches!(
             self,
             Self::RestoreNamespace { .. }
-                | Self::Object(Resource::Pod | Resource::Object(Kind::StatefulSet), Act::Delete | Act::Hold)
+                | Self::Object(
+                    Resource::Pod | Resource::Object(Kind::StatefulSet),
+                    Act::Delete | Act::Hold
+                )
                 | Self::Object(Resource::Pod, Act::Orphan | Act::Recreate)
         )
     }
@@ -103,9 +107,14 @@ impl Incident {
             }
             // Their containers end either way, and the StatefulSet replaces them.
             Self::Object(Resource::Pod, _) => site.delete_pods(),
-            // The controller reads these by name or by label, and a finalizer changes nothing about them.
+            // The controller reads these by name or by label, and a finalizer changes nothing about
+            // them.
             Self::Object(
-                Resource::Secret | Resource::Certificate | Resource::Job | Resource::Quota | Resource::Task,
+                Resource::Secret
+                | Resource::Certificate
+                | Resource::Job
+                | Resource::Quota
+                | Resource::Task,
                 Act::Hold | Act::Recreate,
             ) => {}
             Self::Object(Resource::Secret, _) => site.secrets = Rc::default(),
@@ -175,7 +184,12 @@ impl Kubernetes {
     /// Removes the finalizer, after which its objects go. A StatefulSet takes its pods with it.
     pub(super) fn release_objects(&mut self) {
         let is_held = |live: &LiveObject| live.object["metadata"]["finalizers"][0] == FINALIZER;
-        for kind in self.objects.iter().filter(|live| is_held(live)).map(|live| live.kind).collect::<Vec<_>>()
+        for kind in self
+            .objects
+            .iter()
+            .filter(|live| is_held(live))
+            .map(|live| live.kind)
+            .collect::<Vec<_>>()
         {
             self.change_objects(kind, Act::Delete);
         }
@@ -183,7 +197,8 @@ impl Kubernetes {
 
     fn recreate_etcd(&mut self) {
         let number = self.next();
-        (self.etcd.uid, self.etcd.resource_version) = (format!("restored-{number}"), number.to_string());
+        (self.etcd.uid, self.etcd.resource_version) =
+            (format!("restored-{number}"), number.to_string());
         (self.etcd.generation, self.etcd.status) = (1, OwnedStatus::default());
         self.tasks.clear();
     }

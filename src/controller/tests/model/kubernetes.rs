@@ -1,5 +1,5 @@
-//! A small model of the API server, and of the controllers that work on its objects: an Etcd, its objects, and its
-//! pods.
+//! A small model of the API server, and of the controllers that work on its objects: an Etcd, its
+//! objects, and its pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -63,8 +63,8 @@ pub(super) struct Kubernetes {
     pub(super) certificates: BTreeMap<String, Value>,
     /// How often cert-manager has renewed its CA.
     pub(super) issuer: u32,
-    /// The last reports of deleted pods. A watch event delivers them, so a controller must run when a pod is deleted
-    /// whose volume is then restored.
+    /// The last reports of deleted pods. A watch event delivers them, so a controller must run when
+    /// a pod is deleted whose volume is then restored.
     pub(super) last_reports: BTreeMap<String, SeenStarts>,
     /// The `EtcdOpsTasks` about it.
     pub(super) tasks: Vec<Value>,
@@ -75,8 +75,13 @@ pub(super) struct Kubernetes {
 impl Kubernetes {
     pub(super) fn new(place: usize, name: &str, spec: &Value) -> Self {
         let uid = format!("{name}-in-{place}");
-        let metadata =
-            json!({"name": name, "namespace": "shop", "uid": uid, "resourceVersion": "1", "generation": 1});
+        let metadata = json!({
+            "name": name,
+            "namespace": "shop",
+            "uid": uid,
+            "resourceVersion": "1",
+            "generation": 1
+        });
         let object = json!({"apiVersion": "v", "kind": "Etcd", "metadata": metadata, "spec": spec});
         let etcd = Etcd::read(&serde_json::from_value(object).unwrap()).unwrap();
         Self { place, etcd, last: 1, ..Self::default() }
@@ -131,23 +136,34 @@ impl Kubernetes {
     }
 
     /// Applies an object. Returns `false` if another object has its name.
-    pub(super) fn apply(&mut self, kind: Kind, name: &str, uid: Option<&str>, mut object: Value) -> bool {
-        let found =
-            self.objects.iter().position(|object| (object.kind, object.name.as_str()) == (kind, name));
+    pub(super) fn apply(
+        &mut self,
+        kind: Kind,
+        name: &str,
+        uid: Option<&str>,
+        mut object: Value,
+    ) -> bool {
+        let found = self
+            .objects
+            .iter()
+            .position(|object| (object.kind, object.name.as_str()) == (kind, name));
         if found.map(|at| self.objects[at].uid.as_str()) != uid {
             return false;
         }
 
         if kind == Kind::StatefulSet {
             object["metadata"]["generation"] = 1.into();
-            object["status"] = json!({"observedGeneration": 1, "updateRevision": revision(&object)});
+            object["status"] =
+                json!({"observedGeneration": 1, "updateRevision": revision(&object)});
             if self.has_cost_policy {
                 object["spec"][RETENTION]["whenScaled"] = "Delete".into();
             }
         }
 
         // An apply leaves what a patch has written.
-        if let Some(record) = found.and_then(|at| annotation(&self.objects[at].object, STATUS_RECORD)) {
+        if let Some(record) =
+            found.and_then(|at| annotation(&self.objects[at].object, STATUS_RECORD))
+        {
             object["metadata"]["annotations"][STATUS_RECORD] = record.into();
         }
 
@@ -160,7 +176,8 @@ impl Kubernetes {
         let is_terminating =
             found.is_some_and(|at| self.objects[at].is_terminating && kind != Kind::StatefulSet);
         if let Some(at) = found.filter(|_| is_terminating) {
-            object["metadata"]["finalizers"] = self.objects[at].object["metadata"]["finalizers"].clone();
+            object["metadata"]["finalizers"] =
+                self.objects[at].object["metadata"]["finalizers"].clone();
         }
 
         let live = LiveObject { kind, name: name.to_owned(), uid, is_terminating, object };
@@ -189,11 +206,15 @@ impl Kubernetes {
     /// Returns how many pods its StatefulSet keeps.
     pub(super) fn wanted_pods(&self) -> Option<u32> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
-        if set.is_terminating { Some(0) } else { set.object["spec"]["replicas"].as_u64()?.try_into().ok() }
+        if set.is_terminating {
+            Some(0)
+        } else {
+            set.object["spec"]["replicas"].as_u64()?.try_into().ok()
+        }
     }
 
-    /// Creates a missing pod of the StatefulSet with its claim, or deletes a pod that isn't wanted. Returns what it
-    /// did.
+    /// Creates a missing pod of the StatefulSet with its claim, or deletes a pod that isn't wanted.
+    /// Returns what it did.
     pub(super) fn scale(&mut self, now: Timestamp) -> Option<String> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
         if set.object["metadata"]["finalizers"][0] == FINALIZER {
@@ -214,7 +235,8 @@ impl Kubernetes {
             return Some("the StatefulSet is gone".to_owned());
         }
         let missing = (0..replicas).find(|ordinal| !self.pods.contains_key(ordinal))?;
-        let (revision, template) = (revision(&set.object), Arc::new(set.object["spec"]["template"].clone()));
+        let (revision, template) =
+            (revision(&set.object), Arc::new(set.object["spec"]["template"].clone()));
         (self.can_create(&template) && !self.namespace_ends).then_some(())?;
         let size = storage(&set.object)?;
         let class = set.object["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
@@ -297,11 +319,14 @@ impl Kubernetes {
         true
     }
 
-    /// Returns the claims as the controller reads them. One that is deleted stays while its pod does.
+    /// Returns the claims as the controller reads them. One that is deleted stays while its pod
+    /// does.
     pub(super) fn read_claims(&self) -> BTreeMap<String, Claim> {
-        let all = self.claims.iter().chain(self.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.claim)));
+        let all =
+            self.claims.iter().chain(self.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.claim)));
 
-        all.filter_map(|(ordinal, volume)| Some((self.pod(*ordinal), self.read_claim(volume)?))).collect()
+        all.filter_map(|(ordinal, volume)| Some((self.pod(*ordinal), self.read_claim(volume)?)))
+            .collect()
     }
 
     fn read_claim(&self, volume: &String) -> Option<Claim> {
@@ -326,7 +351,8 @@ impl Kubernetes {
             revision: pod.revision.clone(),
             claim: self.read_claim(&pod.claim),
             mounted_by: Some(pod.created),
-            outdated: (Some(pod.revision.as_str()) != present).then(|| pod.whole(self.pod(*ordinal))),
+            outdated: (Some(pod.revision.as_str()) != present)
+                .then(|| pod.whole(self.pod(*ordinal))),
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
             eviction_requested: pod.eviction_request.as_ref().map(|eviction| eviction.member),
@@ -344,7 +370,10 @@ impl Kubernetes {
             usage: if pod.ready { self.usage } else { Usage::default() },
             security: pod.security.clone(),
             // Only the age of a report that isn't renewed matters.
-            stamp: Stamp { written: self.mute_since.map(|since| since.to_string()), ..pod.stamp.clone() },
+            stamp: Stamp {
+                written: self.mute_since.map(|since| since.to_string()),
+                ..pod.stamp.clone()
+            },
             node: Some(format!("node-of-{}", pod.claim)),
             placement: pod.placement,
             ready_since: pod.ready.then_some(pod.ready_since),
@@ -357,7 +386,8 @@ impl Kubernetes {
             pod.set_task(self.pods[&pod.ordinal].task_request.clone());
             pod.stamp.disk_fails = self.read_only.as_ref() == Some(&self.pods[&pod.ordinal].claim);
             if let (Some(since), 0 | 2) = (self.link_broken_since, pod.ordinal) {
-                let other = self.pods.get(&(2 - pod.ordinal)).and_then(|other| other.report.as_ref()?.1.id);
+                let other =
+                    self.pods.get(&(2 - pod.ordinal)).and_then(|other| other.report.as_ref()?.1.id);
                 pod.stamp.unreached_since.extend(other.map(|id| (id, since.to_string())));
             }
         }

@@ -8,7 +8,8 @@ use super::world::Scenario;
 use crate::admission::Enforcement;
 
 fn form(scenario: &Scenario, without: &'static str) -> Run {
-    let edits = Edits { seed: 0, cluster: Cluster::One, enforcement: Enforcement::Warn, kinds: &[] };
+    let edits =
+        Edits { seed: 0, cluster: Cluster::One, enforcement: Enforcement::Warn, kinds: &[] };
     let mut run = begin(scenario, edits, without);
     assert!(settle(&mut run), "no cluster is formed");
     run
@@ -19,7 +20,10 @@ fn delete_all_and_freeze_the_joiner(run: &mut Run) {
     for site in (0..=joiner).rev() {
         assert!(run.world.borrow_mut().delete(site));
     }
-    assert!(until(run, |world| world.clusters.keys().all(|cluster| world.members(*cluster).len() == 1)));
+    assert!(until(run, |world| world
+        .clusters
+        .keys()
+        .all(|cluster| world.members(*cluster).len() == 1)));
     run.freeze_first_agent(joiner);
 }
 
@@ -31,7 +35,8 @@ fn are_all_deleted(run: &mut Run) -> bool {
 #[test]
 fn deleted_source_waits_until_its_joiner_knows() {
     // A member may be removed before it has applied that entry itself.
-    let mut run = form(&Scenario { sources: 0, etcds: &[(0, "source", 1)], wish: None }, "note_of_removal");
+    let mut run =
+        form(&Scenario { sources: 0, etcds: &[(0, "source", 1)], wish: None }, "note_of_removal");
     run.world.borrow_mut().add_joiner(1);
     assert!(settle(&mut run), "the join never ends");
 
@@ -48,6 +53,11 @@ fn joiner_of_a_stopped_source_goes_by_etcds_record() {
 
         assert!(run.world.borrow_mut().stop("source-1"));
 
-        assert_eq!(are_all_deleted(&mut run), is_deleted, "{}", run.world.borrow().history.join("\n"));
+        assert_eq!(
+            are_all_deleted(&mut run),
+            is_deleted,
+            "{}",
+            run.world.borrow().history.join("\n")
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! A model of every interleaving. The product's own decisions of controller and agents run against a small etcd and a
-//! small API server, in which anything may fail between any two steps.
+//! A model of every interleaving. The product's own decisions of controller and agents run against
+//! a small etcd and a small API server, in which anything may fail between any two steps.
 //!
 //! | files | what is in them |
 //! |---|---|

@@ -25,7 +25,8 @@ impl Kubernetes {
     }
 
     pub(super) fn can_create(&self, pod: &Value) -> bool {
-        check_limit(pod).is_ok() && self.quota.is_none_or(|quota| self.used_memory() + memory(pod) <= quota)
+        check_limit(pod).is_ok()
+            && self.quota.is_none_or(|quota| self.used_memory() + memory(pod) <= quota)
     }
 
     /// Answers as the API server does, for which the pod to be replaced still counts.
@@ -36,14 +37,20 @@ impl Kubernetes {
         };
 
         let error = format!(
-            "pods \"main-dry-run\" is forbidden: exceeded quota: tight, requested: requests.memory={requested}, used: \
-             requests.memory={used}, limited: requests.memory={limited}"
+            "pods \"main-dry-run\" is forbidden: exceeded quota: tight, requested: \
+             requests.memory={requested}, used: requests.memory={used}, limited: \
+             requests.memory={limited}"
         );
         Verdict::OverQuota(Rejection::read(&error).unwrap())
     }
 
     pub(super) fn read_quotas(&self) -> Vec<Value> {
         let list = |bytes: u64| json!({"requests.memory": bytes.to_string()});
-        Vec::from_iter(self.quota.filter(|_| !self.has_hidden_quota).map(|hard| json!({"metadata": {"name": "tight"}, "status": {"hard": list(hard), "used": list(self.used_memory())}})))
+        Vec::from_iter(self.quota.filter(|_| !self.has_hidden_quota).map(|hard| {
+            json!({
+                "metadata": {"name": "tight"},
+                "status": {"hard": list(hard), "used": list(self.used_memory())}
+            })
+        }))
     }
 }

@@ -1,4 +1,5 @@
-//! What lasts until a person corrects it. Meanwhile the cluster must keep working, and the status must name the cause.
+//! What lasts until a person corrects it. Meanwhile the cluster must keep working, and the status
+//! must name the cause.
 
 use serde_json::json;
 
@@ -32,7 +33,8 @@ pub(super) enum Obstacle {
     BusyUnderQuota,
     /// It names a certificate that peers reject. The person then names another one.
     WrongCertificate,
-    /// The same with agents of an earlier release, which try no handshake. The person then removes the field.
+    /// The same with agents of an earlier release, which try no handshake. The person then removes
+    /// the field.
     BrokenPeers,
     /// The database is full, and defragmentation frees nothing.
     TooMuchData,
@@ -85,7 +87,9 @@ impl Obstacle {
         match self {
             Self::Rejected(_) | Self::NoTaskDefinition => {}
             Self::ServiceLabels => {
-                site.change(|etcd| etcd.spec.etcd.client_service = from(json!({"labels": {"team": "a"}})));
+                site.change(|etcd| {
+                    etcd.spec.etcd.client_service = from(json!({"labels": {"team": "a"}}))
+                });
             }
             Self::WrongImage => site.change(|etcd| {
                 etcd.spec.etcd.image.get_or_insert_with(|| ETCD.to_owned()).insert_str(0, TYPO);
@@ -98,9 +102,14 @@ impl Obstacle {
             }
             Self::OverQuota | Self::BusyUnderQuota => {
                 let pod = site.stateful_set().map_or(0, |set| memory(&set["spec"]["template"]));
-                site.quota =
-                    Some(site.used_memory().max(pod * u64::from(site.etcd.spec.replicas)) + (64 << 20));
-                if self == Self::OverQuota { request(site, "700Mi") } else { Change::Busy.happen(world, 0) }
+                site.quota = Some(
+                    site.used_memory().max(pod * u64::from(site.etcd.spec.replicas)) + (64 << 20),
+                );
+                if self == Self::OverQuota {
+                    request(site, "700Mi")
+                } else {
+                    Change::Busy.happen(world, 0)
+                }
             }
             Self::WrongCertificate | Self::BrokenPeers => {
                 world.upkeep.has_misfits = true;
@@ -155,7 +164,8 @@ impl Obstacle {
             | Self::NewClaimWithoutRoom
             | Self::UpgradeQueue => {}
             Self::WrongImage => site.change(|etcd| {
-                etcd.spec.etcd.image = etcd.spec.etcd.image.as_ref().map(|image| image.replace(TYPO, ""));
+                etcd.spec.etcd.image =
+                    etcd.spec.etcd.image.as_ref().map(|image| image.replace(TYPO, ""));
             }),
             Self::OverLimit => request(site, "128Mi"),
             Self::OverQuota | Self::LoweredQuota | Self::HiddenQuota | Self::BusyUnderQuota => {

@@ -1,5 +1,5 @@
-//! Every ordered pair of what can happen to a running cluster, with crashes in between. Each operation must end, and the cluster
-//! must be whole afterwards.
+//! Every ordered pair of what can happen to a running cluster, with crashes in between. Each
+//! operation must end, and the cluster must be whole afterwards.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -30,7 +30,8 @@ pub(super) struct Pair {
 }
 
 impl Pair {
-    /// Does the run without a guard, if one is named. Returns what it has covered. The error has the violations, and everything that happened before.
+    /// Does the run without a guard, if one is named. Returns what it has covered. The error has
+    /// the violations, and everything that happened before.
     pub(super) fn run(&self, without: &'static str) -> Result<BTreeSet<String>, String> {
         let world = self.finish(without);
         let world = world.borrow();
@@ -75,15 +76,18 @@ impl Pair {
         run.world.borrow_mut().upkeep.must_serve =
             !crashes && self.is_gentle() && self.scenario.etcds[0].2 >= 3;
         let between = fastrand::Rng::with_seed(self.seed).usize(..400);
-        for (site, change, steps) in
-            [(0, self.changes[0], between), (last, self.changes[1], if crashes { CRASHES } else { 0 })]
-        {
+        for (site, change, steps) in [
+            (0, self.changes[0], between),
+            (last, self.changes[1], if crashes { CRASHES } else { 0 }),
+        ] {
             change.happen(&mut run.world.borrow_mut(), site);
             run.end_of_pods();
 
             // The second change meets the takeover.
             if change == Change::HandBack {
-                until(&mut run, |world| world.sites[0].etcd.status.phase.as_deref() == Some("TakingOver"));
+                until(&mut run, |world| {
+                    world.sites[0].etcd.status.phase.as_deref() == Some("TakingOver")
+                });
             }
             (0..steps).for_each(|_| run.step());
         }
@@ -106,7 +110,8 @@ impl Pair {
         self.changes.iter().all(|change| change.is_gentle())
     }
 
-    /// Lets the controller get as far as it can, checks the cluster, and has a person correct the obstacles.
+    /// Lets the controller get as far as it can, checks the cluster, and has a person correct the
+    /// obstacles.
     fn outlast_obstacles(&self, run: &mut Run) {
         if run.world.borrow().obstacles.is_empty() {
             return;
@@ -143,7 +148,9 @@ impl Pair {
 
         let is_calm = self.seed.is_multiple_of(2);
         let names = |(kind, words): (&str, &str)| {
-            status.condition(kind).is_some_and(|it| it.message.contains(words) && it.status != "Unknown")
+            status
+                .condition(kind)
+                .is_some_and(|it| it.message.contains(words) && it.status != "Unknown")
         };
         let fault = match self.changes {
             _ if is_calm && self.is_gentle() && ready < needed => "healthy members were given up",
@@ -161,7 +168,9 @@ impl Pair {
             [
                 Change::Lasting(Obstacle::UpgradeQueue),
                 Change::Busy | Change::Drain | Change::Nothing | DEFRAGMENT,
-            ] if is_calm && site.pods.values().any(|pod| pod.agent() == Some(&world.agent_image())) => {
+            ] if is_calm
+                && site.pods.values().any(|pod| pod.agent() == Some(&world.agent_image())) =>
+            {
                 "the upgrade begins out of turn"
             }
             _ if status.upgrade.as_ref().is_some_and(|upgrade| upgrade.state == "Running") => {
@@ -177,38 +186,47 @@ impl Pair {
             return;
         }
         let sites = || world.sites.iter().filter(|site| !site.is_gone);
-        let active =
-            sites().flat_map(|site| &site.etcd.status.operations).filter(|operation| operation.is_active());
-        let mut found: Vec<String> = active.map(|operation| format!("never ends: {operation:?}")).collect();
+        let active = sites()
+            .flat_map(|site| &site.etcd.status.operations)
+            .filter(|operation| operation.is_active());
+        let mut found: Vec<String> =
+            active.map(|operation| format!("never ends: {operation:?}")).collect();
         // These take members or the quorum away from an operation.
         let may_hinder = |change: &Change| {
             matches!(
                 change,
-                Change::ScaleIn | Change::Hibernate | Change::Delete | Change::Corrupt | Change::Lasting(_)
+                Change::ScaleIn
+                    | Change::Hibernate
+                    | Change::Delete
+                    | Change::Corrupt
+                    | Change::Lasting(_)
             )
         };
         let can_complete = world.must_complete() && !world.has_alarm(CORRUPT);
         let must_succeed = can_complete && !self.changes.iter().any(may_hinder);
         // A new cluster ends what the former one was doing. Only these can hinder that itself.
         let has = |changes: &[Change]| self.changes.iter().any(|change| changes.contains(change));
-        let is_superseded = |task: &&Value| task["status"].to_string().contains("has stopped the cluster");
+        let is_superseded =
+            |task: &&Value| task["status"].to_string().contains("has stopped the cluster");
         let is_hindered = has(&[Change::Delete, Change::LoseDisk, DISCARD])
             || has(&[RECOVER]) && has(&[RESTORE, REVERT, Change::Hibernate, Change::ScaleIn])
             || has(&[REVERT]) && has(&[Change::ScaleIn])
             || self.changes == [RECOVER; 2]
             || self.scenario.sources > 0
             || self.changes.iter().any(|change| matches!(change, Change::Lasting(_)));
-        let must_succeed =
-            |task: &&Value| match task["spec"]["config"].as_object().and_then(|kinds| kinds.keys().next()) {
-                Some(kind) if ["restore", "recover", "revert"].contains(&kind.as_str()) => !is_hindered,
-                Some(kind)
-                    if ["rotateCA", "syncAuthentication"].contains(&kind.as_str())
-                        && has(&[Change::SwitchSecurity]) =>
-                {
-                    false
-                }
-                _ => must_succeed && self.changes != [DISCARD; 2],
-            };
+        let must_succeed = |task: &&Value| match task["spec"]["config"]
+            .as_object()
+            .and_then(|kinds| kinds.keys().next())
+        {
+            Some(kind) if ["restore", "recover", "revert"].contains(&kind.as_str()) => !is_hindered,
+            Some(kind)
+                if ["rotateCA", "syncAuthentication"].contains(&kind.as_str())
+                    && has(&[Change::SwitchSecurity]) =>
+            {
+                false
+            }
+            _ => must_succeed && self.changes != [DISCARD; 2],
+        };
         let requested = sites()
             .flat_map(|site| &site.tasks)
             .filter(|task| task["metadata"]["name"].as_str().unwrap().starts_with("task-"));
@@ -242,7 +260,8 @@ impl Pair {
     }
 }
 
-/// Takes steps until everything is done or a violation is found. Returns `false` if neither happens.
+/// Takes steps until everything is done or a violation is found. Returns `false` if neither
+/// happens.
 pub(super) fn settle(run: &mut Run) -> bool {
     until(run, is_at_rest)
 }
@@ -274,9 +293,11 @@ pub(super) fn until(run: &mut Run, mut is_done: impl FnMut(&mut World) -> bool) 
 /// Deletes the claim of a member that reports its removal. Returns whether there is one.
 fn delete_claim_on_advice(world: &mut World) -> bool {
     let site = &mut world.sites[0];
-    let is_asked = site.tasks.iter().any(|task| task["spec"]["config"]["replaceMember"]["newVolume"] == true);
+    let is_asked =
+        site.tasks.iter().any(|task| task["spec"]["config"]["replaceMember"]["newVolume"] == true);
     let waiting = site.pods.get(&0).and_then(|pod| pod.report.as_ref()?.1.waiting.as_ref());
-    let is_advised = is_asked && waiting.is_some_and(|waiting| waiting.message.contains("delete the PVC"));
+    let is_advised =
+        is_asked && waiting.is_some_and(|waiting| waiting.message.contains("delete the PVC"));
     if is_advised {
         site.claims.remove(&0);
         site.delete_pod(0);
@@ -287,35 +308,43 @@ fn delete_claim_on_advice(world: &mut World) -> bool {
 }
 
 pub(super) fn is_at_rest(world: &mut World) -> bool {
-    let at_rest = world.sites.iter().filter(|site| !site.is_gone && !site.is_stranger).all(|site| {
-        let (etcd, budget) = (&site.etcd, site.object(Kind::PodDisruptionBudget, &site.etcd.name));
-        let allows_evictions = budget.is_some_and(|budget| {
-            budget.object["metadata"]["annotations"]["etcd-warden.dev/evictions-held"].is_null()
-        });
-        let is_of_class = |pod: &super::pod::Pod| site.volumes[&pod.claim].class == etcd.spec.storage_class;
+    let at_rest =
+        world.sites.iter().filter(|site| !site.is_gone && !site.is_stranger).all(|site| {
+            let (etcd, budget) =
+                (&site.etcd, site.object(Kind::PodDisruptionBudget, &site.etcd.name));
+            let allows_evictions = budget.is_some_and(|budget| {
+                budget.object["metadata"]["annotations"]["etcd-warden.dev/evictions-held"].is_null()
+            });
+            let is_of_class =
+                |pod: &super::pod::Pod| site.volumes[&pod.claim].class == etcd.spec.storage_class;
 
-        allows_evictions
-            && etcd.status.phase.as_deref() == Some("Running")
-            && site.pods.values().all(is_of_class)
-            && site.pods.values().all(|pod| {
-                pod.agent() == Some(&world.agent_image()) && memory(&pod.template) > site.usage.memory_bytes
-            })
-            && site.has_large_volumes()
-            && site.has_present_issuer()
-            && !site.changes_hands()
-            && site.job.is_some() == etcd.spec.backup.verification_schedule.is_some()
-            && (site.usage.database_bytes == 0
-                || etcd.status.autoscaling.as_ref().is_some_and(|scaled| scaled.quota.is_some()))
-            && !etcd.status.is_true("Stalled")
-            && etcd.status.observed_generation == Some(etcd.generation)
-            && etcd.status.is_true("AllMembersUpdated")
-            && ["TLSReady", "AuthenticationReady"]
-                .iter()
-                .all(|kind| etcd.status.condition(kind).is_none() || etcd.status.is_true(kind))
-            && etcd.status.operations.iter().all(|operation| !operation.is_active())
-            && site.tasks.iter().all(|task| !task["status"].is_null())
-            && world.upkeep.drained.is_empty()
-            && !world.has_alarm(NOSPACE)
-    });
+            allows_evictions
+                && etcd.status.phase.as_deref() == Some("Running")
+                && site.pods.values().all(is_of_class)
+                && site.pods.values().all(|pod| {
+                    pod.agent() == Some(&world.agent_image())
+                        && memory(&pod.template) > site.usage.memory_bytes
+                })
+                && site.has_large_volumes()
+                && site.has_present_issuer()
+                && !site.changes_hands()
+                && site.job.is_some() == etcd.spec.backup.verification_schedule.is_some()
+                && (site.usage.database_bytes == 0
+                    || etcd
+                        .status
+                        .autoscaling
+                        .as_ref()
+                        .is_some_and(|scaled| scaled.quota.is_some()))
+                && !etcd.status.is_true("Stalled")
+                && etcd.status.observed_generation == Some(etcd.generation)
+                && etcd.status.is_true("AllMembersUpdated")
+                && ["TLSReady", "AuthenticationReady"]
+                    .iter()
+                    .all(|kind| etcd.status.condition(kind).is_none() || etcd.status.is_true(kind))
+                && etcd.status.operations.iter().all(|operation| !operation.is_active())
+                && site.tasks.iter().all(|task| !task["status"].is_null())
+                && world.upkeep.drained.is_empty()
+                && !world.has_alarm(NOSPACE)
+        });
     at_rest && world.is_complete()
 }

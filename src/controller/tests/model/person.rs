@@ -1,4 +1,5 @@
-//! A user who reads the members' messages once nothing changes any more, and does exactly what they ask for.
+//! A user who reads the members' messages once nothing changes any more, and does exactly what they
+//! ask for.
 
 use crate::controller::observe::Pod;
 use crate::member::MemberId;
@@ -60,8 +61,11 @@ fn follow(world: &mut World, site: usize, pod: &Pod) -> bool {
         world.sites[site].claims.remove(&pod.ordinal);
         world.sites[site].delete_pod(pod.ordinal);
     } else if let Some((_, rest)) = message.split_once("holds the data of ") {
-        let other =
-            rest.split_whitespace().next().and_then(|name| name.rsplit_once('-')?.1.parse().ok()).unwrap();
+        let other = rest
+            .split_whitespace()
+            .next()
+            .and_then(|name| name.rsplit_once('-')?.1.parse().ok())
+            .unwrap();
         world.event(format!("a person gives each pod its own PVC, since {message}"));
         world.sites[site].swap(pod.ordinal, other);
     } else {
@@ -73,7 +77,8 @@ fn follow(world: &mut World, site: usize, pod: &Pod) -> bool {
 
 /// Does what the condition `Stalled` asks for about a source.
 fn follow_condition(world: &mut World, site: usize) -> bool {
-    let Some(message) = world.sites[site].etcd.status.condition("Stalled").map(|it| it.message.clone())
+    let Some(message) =
+        world.sites[site].etcd.status.condition("Stalled").map(|it| it.message.clone())
     else {
         return false;
     };

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use crate::controller::observe::node::Placement;
 use crate::member::stamp::Stamp;
 use crate::member::{
-    ActionRequest, BackupReport, BootstrapPermit, EvictionRequest, RemovalRequest, Report, SecurityReport,
+    ActionRequest, BackupReport, BootstrapPermit, EvictionRequest, RemovalRequest, Report,
+    SecurityReport,
 };
 
 /// The image of etcd, unless the spec names one.
@@ -77,9 +78,11 @@ impl Pod {
     }
 
     pub(super) fn resize(&mut self, containers: &[Value]) {
-        let present = Arc::make_mut(&mut self.template)["spec"]["containers"].as_array_mut().unwrap();
+        let present =
+            Arc::make_mut(&mut self.template)["spec"]["containers"].as_array_mut().unwrap();
         for wanted in containers {
-            let container = present.iter_mut().find(|container| container["name"] == wanted["name"]);
+            let container =
+                present.iter_mut().find(|container| container["name"] == wanted["name"]);
             container.unwrap()["resources"] = wanted["resources"].clone();
         }
     }
@@ -88,7 +91,10 @@ impl Pod {
     pub(super) fn whole(&self, name: String) -> Value {
         let mut whole = (*self.template).clone();
         whole["metadata"]["name"] = name.into();
-        whole["status"] = json!({"observedGeneration": 1, "conditions": [{"type": "Ready", "status": if self.ready { "True" } else { "False" }}]});
+        whole["status"] = json!({
+            "observedGeneration": 1,
+            "conditions": [{"type": "Ready", "status": if self.ready { "True" } else { "False" }}]
+        });
         whole
     }
 }

@@ -10,7 +10,8 @@ use super::run::Run;
 use super::searches::BOOTSTRAP;
 use crate::long::at_most;
 
-/// Lets a change meet an obstacle that begins so many steps after it. With `None`, the obstacle is there first.
+/// Lets a change meet an obstacle that begins so many steps after it. With `None`, the obstacle is
+/// there first.
 pub(super) fn repair(
     obstacle: Obstacle,
     change: Change,
@@ -29,7 +30,8 @@ pub(super) fn repair(
 
     outlast(&mut run, Change::Lasting(obstacle));
     let (kind, words) = obstacle.cause().unwrap();
-    let is_named = run.world.borrow().sites[0].etcd.status.condition(kind).unwrap().message.contains(words);
+    let is_named =
+        run.world.borrow().sites[0].etcd.status.condition(kind).unwrap().message.contains(words);
     if steps.is_none() {
         outlast(&mut run, change);
     }
@@ -65,11 +67,15 @@ fn outlast(run: &mut Run, change: Change) {
 
 #[test]
 fn each_obstacle_is_repaired_despite_a_change() {
-    use Obstacle::{BrokenLink, EvictedFromLostNode, NewClaimWithoutRoom, OutOfMemory, ReadOnlyDisk};
+    use Obstacle::{
+        BrokenLink, EvictedFromLostNode, NewClaimWithoutRoom, OutOfMemory, ReadOnlyDisk,
+    };
 
-    let changes = [REPLACE, Change::Lasting(OutOfMemory), Change::Drain, Change::Update, DEFRAGMENT, RESTART];
-    for obstacle in
-        [ReadOnlyDisk, EvictedFromLostNode, NewClaimWithoutRoom, BrokenLink].into_iter().take(at_most(1))
+    let changes =
+        [REPLACE, Change::Lasting(OutOfMemory), Change::Drain, Change::Update, DEFRAGMENT, RESTART];
+    for obstacle in [ReadOnlyDisk, EvictedFromLostNode, NewClaimWithoutRoom, BrokenLink]
+        .into_iter()
+        .take(at_most(1))
     {
         for change in changes.into_iter().take(at_most(1)) {
             repair(obstacle, change, None, "").unwrap_or_else(|found| panic!("{found}"));
@@ -80,6 +86,7 @@ fn each_obstacle_is_repaired_despite_a_change() {
 #[test]
 fn disk_may_fail_at_any_step_of_its_members_replacement() {
     for steps in (0..200).step_by(10).take(at_most(1)) {
-        repair(Obstacle::ReadOnlyDisk, REPLACE, Some(steps), "").unwrap_or_else(|found| panic!("{found}"));
+        repair(Obstacle::ReadOnlyDisk, REPLACE, Some(steps), "")
+            .unwrap_or_else(|found| panic!("{found}"));
     }
 }

@@ -28,7 +28,8 @@ const STEPS: usize = 600;
 const FAULTS_OF_100: u8 = 2;
 /// The same if most faults are of one kind.
 const OFTEN_OF_100: u8 = 5;
-/// Number of moments at which a user may request something. At the last one, everything has settled.
+/// Number of moments at which a user may request something. At the last one, everything has
+/// settled.
 const WISHES: usize = 6;
 /// Number of steps after which everything has settled that can do so by itself.
 const SETTLED: usize = 1500;
@@ -91,12 +92,13 @@ const FAULTS: [Fault; 26] = [
     Fault::Stall,
 ];
 
-/// Whether a fault, by the option that chooses it, can hit anything in a scenario: the pod or the member that it is about exists
-/// at some time.
+/// Whether a fault, by the option that chooses it, can hit anything in a scenario: the pod or the
+/// member that it is about exists at some time.
 pub(super) fn may_hit(option: usize, scenario: &Scenario) -> bool {
     let sources = u32::try_from(scenario.sources).unwrap();
     let replicas = scenario.etcds.iter().map(|(_, _, replicas)| *replicas);
-    let wished = scenario.wish.map_or(0, |wish| if let Wish::Scale(replicas) = wish { replicas } else { 0 });
+    let wished =
+        scenario.wish.map_or(0, |wish| if let Wish::Scale(replicas) = wish { replicas } else { 0 });
     let pods = replicas.clone().chain([wished]).max().unwrap_or_default();
 
     match FAULTS[option - 1] {
@@ -130,9 +132,9 @@ type Task = Pin<Box<dyn Future<Output = ()>>>;
 /// Lets all other actors take steps.
 pub(super) async fn pause() {
     let mut is_over = false;
-    std::future::poll_fn(
-        |_| if std::mem::replace(&mut is_over, true) { Poll::Ready(()) } else { Poll::Pending },
-    )
+    std::future::poll_fn(|_| {
+        if std::mem::replace(&mut is_over, true) { Poll::Ready(()) } else { Poll::Pending }
+    })
     .await;
 }
 
@@ -163,9 +165,14 @@ pub(super) struct Run {
 impl Run {
     /// Prepares a run without the guards of these names, if any.
     pub(super) fn new(scenario: &Scenario, choices: Choices, without: &'static str) -> Self {
-        OFF.set(Safeguard::iter().find(|guard| without.split(' ').any(|name| name == <&str>::from(guard))));
+        OFF.set(
+            Safeguard::iter()
+                .find(|guard| without.split(' ').any(|name| name == <&str>::from(guard))),
+        );
         let mut world = World::new(scenario, choices, without);
-        let wish = scenario.wish.map(|wish| (wish, STEPS / WISHES * (WISHES - world.choices.choose(WISHES))));
+        let wish = scenario
+            .wish
+            .map(|wish| (wish, STEPS / WISHES * (WISHES - world.choices.choose(WISHES))));
         Self {
             world: Rc::new(RefCell::new(world)),
             tasks: BTreeMap::new(),
@@ -226,7 +233,8 @@ impl Run {
         self.world
     }
 
-    /// Takes steps until everything is complete or a violation is found. Returns `false` if neither happens.
+    /// Takes steps until everything is complete or a violation is found. Returns `false` if neither
+    /// happens.
     pub(super) fn settle(&mut self) -> bool {
         (0..SETTLED).any(|_| {
             self.step();
@@ -243,8 +251,10 @@ impl Run {
 
         world.describe();
         let messages = |kind: &str| {
-            let sites =
-                world.sites.iter().filter_map(|site| Some(&site.etcd.status.condition(kind)?.message));
+            let sites = world
+                .sites
+                .iter()
+                .filter_map(|site| Some(&site.etcd.status.condition(kind)?.message));
             sites.cloned().collect::<Vec<_>>().join("; ")
         };
 
@@ -258,8 +268,9 @@ impl Run {
         let clusters: Vec<ClusterId> = world.clusters.keys().copied().collect();
         if self.has_source && world.sites.iter().all(|site| site.is_gone) {
             let members = clusters.iter().flat_map(|cluster| world.members(*cluster));
-            let is_left =
-                |name: &String| !(name.starts_with("source") || name.is_empty() && world.left_unseen);
+            let is_left = |name: &String| {
+                !(name.starts_with("source") || name.is_empty() && world.left_unseen)
+            };
             let left: Vec<String> = members.map(|member| member.name).filter(is_left).collect();
             if !left.is_empty() {
                 world.violation(format!("nothing runs of {left:?}, which are still in the list"));
@@ -277,7 +288,10 @@ impl Run {
             Wish::Delete => world.delete(at),
             Wish::Scale(replicas) => world.scale(at, replicas),
             Wish::Retire | Wish::StopSource => world.update(at, |manifest| {
-                manifest["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster");
+                manifest["spec"]["etcd"]
+                    .as_object_mut()
+                    .unwrap()
+                    .remove("bootstrapWithExistingCluster");
             }),
         };
 
@@ -290,32 +304,48 @@ impl Run {
         let fault = {
             let mut world = self.world.borrow_mut();
             world.now += STEP;
-            let versions: u64 = world.sites.iter().map(super::kubernetes::Kubernetes::version).sum();
+            let versions: u64 =
+                world.sites.iter().map(super::kubernetes::Kubernetes::version).sum();
             world.choices.state = versions + world.written;
             let rate = if self.often.is_empty() { FAULTS_OF_100 } else { OFTEN_OF_100 };
-            world.choices.choose_by(FAULTS.len() + 1, rate).checked_sub(1).map(|fault| FAULTS[fault])
+            world
+                .choices
+                .choose_by(FAULTS.len() + 1, rate)
+                .checked_sub(1)
+                .map(|fault| FAULTS[fault])
         };
 
         let is_crash = |fault: &Fault| {
             !matches!(
                 fault,
-                Fault::Lose(_) | Fault::Restore(_) | Fault::Swap(_) | Fault::Double | Fault::Stop(_)
+                Fault::Lose(_)
+                    | Fault::Restore(_)
+                    | Fault::Swap(_)
+                    | Fault::Double
+                    | Fault::Stop(_)
             )
         };
 
         if let Some(fault) = fault.filter(|fault| !self.only_crashes || is_crash(fault)) {
-            let of_kind: Vec<Fault> =
-                FAULTS.into_iter().filter(|fault| format!("{fault:?}").starts_with(self.often)).collect();
+            let of_kind: Vec<Fault> = FAULTS
+                .into_iter()
+                .filter(|fault| format!("{fault:?}").starts_with(self.often))
+                .collect();
             let number = self.world.borrow().written;
             let often = of_kind[usize::try_from(number).unwrap() % of_kind.len()];
-            self.suffer(if self.often.is_empty() || number.is_multiple_of(10) { fault } else { often });
+            self.suffer(if self.often.is_empty() || number.is_multiple_of(10) {
+                fault
+            } else {
+                often
+            });
         }
 
         if self.wish.is_some_and(|(_, at)| at == self.turn) {
             self.ask();
         }
 
-        let (sites, is_doubled) = (self.world.borrow().sites.len(), self.world.borrow().now < self.doubled);
+        let (sites, is_doubled) =
+            (self.world.borrow().sites.len(), self.world.borrow().now < self.doubled);
         if !is_doubled {
             self.tasks.retain(|actor, _| !matches!(actor, Actor::Controller(_, true)));
         }
@@ -380,7 +410,9 @@ impl Run {
             world.keep_up(site);
         }
 
-        for claim in world.sites.iter().flat_map(|site| site.claims.values().cloned()).collect::<Vec<_>>() {
+        for claim in
+            world.sites.iter().flat_map(|site| site.claims.values().cloned()).collect::<Vec<_>>()
+        {
             world.volumes.entry(claim).or_insert_with(Volume::empty);
         }
 
@@ -425,7 +457,8 @@ impl Run {
 
     /// The agent of an Etcd's first member does nothing for a minute.
     pub(super) fn freeze_first_agent(&mut self, site: usize) {
-        self.delayed.insert(Actor::Agent(site, 0), self.world.borrow().now + Duration::from_mins(1));
+        self.delayed
+            .insert(Actor::Agent(site, 0), self.world.borrow().now + Duration::from_mins(1));
     }
 
     pub(super) fn suffer(&mut self, fault: Fault) {
@@ -443,10 +476,12 @@ impl Run {
             world.event(format!("{fault:?}"));
             match fault {
                 Fault::Double => self.doubled = until,
-                Fault::Replace => self.tasks.retain(|actor, _| !matches!(actor, Actor::Controller(_, false))),
-                _ => self
-                    .delayed
-                    .extend((0..world.sites.len()).map(|site| (Actor::Controller(site, false), until))),
+                Fault::Replace => {
+                    self.tasks.retain(|actor, _| !matches!(actor, Actor::Controller(_, false)))
+                }
+                _ => self.delayed.extend(
+                    (0..world.sites.len()).map(|site| (Actor::Controller(site, false), until)),
+                ),
             }
 
             return;
@@ -472,7 +507,9 @@ impl Run {
 
         let sites = world.sites.len();
         let site = world.choices.choose(sites);
-        let Some(claim) = world.sites[site].pods.get(&ordinal).map(|pod| pod.claim.clone()) else { return };
+        let Some(claim) = world.sites[site].pods.get(&ordinal).map(|pod| pod.claim.clone()) else {
+            return;
+        };
 
         match fault {
             Fault::Delay(_) => {

@@ -8,7 +8,9 @@ use std::time::Instant;
 use strum::{IntoEnumIterator, VariantNames};
 
 use super::admission::IN_CRD;
-use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE};
+use super::changes::{
+    CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE,
+};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
 use super::incidents::Incident;
@@ -71,8 +73,13 @@ const SCENARIOS: [(&str, Scenario); 16] = [
 /// The most frequent fault of a run. All faults are equally likely if it is empty.
 const OFTEN: [&str; 8] = ["", "Lose", "", "Swap", "Lag", "Restore", "Delete", "Stop"];
 
-/// Does one run. Returns its choices, or an error with the violations and everything that happened before.
-fn run(scenario: &Scenario, choices: Choices, often: &'static str) -> Result<Vec<(usize, u64)>, String> {
+/// Does one run. Returns its choices, or an error with the violations and everything that happened
+/// before.
+fn run(
+    scenario: &Scenario,
+    choices: Choices,
+    often: &'static str,
+) -> Result<Vec<(usize, u64)>, String> {
     let world = Run::new(scenario, choices, "").often(often).finish();
     let mut world = world.borrow_mut();
     if world.violations.is_empty() {
@@ -93,8 +100,12 @@ fn seeded(seed: u64) -> Result<(), String> {
     done.map(drop).map_err(|found| format!("seed {seed}, {name}, {often}: {found}"))
 }
 
-/// Calls `once` for all items on two threads, until one call fails. Returns its error. With `ALL=1`, it prints each error and goes on.
-pub(super) fn search<T: Sync>(all: &[T], once: impl Fn(&T) -> Result<(), String> + Sync) -> Option<String> {
+/// Calls `once` for all items on two threads, until one call fails. Returns its error. With
+/// `ALL=1`, it prints each error and goes on.
+pub(super) fn search<T: Sync>(
+    all: &[T],
+    once: impl Fn(&T) -> Result<(), String> + Sync,
+) -> Option<String> {
     let next = AtomicUsize::new(0);
     let work = || {
         let mut last = None;
@@ -121,7 +132,8 @@ pub(super) fn search<T: Sync>(all: &[T], once: impl Fn(&T) -> Result<(), String>
 }
 
 pub(super) fn seeds(usual: u64) -> Vec<u64> {
-    let number = |variable, usual| std::env::var(variable).map_or(usual, |text| text.parse().unwrap());
+    let number =
+        |variable, usual| std::env::var(variable).map_or(usual, |text| text.parse().unwrap());
     let first = number("SEED", 0);
     (first..first + number("RUNS", usual)).collect()
 }
@@ -129,7 +141,8 @@ pub(super) fn seeds(usual: u64) -> Vec<u64> {
 #[test]
 fn without_faults_everything_comes_about() {
     for (name, scenario) in SCENARIOS.into_iter().step_by(stride(6)) {
-        run(&scenario, Choices::given(BTreeMap::new()), "").unwrap_or_else(|found| panic!("{name}: {found}"));
+        run(&scenario, Choices::given(BTreeMap::new()), "")
+            .unwrap_or_else(|found| panic!("{name}: {found}"));
     }
 }
 
@@ -143,7 +156,8 @@ fn by_chance_no_promise_is_broken() {
     println!("{} runs in {:.0?}", seeds.len(), start.elapsed());
 }
 
-/// Tries each fault at each step where it makes a difference, or at some of these steps in the short form.
+/// Tries each fault at each step where it makes a difference, or at some of these steps in the
+/// short form.
 #[test]
 fn one_fault_at_any_step_breaks_no_promise() {
     for (name, scenario) in SCENARIOS.into_iter().take(at_most(1)) {
@@ -171,7 +185,8 @@ fn two_faults_break_no_promise_of_a_single_member() {
         let done = run(&scenario, Choices::given(choices.clone()), "");
         done.map_err(|found| format!("{choices:?}: {found}"))
     };
-    let deviations = |made: &[(usize, u64)]| Choices::deviations(made, |fault| may_hit(fault, &scenario));
+    let deviations =
+        |made: &[(usize, u64)]| Choices::deviations(made, |fault| may_hit(fault, &scenario));
     let some = |all: Vec<BTreeMap<usize, usize>>, some: usize| {
         let every = all.len().div_ceil(by_depth(2, some, usize::MAX));
         all.into_iter().step_by(every.max(1))
@@ -180,7 +195,8 @@ fn two_faults_break_no_promise_of_a_single_member() {
     let number = AtomicUsize::new(0);
     let once = |first: &BTreeMap<usize, usize>| {
         let (made, (at, _)) = (given(first.clone())?, first.first_key_value().unwrap_or((&0, &0)));
-        let later = deviations(&made).into_iter().filter(|second| second.keys().all(|other| other > at));
+        let later =
+            deviations(&made).into_iter().filter(|second| second.keys().all(|other| other > at));
         for second in some(later.collect(), 5) {
             number.fetch_add(1, Ordering::Relaxed);
             given(first.iter().chain(&second).map(|(at, option)| (*at, *option)).collect())?;
@@ -195,16 +211,19 @@ fn two_faults_break_no_promise_of_a_single_member() {
     println!("{} runs with two faults each", number.into_inner());
 }
 
-/// What some run with edits must reach; and a cluster and the kinds of edits that lead there, in case no random run has.
+/// What some run with edits must reach; and a cluster and the kinds of edits that lead there, in
+/// case no random run has.
 type Goal = (String, Cluster, &'static [Edit]);
 
-/// Does runs with random edits, and then runs for each goal that is left. `SEED=17 RUNS=1` repeats a random one.
+/// Does runs with random edits, and then runs for each goal that is left. `SEED=17 RUNS=1` repeats
+/// a random one.
 fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
     let (seeds, start) = (seeds(by_depth(1, 81, 10_000)), Instant::now());
     let (clusters, covered) = (Cluster::iter().collect::<Vec<_>>(), Mutex::new(BTreeSet::new()));
     let once = |edits: Edits| edits.run("").map(|more| covered.lock().unwrap().extend(more));
-    let random =
-        |seed: &u64| once(Edits { seed: *seed, cluster: *pick(&clusters, *seed), enforcement, kinds: &[] });
+    let random = |seed: &u64| {
+        once(Edits { seed: *seed, cluster: *pick(&clusters, *seed), enforcement, kinds: &[] })
+    };
     if let Some(found) = search(&seeds, random) {
         panic!("{found}");
     }
@@ -213,10 +232,16 @@ fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
     for (goal, cluster, kinds) in goals.into_iter().take(at_most(1)) {
         while !covered.lock().unwrap().contains(&goal) {
             let seed = directed.next().unwrap_or_else(|| panic!("no run reaches {goal}"));
-            once(Edits { seed, cluster, enforcement, kinds }).unwrap_or_else(|found| panic!("{found}"));
+            once(Edits { seed, cluster, enforcement, kinds })
+                .unwrap_or_else(|found| panic!("{found}"));
         }
     }
-    println!("{} random and {} directed runs in {:.0?}", seeds.len(), directed.start, start.elapsed());
+    println!(
+        "{} random and {} directed runs in {:.0?}",
+        seeds.len(),
+        directed.start,
+        start.elapsed()
+    );
 }
 
 #[test]
@@ -253,7 +278,10 @@ fn no_edits_without_admission_break_a_promise() {
         ("wait ScaleOperationComplete VotesNeeded", Cluster::ThreeJoinOne, &[Edit::Hibernate]),
         ("edit ForbiddenImage admitted", Cluster::One, &[Edit::ForbiddenImage]),
     ];
-    try_edits(Enforcement::Warn, goals.map(|(goal, cluster, kinds)| (goal.to_owned(), cluster, kinds)));
+    try_edits(
+        Enforcement::Warn,
+        goals.map(|(goal, cluster, kinds)| (goal.to_owned(), cluster, kinds)),
+    );
 }
 
 #[test]
@@ -266,17 +294,22 @@ fn every_kind_of_operation_is_in_the_pairs() {
     }
 }
 
-/// Runs each pair once, every second one with crashes; of a share only every so many. `RUNS=20` does so many rounds, from the round
-/// `SEED`. `ONLY=downgrade` selects all pairs with that change.
+/// Runs each pair once, every second one with crashes; of a share only every so many. `RUNS=20`
+/// does so many rounds, from the round `SEED`. `ONLY=downgrade` selects all pairs with that change.
 fn try_pairs(scenario: Scenario, first: &[Change], second: &[Change], share: usize) {
     let all = first.iter().flat_map(|first| second.iter().map(|second| [*first, *second]));
-    let fits = |change: &Change| change.least_members() <= scenario.etcds.iter().map(|etcd| etcd.2).sum();
+    let fits =
+        |change: &Change| change.least_members() <= scenario.etcds.iter().map(|etcd| etcd.2).sum();
 
     // Budgets allow as many evictions as the cluster survives.
     let all: Vec<[Change; 2]> =
         all.filter(|pair| *pair != [Change::Drain; 2] && pair.iter().all(fits)).collect();
     let round = |round: u64| {
-        (round * 1001..).zip(&all).map(move |(seed, changes)| Pair { scenario, changes: *changes, seed })
+        (round * 1001..).zip(&all).map(move |(seed, changes)| Pair {
+            scenario,
+            changes: *changes,
+            seed,
+        })
     };
     let pairs = seeds(by_depth(1, 1, 10)).into_iter().flat_map(round);
     let pairs: Vec<Pair> = match std::env::var("ONLY") {
@@ -313,9 +346,10 @@ fn no_pair_of_changes_breaks_a_promise() {
 
 #[test]
 fn no_pair_in_one_two_or_five_members_breaks_a_promise() {
-    for (members, share) in [(1, by_depth(997, 5, 1)), (2, by_depth(2999, 13, 1)), (5, by_depth(2999, 37, 1))]
-        .into_iter()
-        .take(at_most(2))
+    for (members, share) in
+        [(1, by_depth(997, 5, 1)), (2, by_depth(2999, 13, 1)), (5, by_depth(2999, 37, 1))]
+            .into_iter()
+            .take(at_most(2))
     {
         try_pairs(one(0, members, None), CHANGES, CHANGES, share);
     }
@@ -324,7 +358,8 @@ fn no_pair_in_one_two_or_five_members_breaks_a_promise() {
 #[test]
 fn no_change_with_an_obstacle_breaks_a_promise() {
     let obstacles = OBSTACLES.map(Change::Lasting);
-    for (members, share) in [(1, by_depth(997, 5, 1)), (3, by_depth(2999, 7, 1))].into_iter().take(at_most(1))
+    for (members, share) in
+        [(1, by_depth(997, 5, 1)), (3, by_depth(2999, 7, 1))].into_iter().take(at_most(1))
     {
         try_pairs(one(0, members, None), &obstacles, CHANGES, share);
         try_pairs(one(0, members, None), CHANGES, &obstacles, share);
@@ -335,7 +370,10 @@ fn no_change_with_an_obstacle_breaks_a_promise() {
 fn members_do_not_move_to_pods_with_a_certificate_that_fails() {
     run_all(&[Pair {
         scenario: BOOTSTRAP,
-        changes: [Change::Task("replaceVolumes", "{}"), Change::Lasting(Obstacle::WrongCertificate)],
+        changes: [
+            Change::Task("replaceVolumes", "{}"),
+            Change::Lasting(Obstacle::WrongCertificate),
+        ],
         seed: 161,
     }]);
 }
@@ -392,8 +430,11 @@ fn no_pair_in_two_etcds_of_a_cluster_breaks_a_promise() {
 #[test]
 fn operation_that_a_quota_hinders_is_shown_as_stalled() {
     for quota in [Obstacle::LoweredQuota, Obstacle::HiddenQuota].into_iter().take(at_most(1)) {
-        let pair =
-            |operation| Pair { scenario: BOOTSTRAP, changes: [Change::Lasting(quota), operation], seed: 0 };
+        let pair = |operation| Pair {
+            scenario: BOOTSTRAP,
+            changes: [Change::Lasting(quota), operation],
+            seed: 0,
+        };
         run_all(&[RESTART, RESTORE].map(pair)[..by_depth(1, 2, 2)]);
     }
 }
@@ -411,7 +452,10 @@ fn write_that_keeps_failing_blocks_no_drain() {
     assert!(until(&mut run, |world| world.seen.contains("write ReplacePod")));
     Change::Drain.happen(&mut run.world.borrow_mut(), 0);
     assert!(until(&mut run, |world| world.upkeep.drained.is_empty()), "the drain never ends");
-    assert!(until(&mut run, |world| world.sites[0].etcd.status.is_true("Stalled")), "no stall is shown");
+    assert!(
+        until(&mut run, |world| world.sites[0].etcd.status.is_true("Stalled")),
+        "no stall is shown"
+    );
     assert_eq!(run.world.borrow().violations, [""; 0]);
 }
 
@@ -464,7 +508,11 @@ fn two_lost_disks_of_five_are_replaced() {
 
 #[test]
 fn member_that_left_just_before_a_hibernation_joins_again() {
-    run_all(&[Pair { scenario: BOOTSTRAP, changes: [Change::ScaleIn, Change::Hibernate], seed: 469 }]);
+    run_all(&[Pair {
+        scenario: BOOTSTRAP,
+        changes: [Change::ScaleIn, Change::Hibernate],
+        seed: 469,
+    }]);
 }
 
 #[test]
@@ -476,7 +524,8 @@ fn scale_in_ends_if_a_leaving_member_loses_its_node() {
     }]);
 }
 
-/// Returns what is covered while a cluster forms. A volume is lost as soon as a pod has the first permit.
+/// Returns what is covered while a cluster forms. A volume is lost as soon as a pod has the first
+/// permit.
 fn cover_forming(scenario: &Scenario) -> BTreeSet<String> {
     let mut run = Run::new(scenario, Choices::given([].into()), "");
     run.world.borrow_mut().choices.calm = true;
@@ -508,7 +557,8 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
     let mut pairs: Vec<Pair> =
         changes.map(|changes| Pair { scenario: BOOTSTRAP, changes, seed: 0 }).collect();
     if is_short() {
-        // Only all runs together cover everything. One shows that runs still record what they cover.
+        // Only all runs together cover everything. One shows that runs still record what they
+        // cover.
         let covered = run_all(&pairs[..1]);
         for kind in ["mechanism ", "write ", "phase ", "condition "] {
             assert!(covered.keys().any(|title| title.starts_with(kind)), "{kind}");
@@ -530,7 +580,11 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
         seen.extend(cover_forming(&scenario));
     }
     for incident in [Incident::OneClaim, Incident::RestoreNamespace { has_data: true }] {
-        seen.extend(Surrounded { past: Past::Formed(1), incident, change: Change::Nothing }.run("").unwrap());
+        seen.extend(
+            Surrounded { past: Past::Formed(1), incident, change: Change::Nothing }
+                .run("")
+                .unwrap(),
+        );
     }
 
     let wanted = Mechanism::iter()
@@ -539,7 +593,9 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
         .chain(Phase::VARIANTS.iter().map(|phase| format!("phase {phase}")))
         .chain(crate::controller::conditions().map(|kind| format!("condition {kind}")));
     let missing: Vec<String> = wanted
-        .filter(|wanted| !seen.iter().any(|one| one == wanted || one.starts_with(&format!("{wanted} "))))
+        .filter(|wanted| {
+            !seen.iter().any(|one| one == wanted || one.starts_with(&format!("{wanted} ")))
+        })
         .collect();
     let writes = covered.into_iter().filter(|(title, _)| title.starts_with("write"));
     let reject = |(title, pair): (String, Pair)| Pair {
@@ -556,21 +612,28 @@ fn no_write_that_is_rejected_while_a_cluster_forms_breaks_a_promise() {
         [BOOTSTRAP, one(1, 3, Some(Wish::StopSource)), JOIN_AND_LEAVE].into_iter().take(at_most(1))
     {
         // The user's request comes early.
-        let begin =
-            || Run::new(&scenario, Choices::given(scenario.wish.map(|_| (0, 5)).into_iter().collect()), "");
+        let begin = || {
+            Run::new(
+                &scenario,
+                Choices::given(scenario.wish.map(|_| (0, 5)).into_iter().collect()),
+                "",
+            )
+        };
         let seen = begin().finish().borrow().seen.clone();
-        let writes: Vec<String> =
-            seen.into_iter().filter(|title| title.starts_with("write")).step_by(stride(5)).collect();
+        let writes: Vec<String> = seen
+            .into_iter()
+            .filter(|title| title.starts_with("write"))
+            .step_by(stride(5))
+            .collect();
         let found = search(&writes, |write| {
             let run = begin();
             run.world.borrow_mut().obstacles.push(Obstacle::Rejected(write.clone().leak()));
             let world = run.finish();
             let world = world.borrow();
 
-            world
-                .violations
-                .first()
-                .map_or(Ok(()), |fault| Err(format!("{write}: {fault}\n{}", world.history.join("\n"))))
+            world.violations.first().map_or(Ok(()), |fault| {
+                Err(format!("{write}: {fault}\n{}", world.history.join("\n")))
+            })
         });
         assert!(found.is_none(), "{}", found.unwrap_or_default());
     }

@@ -1,4 +1,5 @@
-//! TLS and authentication in the model: Secrets, and the promise that all running members can work together.
+//! TLS and authentication in the model: Secrets, and the promise that all running members can work
+//! together.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -37,7 +38,9 @@ impl Pod {
             .as_array()?
             .iter()
             .find(|mount| mount["mountPath"] == "/var/etcd/ssl/peer/server")?;
-        spec["volumes"].as_array()?.iter().find(|volume| volume["name"] == mount["name"])?["secret"]["secretName"].as_str()
+        spec["volumes"].as_array()?.iter().find(|volume| volume["name"] == mount["name"])?["secret"]
+            ["secretName"]
+            .as_str()
     }
 
     fn distrusts(&self, secret: &Secret, now: Timestamp) -> bool {
@@ -48,7 +51,8 @@ impl Pod {
 
     fn has(&self, text: &str) -> bool {
         let container = &self.template["spec"]["containers"][0];
-        let mounts = container["volumeMounts"].as_array().unwrap().iter().map(|mount| &mount["mountPath"]);
+        let mounts =
+            container["volumeMounts"].as_array().unwrap().iter().map(|mount| &mount["mountPath"]);
         container["command"].as_array().unwrap().iter().chain(mounts).any(|word| word == text)
     }
 
@@ -68,7 +72,8 @@ impl Kubernetes {
 
     /// Whether a member runs with a CA, and its Secret is gone or has a certificate of another one.
     pub(super) fn lacks_trusted_ca(&self, now: Timestamp) -> bool {
-        let lacks = |pod: &Pod| self.peer_secret(pod).is_none_or(|secret| pod.distrusts(secret, now));
+        let lacks =
+            |pod: &Pod| self.peer_secret(pod).is_none_or(|secret| pod.distrusts(secret, now));
         self.pods.values().any(|pod| !pod.trusted.is_empty() && lacks(pod))
     }
 
@@ -84,9 +89,17 @@ impl Kubernetes {
     /// Whether the peers have changed over to the present CA of cert-manager, if they use it.
     pub(super) fn has_present_issuer(&self) -> bool {
         let is_used = self.etcd.spec.etcd.peer_url_tls.is_none()
-            && self.etcd.spec.security.tls.as_ref().is_some_and(|tls| tls.peer_issuer_ref.is_some());
-        let mut issued =
-            self.secrets.iter().filter(|secret| is_used && self.certificates.contains_key(&secret.name));
+            && self
+                .etcd
+                .spec
+                .security
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.peer_issuer_ref.is_some());
+        let mut issued = self
+            .secrets
+            .iter()
+            .filter(|secret| is_used && self.certificates.contains_key(&secret.name));
         issued.all(|secret| self.pods.values().all(|pod| *pod.trusted == *secret.text("ca.crt")))
     }
 
@@ -116,12 +129,18 @@ impl Kubernetes {
 
 impl World {
     /// Returns what a voter reports about TLS and authentication.
-    pub(super) fn security_report(&self, site: usize, pod: &Pod, cluster: ClusterId) -> SecurityReport {
-        let authentication = match (self.upkeep.authenticated.contains_key(&cluster), pod.has_token_key()) {
-            (true, true) => Some(Authentication::Enabled),
-            (true, false) => Some(Authentication::Denied),
-            (false, has_key) => has_key.then_some(Authentication::Disabled),
-        };
+    pub(super) fn security_report(
+        &self,
+        site: usize,
+        pod: &Pod,
+        cluster: ClusterId,
+    ) -> SecurityReport {
+        let authentication =
+            match (self.upkeep.authenticated.contains_key(&cluster), pod.has_token_key()) {
+                (true, true) => Some(Authentication::Enabled),
+                (true, false) => Some(Authentication::Denied),
+                (false, has_key) => has_key.then_some(Authentication::Disabled),
+            };
         let mut others = self.sites[site].pods.values().filter(|other| other.uid != pod.uid);
         let fails = pod.demands_peer_tls()
             && others.any(|other| {
@@ -144,11 +163,14 @@ impl World {
     /// Gives the first Etcd's Secret other CAs, which know nothing of the present ones.
     pub(super) fn overwrite_cas(&mut self) {
         let (now, site) = (self.time(), &mut self.sites[0]);
-        let Some(mut secret) = site.secrets.iter().find(|it| it.name == "main-ca").cloned() else { return };
+        let Some(mut secret) = site.secrets.iter().find(|it| it.name == "main-ca").cloned() else {
+            return;
+        };
         for port in Port::ALL {
-            let ca = Authority::create("earlier", "", None, now, Duration::from_hours(87_600)).unwrap();
-            let values =
-                [&ca.certificate, &ca.key, &ca.links, &ca.former].map(|it| it.as_bytes().to_vec().into());
+            let ca =
+                Authority::create("earlier", "", None, now, Duration::from_hours(87_600)).unwrap();
+            let values = [&ca.certificate, &ca.key, &ca.links, &ca.former]
+                .map(|it| it.as_bytes().to_vec().into());
             secret.data.extend(authority_keys(port).into_iter().zip(values));
         }
 
@@ -168,7 +190,8 @@ impl World {
     /// etcd reads its CAs when it starts, and its certificate for each connection.
     pub(super) fn read_authorities(&mut self, at: usize, ordinal: u32) {
         let site = &mut self.sites[at];
-        let trusted = site.peer_secret(&site.pods[&ordinal]).map(|secret| secret.text("ca.crt").into());
+        let trusted =
+            site.peer_secret(&site.pods[&ordinal]).map(|secret| secret.text("ca.crt").into());
         site.pods.get_mut(&ordinal).unwrap().trusted = trusted.unwrap_or_default();
         self.check_trust(at);
     }
@@ -177,15 +200,20 @@ impl World {
     pub(super) fn check_trust(&mut self, site: usize) {
         let site = &self.sites[site];
         // Members that all reject each other have no trust to lose while they are repaired.
-        let is_broken = |pod: &Pod| self.upkeep.had_broken_peers && pod.peer_secret() == Some(MISFIT);
+        let is_broken =
+            |pod: &Pod| self.upkeep.had_broken_peers && pod.peer_secret() == Some(MISFIT);
         let pods = || site.pods.values().filter(|pod| !pod.trusted.is_empty() && !is_broken(pod));
         let distrusts = |pod: &Pod, secret: &Secret| pod.distrusts(secret, self.time());
 
         // An agent keeps the former certificate if its own etcd would reject the new one.
-        let used =
-            |pod: &Pod| site.peer_secret(pod).filter(|it| !(self.upkeep.has_other_ca && distrusts(pod, it)));
+        let used = |pod: &Pod| {
+            site.peer_secret(pod).filter(|it| !(self.upkeep.has_other_ca && distrusts(pod, it)))
+        };
         let is_split = pods().filter(|pod| pod.demands_peer_tls()).any(|pod| {
-            pods().filter(|other| other.uid != pod.uid).filter_map(used).any(|secret| distrusts(pod, secret))
+            pods()
+                .filter(|other| other.uid != pod.uid)
+                .filter_map(used)
+                .any(|secret| distrusts(pod, secret))
         });
         if is_split && self.obstacles.is_empty() {
             self.violation("a member doesn't trust the certificate of another".to_owned());
@@ -196,14 +224,16 @@ impl World {
     pub(super) fn check_security(&mut self, site: usize, cluster: ClusterId) {
         let site = &self.sites[site];
         let pods = || site.pods.values().filter(|_| !site.secrets.is_empty());
-        let is_split = [("/var/etcd/ssl/peer/ca", "--plain=peers"), ("/var/etcd/ssl/ca", "--plain=clients")]
-            .iter()
-            .any(|(ca, both)| {
-                pods().any(|pod| !pod.has(ca)) && pods().any(|pod| pod.has(ca) && !pod.has(both))
-            });
+        let is_split =
+            [("/var/etcd/ssl/peer/ca", "--plain=peers"), ("/var/etcd/ssl/ca", "--plain=clients")]
+                .iter()
+                .any(|(ca, both)| {
+                    pods().any(|pod| !pod.has(ca))
+                        && pods().any(|pod| pod.has(ca) && !pod.has(both))
+                });
 
-        let is_locked_out =
-            self.upkeep.authenticated.contains_key(&cluster) && pods().any(|pod| !pod.has_token_key());
+        let is_locked_out = self.upkeep.authenticated.contains_key(&cluster)
+            && pods().any(|pod| !pod.has_token_key());
         if is_split {
             self.violation("one pod has no certificates, and another only speaks TLS".to_owned());
         }

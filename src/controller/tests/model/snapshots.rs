@@ -20,7 +20,8 @@ impl World {
         let site = &mut self.sites[0];
         let name = format!("{}-restored", site.claims[&ordinal]);
         let earlier = site.claims.insert(ordinal, name.clone()).unwrap();
-        site.volumes.insert(name.clone(), Claim { uid: name.clone(), ..site.volumes[&earlier].clone() });
+        site.volumes
+            .insert(name.clone(), Claim { uid: name.clone(), ..site.volumes[&earlier].clone() });
         site.delete_pod(ordinal);
         self.volumes.insert(name.clone(), snapshot);
         name

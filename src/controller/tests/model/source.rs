@@ -18,7 +18,8 @@ impl World {
         request: Option<&ActionRequest>,
     ) {
         let comparison = request.filter(|request| request.task.is_comparison()).map(|request| {
-            let last = self.sites[site].pods.get(&ordinal).and_then(|pod| pod.stamp.comparison.clone());
+            let last =
+                self.sites[site].pods.get(&ordinal).and_then(|pod| pod.stamp.comparison.clone());
             if let Some(last) = last
                 && last.verdict == Verdict::Equal
                 && last.occasion.as_ref() == Some(&request.occasion)
@@ -26,14 +27,17 @@ impl World {
                 return last;
             }
 
-            let voters: Vec<_> = self.members(cluster).into_iter().filter(|member| !member.learner).collect();
+            let voters: Vec<_> =
+                self.members(cluster).into_iter().filter(|member| !member.learner).collect();
             let mut groups = vec![Vec::new(), Vec::new()];
             for voter in &voters {
-                groups[usize::from(self.upkeep.source_differs && self.source.contains(&voter.name))]
-                    .push(voter.id);
+                groups
+                    [usize::from(self.upkeep.source_differs && self.source.contains(&voter.name))]
+                .push(voter.id);
             }
 
-            let all_run = voters.iter().all(|voter| self.running.values().any(|name| *name == voter.name));
+            let all_run =
+                voters.iter().all(|voter| self.running.values().any(|name| *name == voter.name));
             let verdict = match (all_run, groups[1].is_empty()) {
                 (false, _) => Verdict::Undecided,
                 (true, true) => Verdict::Equal,
@@ -72,7 +76,11 @@ impl World {
 
     pub(super) fn source_sets(&self, etcd: &Etcd) -> Vec<SourceSet> {
         let Some(replicas) = self.source_replicas else { return Vec::new() };
-        let metadata = json!({"name": "source", "namespace": "shop", "annotations": {REPLACED_BY: format!("shop/{}", etcd.name)}});
+        let metadata = json!({
+            "name": "source",
+            "namespace": "shop",
+            "annotations": {REPLACED_BY: format!("shop/{}", etcd.name)}
+        });
         let object = json!({"metadata": metadata, "spec": {"replicas": replicas}});
         let all = leaving(etcd).into_iter();
 
@@ -86,7 +94,8 @@ impl World {
 
     /// Whether the StatefulSet has stopped a source member.
     pub(super) fn is_dropped(&self, member: &str) -> bool {
-        let ordinal = member.strip_prefix("source-").and_then(|ordinal| ordinal.parse::<u64>().ok());
+        let ordinal =
+            member.strip_prefix("source-").and_then(|ordinal| ordinal.parse::<u64>().ok());
         ordinal.zip(self.source_replicas).is_some_and(|(ordinal, replicas)| ordinal >= replicas)
     }
 
@@ -107,11 +116,15 @@ impl World {
         }
 
         // A member that loses its disk at this moment is another fault.
-        let voters: Vec<_> = self.members(SOURCE).into_iter().filter(|member| !member.learner).collect();
-        if voters.iter().filter(|voter| !self.is_dropped(&voter.name)).count() < quorum(voters.len())
+        let voters: Vec<_> =
+            self.members(SOURCE).into_iter().filter(|member| !member.learner).collect();
+        if voters.iter().filter(|voter| !self.is_dropped(&voter.name)).count()
+            < quorum(voters.len())
             && self.damaged.is_empty()
         {
-            self.violation("a source member is stopped for good, and the others are no quorum".to_owned());
+            self.violation(
+                "a source member is stopped for good, and the others are no quorum".to_owned(),
+            );
         }
     }
 }

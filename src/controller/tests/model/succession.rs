@@ -1,4 +1,5 @@
-//! New clusters that succeed an Etcd's: what agents do on their volumes for that, and what must be in the new cluster.
+//! New clusters that succeed an Etcd's: what agents do on their volumes for that, and what must be
+//! in the new cluster.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,9 @@ pub(super) struct Successor {
 
 impl Volume {
     fn log_of(&self, cluster: ClusterId) -> Option<Log> {
-        self.log.filter(|log| log.cluster == cluster).or_else(|| self.aside.former.get(&cluster).copied())
+        self.log
+            .filter(|log| log.cluster == cluster)
+            .or_else(|| self.aside.former.get(&cluster).copied())
     }
 }
 
@@ -36,11 +39,16 @@ impl World {
     /// Moves data if a new cluster has succeeded the member's. Returns whether it has.
     pub(super) fn follow_succession(&mut self, site: usize, volume: &str, facts: &Facts) -> bool {
         let site = &self.sites[site];
-        let former = site.text(&ClusterRecord::name(&site.etcd.name), FORMER_CLUSTERS).unwrap_or_default();
-        let former: Vec<ClusterId> = former.split_whitespace().map(|id| id.parse().unwrap()).collect();
-        let (recorded, own) =
-            (facts.controller_view().and_then(|view| view.formed), self.volumes.get_mut(volume).unwrap());
-        let is_prepared = own.aside.prepared.as_ref().is_some_and(|(log, _)| Some(log.cluster) == recorded);
+        let former =
+            site.text(&ClusterRecord::name(&site.etcd.name), FORMER_CLUSTERS).unwrap_or_default();
+        let former: Vec<ClusterId> =
+            former.split_whitespace().map(|id| id.parse().unwrap()).collect();
+        let (recorded, own) = (
+            facts.controller_view().and_then(|view| view.formed),
+            self.volumes.get_mut(volume).unwrap(),
+        );
+        let is_prepared =
+            own.aside.prepared.as_ref().is_some_and(|(log, _)| Some(log.cluster) == recorded);
         let Some(next) = next_move(facts, &former, is_prepared) else { return false };
 
         match next {
@@ -60,18 +68,26 @@ impl World {
         true
     }
 
-    /// Carries out a task that only needs the volume. Returns its result, or `None` if it has failed.
-    pub(super) fn work_on_volume(&mut self, volume: &str, facts: &Facts, action: &Action) -> Option<String> {
+    /// Carries out a task that only needs the volume. Returns its result, or `None` if it has
+    /// failed.
+    pub(super) fn work_on_volume(
+        &mut self,
+        volume: &str,
+        facts: &Facts,
+        action: &Action,
+    ) -> Option<String> {
         let own = self.volumes.get_mut(volume)?;
         match action {
-            Action::Inspect { cluster } => {
-                own.log_of(*cluster).map(|log| LastEntry { term: 1, index: log.length as u64 }.to_string())
-            }
+            Action::Inspect { cluster } => own
+                .log_of(*cluster)
+                .map(|log| LastEntry { term: 1, index: log.length as u64 }.to_string()),
             Action::Discard { cluster } => {
                 own.aside.former.remove(cluster);
                 Some("discarded".to_owned())
             }
-            Action::Prepare(new) => self.prepare(volume, facts, new).map(|()| "prepared".to_owned()),
+            Action::Prepare(new) => {
+                self.prepare(volume, facts, new).map(|()| "prepared".to_owned())
+            }
             other => panic!("the model doesn't know {other:?}"),
         }
     }
@@ -83,7 +99,12 @@ impl World {
         Preparation { permit, from, .. }: &Preparation,
     ) -> Option<()> {
         let (id, cluster) = (permit.member(&facts.name())?, permit.cluster()?);
-        if self.volumes[volume].aside.prepared.as_ref().is_some_and(|(log, _)| log.cluster == cluster) {
+        if self.volumes[volume]
+            .aside
+            .prepared
+            .as_ref()
+            .is_some_and(|(log, _)| log.cluster == cluster)
+        {
             return Some(());
         }
 
@@ -96,8 +117,10 @@ impl World {
 
         self.upkeep.successors.insert(cluster, Successor { from, longest });
         let length = self.clusters.entry(cluster).or_insert_with(|| initial(permit)).length;
-        let record = Record { starts: 0, ..facts.next_record(MembershipState::Running { id, cluster }) };
-        self.volumes.get_mut(volume)?.aside.prepared = Some((Log { member: id, cluster, length }, record));
+        let record =
+            Record { starts: 0, ..facts.next_record(MembershipState::Running { id, cluster }) };
+        self.volumes.get_mut(volume)?.aside.prepared =
+            Some((Log { member: id, cluster, length }, record));
         Some(())
     }
 
@@ -107,7 +130,9 @@ impl World {
 
     /// Checks a cluster that accepts its first write. Returns whether it succeeds the others.
     pub(super) fn check_successor(&mut self, cluster: ClusterId) -> bool {
-        let Some(Successor { from, longest }) = self.upkeep.successors.remove(&cluster) else { return false };
+        let Some(Successor { from, longest }) = self.upkeep.successors.remove(&cluster) else {
+            return false;
+        };
         // A person has given up what was only on lost volumes.
         let kept = self.volumes.values().filter_map(|volume| volume.log_of(from?.cluster));
         let kept = kept.map(|log| log.length).fold(longest, usize::max);

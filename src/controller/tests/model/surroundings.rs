@@ -1,11 +1,14 @@
-//! Runs in which an incident precedes a planned change. The data must stay, and a wait must name the step that ends it.
+//! Runs in which an incident precedes a planned change. The data must stay, and a wait must name
+//! the step that ends it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::changes::{CHANGES, Change, DISCARD, RECOVER, RESCUE, RESTART, RESTORE, REVERT, ROTATE, SYNC};
+use super::changes::{
+    CHANGES, Change, DISCARD, RECOVER, RESCUE, RESTART, RESTORE, REVERT, ROTATE, SYNC,
+};
 use super::choices::Choices;
 use super::harm::Editing;
 use super::incidents::{Act, FINALIZER, Incident};
@@ -57,7 +60,8 @@ pub(super) fn conclude(run: &Run, title: &str) -> Result<BTreeSet<String>, Strin
 }
 
 impl Surrounded {
-    /// Does the run without some guards. Returns what it has covered, or the violations and everything that happened before.
+    /// Does the run without some guards. Returns what it has covered, or the violations and
+    /// everything that happened before.
     pub(super) fn run(self, without: &'static str) -> Result<BTreeSet<String>, String> {
         let mut run = self.prepare(without);
         let before = run.world.borrow().sites[0].clone();
@@ -81,9 +85,11 @@ impl Surrounded {
             let is_same = |(ordinal, pod): (&u32, &super::pod::Pod)| {
                 site.pods.get(ordinal).is_some_and(|now| now.uid == pod.uid)
             };
-            let has_work =
-                site.etcd.is_terminating || !world.upkeep.replaced.is_empty() || self.renews_secrets();
-            let is_untouched = self.change == Change::Nothing && !self.incident.ends_pods() && !has_work;
+            let has_work = site.etcd.is_terminating
+                || !world.upkeep.replaced.is_empty()
+                || self.renews_secrets();
+            let is_untouched =
+                self.change == Change::Nothing && !self.incident.ends_pods() && !has_work;
 
             let affinity = |site: &super::kubernetes::Kubernetes| {
                 site.stateful_set().map(|set| set["spec"]["template"]["spec"]["affinity"].clone())
@@ -105,8 +111,11 @@ impl Surrounded {
     }
 
     fn prepare(self, without: &'static str) -> Run {
-        let scenario =
-            if let Past::Formed(members) = self.past { one(0, members, None) } else { one(1, 3, None) };
+        let scenario = if let Past::Formed(members) = self.past {
+            one(0, members, None)
+        } else {
+            one(1, 3, None)
+        };
         let mut run = begin(&scenario, without);
         self.change.prepare(&mut run.world.borrow_mut().sites[0]);
 
@@ -124,7 +133,8 @@ impl Surrounded {
         let mut world = run.world.borrow_mut();
         world.history.clear();
         world.seen.clear();
-        world.upkeep.must_keep_data = self.incident != Incident::RestoreNamespace { has_data: false };
+        world.upkeep.must_keep_data =
+            self.incident != Incident::RestoreNamespace { has_data: false };
         drop(world);
         run
     }
@@ -169,22 +179,28 @@ impl Surrounded {
 
     /// Another tenant's Etcd hinders no operation.
     fn check_tasks(self, world: &mut World) {
-        let failed = world.sites[0].tasks.iter().find(|task| task["status"]["state"] != "Succeeded").cloned();
+        let failed = world.sites[0]
+            .tasks
+            .iter()
+            .find(|task| task["status"]["state"] != "Succeeded")
+            .cloned();
         if let Some(task) = failed.filter(|_| world.sites.len() > 1 && self.change != RECOVER) {
             world.violation(format!("another namespace hinders a task: {}", task["status"]));
         }
     }
 }
 
-/// Lets the controller get as far as it can. The PVCs that aren't deleted must still be those of a quorum.
+/// Lets the controller get as far as it can. The PVCs that aren't deleted must still be those of a
+/// quorum.
 fn check_lasting_voters(run: &mut Run) {
     until_quiet(run, 45);
     let world = &mut *run.world.borrow_mut();
     let site = &world.sites[0];
     let members = world.members(site.formed().unwrap());
 
-    let lasting =
-        members.iter().filter(|member| site.claims.contains_key(&site.etcd.ordinal(&member.name).unwrap()));
+    let lasting = members
+        .iter()
+        .filter(|member| site.claims.contains_key(&site.etcd.ordinal(&member.name).unwrap()));
     if lasting.count() < quorum(members.len()) {
         world.violation("the voters with lasting volumes were given up".to_owned());
     }
@@ -192,8 +208,10 @@ fn check_lasting_voters(run: &mut Run) {
 
 fn is_done(world: &mut World) -> bool {
     let site = &world.sites[0];
-    let has_claims = site.pods.values().all(|pod| site.claims.values().any(|claim| *claim == pod.claim));
-    site.is_gone || has_claims && !site.has_cost_policy && site.mute_since.is_none() && is_at_rest(world)
+    let has_claims =
+        site.pods.values().all(|pod| site.claims.values().any(|claim| *claim == pod.claim));
+    site.is_gone
+        || has_claims && !site.has_cost_policy && site.mute_since.is_none() && is_at_rest(world)
 }
 
 /// Does what the condition `Stalled` asks for. Returns `false` if it asks for nothing.
@@ -233,7 +251,12 @@ fn follow(world: &mut World) -> bool {
 pub(super) fn hibernate_former_source(without: &'static str) -> Result<BTreeSet<String>, String> {
     let mut run = begin(&Scenario { sources: 0, etcds: &[(0, "source", 1)], wish: None }, without);
     assert!(settle(&mut run), "no source is formed");
-    run.world.borrow_mut().editing.insert(Editing::default()).dismissed.insert("source-0".to_owned());
+    run.world
+        .borrow_mut()
+        .editing
+        .insert(Editing::default())
+        .dismissed
+        .insert("source-0".to_owned());
     run.world.borrow_mut().add_joiner(3);
 
     assert!(settle(&mut run), "no cluster is joined");
@@ -289,9 +312,9 @@ fn hibernated_former_source_blocks_nothing() {
 #[test]
 fn no_incident_alone_breaks_a_promise() {
     let pasts = [Past::Formed(1), Past::Formed(3), Past::Moved];
-    let runs = Incident::all()
-        .into_iter()
-        .flat_map(|incident| pasts.map(|past| Surrounded { past, incident, change: Change::Nothing }));
+    let runs = Incident::all().into_iter().flat_map(|incident| {
+        pasts.map(|past| Surrounded { past, incident, change: Change::Nothing })
+    });
     try_all(&runs.step_by(stride(53)).collect::<Vec<_>>());
 }
 
@@ -299,13 +322,19 @@ fn no_incident_alone_breaks_a_promise() {
 #[test]
 fn no_change_after_an_incident_breaks_a_promise() {
     // These take disks or the cluster away themselves.
-    let is_planned =
-        |change: &&Change| ![RECOVER, Change::LoseDisk, Change::Corrupt, Change::Delete].contains(change);
+    let is_planned = |change: &&Change| {
+        ![RECOVER, Change::LoseDisk, Change::Corrupt, Change::Delete].contains(change)
+    };
     let mut all = Vec::new();
     for (past, members) in [(Past::Formed(1), 1), (Past::Formed(3), 3)] {
-        let fits = |change: &&Change| change.least_members() <= members || **change == Change::Drain;
+        let fits =
+            |change: &&Change| change.least_members() <= members || **change == Change::Drain;
         for change in CHANGES.iter().filter(is_planned).filter(fits).copied() {
-            all.extend(Incident::all().into_iter().map(|incident| Surrounded { past, incident, change }));
+            all.extend(Incident::all().into_iter().map(|incident| Surrounded {
+                past,
+                incident,
+                change,
+            }));
         }
     }
 
@@ -328,16 +357,19 @@ fn no_member_restarts_with_a_ca_that_the_others_distrust() {
         (3, Incident::OtherCa, SYNC),
     ];
 
-    let runs =
-        runs.map(|(members, incident, change)| Surrounded { past: Past::Formed(members), incident, change });
+    let runs = runs.map(|(members, incident, change)| Surrounded {
+        past: Past::Formed(members),
+        incident,
+        change,
+    });
     try_all(&runs[..by_depth(1, runs.len(), runs.len())]);
 }
 
 /// The changes that end pods, after the incidents that make that dangerous.
 #[test]
 fn no_change_releases_a_deleted_claim_or_a_held_set() {
-    let [claims, set] =
-        [Resource::Claim, Resource::Object(Kind::StatefulSet)].map(|it| Incident::Object(it, Act::Hold));
+    let [claims, set] = [Resource::Claim, Resource::Object(Kind::StatefulSet)]
+        .map(|it| Incident::Object(it, Act::Hold));
     let mut all = Vec::new();
     for change in [Change::Update, Change::Hibernate, Change::Drain, RESTORE] {
         for past in [Past::Formed(1), Past::Formed(3)] {

@@ -1,4 +1,5 @@
-//! What each statement in a status claims about the world. It may be untrue only for as long as the news takes to arrive.
+//! What each statement in a status claims about the world. It may be untrue only for as long as the
+//! news takes to arrive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,15 +40,18 @@ impl World {
         let before = std::mem::take(&mut self.untrue);
         for at in 0..self.sites.len() {
             // The last report counts until it is overdue.
-            let is_mute =
-                self.sites[at].mute_since.is_some_and(|since| self.time().duration_since(since) <= VALID);
+            let is_mute = self.sites[at]
+                .mute_since
+                .is_some_and(|since| self.time().duration_since(since) <= VALID);
             if !self.choices.calm || self.sites[at].is_gone || is_mute {
                 continue;
             }
 
             for (statement, holds) in self.statements(at) {
-                let claim =
-                    format!("the status of {} says {statement}, which is untrue", self.sites[at].etcd.uid);
+                let claim = format!(
+                    "the status of {} says {statement}, which is untrue",
+                    self.sites[at].etcd.uid
+                );
                 self.seen.insert(statement);
                 match before.get(&claim).copied().unwrap_or_default() {
                     _ if holds => {}
@@ -100,13 +104,20 @@ impl Truth<'_> {
     }
 
     fn replicas(&self) -> u64 {
-        self.site.stateful_set().and_then(|set| set["spec"]["replicas"].as_u64()).unwrap_or_default()
+        self.site
+            .stateful_set()
+            .and_then(|set| set["spec"]["replicas"].as_u64())
+            .unwrap_or_default()
     }
 
     fn all_vote(&self) -> bool {
         // A deletion keeps the pods of members that have left, also after a scale-in.
         let wanted = self.own_members().count().max(self.site.etcd.spec.replicas as usize) as u64;
-        let pods = if self.site.etcd.is_terminating { self.replicas().min(wanted) } else { self.replicas() };
+        let pods = if self.site.etcd.is_terminating {
+            self.replicas().min(wanted)
+        } else {
+            self.replicas()
+        };
         self.voters > 0 && self.voters as u64 >= pods
     }
 
@@ -130,7 +141,9 @@ impl Truth<'_> {
     }
 
     fn own_members(&self) -> impl Iterator<Item = (u32, &Member)> {
-        self.members.iter().filter_map(|member| Some((self.site.etcd.ordinal(&member.name)?, member)))
+        self.members
+            .iter()
+            .filter_map(|member| Some((self.site.etcd.ordinal(&member.name)?, member)))
     }
 
     fn has_sources(&self) -> bool {
@@ -138,12 +151,16 @@ impl Truth<'_> {
         self.members.iter().any(|member| member.name.starts_with("source") && !is_own(member))
     }
 
-    /// Whether the voters of others that run would be no quorum, once each pod of this Etcd has a vote.
+    /// Whether the voters of others that run would be no quorum, once each pod of this Etcd has a
+    /// vote.
     fn are_votes_needed(&self) -> bool {
-        let is_other = |member: &&Member| !member.learner && self.site.etcd.ordinal(&member.name).is_none();
+        let is_other =
+            |member: &&Member| !member.learner && self.site.etcd.ordinal(&member.name).is_none();
         let others = || self.members.iter().filter(is_other);
-        let running = others().filter(|member| self.world.running.values().any(|name| *name == member.name));
-        self.site.is_yet_to_stop() && running.count() < quorum(others().count() + self.site.pods.len())
+        let running =
+            others().filter(|member| self.world.running.values().any(|name| *name == member.name));
+        self.site.is_yet_to_stop()
+            && running.count() < quorum(others().count() + self.site.pods.len())
     }
 
     /// Whether a member's volume is gone, or has no data, although it has voted.
@@ -152,9 +169,12 @@ impl Truth<'_> {
             self.world.volumes.get(&pod.claim).is_some_and(|volume| volume.log.is_some())
                 && !self.site.stranded.contains(&pod.claim)
         };
-        let is_known = |name: &String| self.site.etcd.status.members.iter().any(|known| known.name == *name);
+        let is_known =
+            |name: &String| self.site.etcd.status.members.iter().any(|known| known.name == *name);
         self.own_members().any(|(ordinal, member)| {
-            !member.learner && is_known(&member.name) && !self.site.pods.get(&ordinal).is_some_and(has_log)
+            !member.learner
+                && is_known(&member.name)
+                && !self.site.pods.get(&ordinal).is_some_and(has_log)
         })
     }
 
@@ -170,7 +190,9 @@ impl Truth<'_> {
         let (world, site, spec) = (self.world, self.site, &self.site.etcd.spec);
         Some(match (kind, status) {
             ("Ready" | "BackupReady", "True") => self.voters > 0,
-            ("Ready", "False") => !self.all_vote() || site.etcd.status.active_operations().next().is_some(),
+            ("Ready", "False") => {
+                !self.all_vote() || site.etcd.status.active_operations().next().is_some()
+            }
             ("AllMembersReady", "True") => self.all_vote(),
             ("AllMembersUpdated", "True") => self.is_updated(),
             ("Reconciling", "False") => self.is_carried_out(),
@@ -178,7 +200,8 @@ impl Truth<'_> {
             ("Writable", "False") => !self.is_writable(),
             ("DataVolumesReady", "True") => !self.lacks_data() && !self.has_deleted_claim(),
             ("AuthenticationReady", "True") => {
-                let present = site.formed().and_then(|cluster| world.upkeep.authenticated.get(&cluster));
+                let present =
+                    site.formed().and_then(|cluster| world.upkeep.authenticated.get(&cluster));
                 self.voters > 0
                     && present.is_some_and(|present| {
                         site.etcd.is_terminating
@@ -197,7 +220,8 @@ impl Truth<'_> {
             (VERIFICATION_SCHEDULED, "True") => site.job.is_some(),
             (BOOTSTRAPPED, "True") => {
                 let source = world.editing.as_ref().and_then(|editing| editing.source);
-                let is_source = |cluster| source.map_or(cluster == SOURCE, |_| world.has_served(cluster));
+                let is_source =
+                    |cluster| source.map_or(cluster == SOURCE, |_| world.has_served(cluster));
                 site.formed().is_none_or(is_source) || !site.etcd.status.former_clusters.is_empty()
             }
             ("MembersAgree", "True") => !world.upkeep.source_differs,
@@ -205,7 +229,8 @@ impl Truth<'_> {
             (SOURCES_LEFT, "True") => !self.has_sources(),
             ("Left", "True") => !self.has_sources() || self.voters == 0,
             ("ClusterIDMismatch", "False") => {
-                let running = site.pods.values().filter(|pod| world.running.contains_key(&pod.claim));
+                let running =
+                    site.pods.values().filter(|pod| world.running.contains_key(&pod.claim));
                 running
                     .filter_map(|pod| Some(world.volumes[&pod.claim].log?.cluster))
                     .collect::<BTreeSet<_>>()
@@ -216,8 +241,8 @@ impl Truth<'_> {
                 let is_sized = self.own_members().all(|(ordinal, _)| ordinal < spec.replicas)
                     || spec.replicas == 0
                     || site.etcd.status.active_operations().next().is_some();
-                let is_retired =
-                    spec.source().is_none() && site.etcd.status.bootstrap_with_existing_cluster.is_some();
+                let is_retired = spec.source().is_none()
+                    && site.etcd.status.bootstrap_with_existing_cluster.is_some();
                 self.voters == 0 || is_sized && !(is_retired && self.has_sources())
             }
             ("Stalled", "False") => {
@@ -266,9 +291,11 @@ impl Truth<'_> {
             Phase::Hibernated => site.pods.is_empty() && etcd.spec.replicas == 0,
             Phase::Hibernating => etcd.spec.replicas == 0,
             Phase::Deleting => etcd.is_terminating,
-            // Without admission, an Etcd that has its cluster can get a source, which it never joins.
+            // Without admission, an Etcd that has its cluster can get a source, which it never
+            // joins.
             Phase::Joining
-                if self.world.seen.contains("rule bootstrap-create-only") && etcd.spec.source().is_some() =>
+                if self.world.seen.contains("rule bootstrap-create-only")
+                    && etcd.spec.source().is_some() =>
             {
                 true
             }

@@ -1,5 +1,5 @@
-//! What happens to a running cluster in the model: alarms, evictions, tasks; and the promise that at most one voter is away on
-//! purpose.
+//! What happens to a running cluster in the model: alarms, evictions, tasks; and the promise that
+//! at most one voter is away on purpose.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -92,8 +92,9 @@ impl World {
         };
 
         let other = self.upkeep.away.iter().find(|(place, _)| **place != (site, ordinal));
-        let other =
-            other.map(|((site, ordinal), away)| format!("{} {}", self.sites[*site].pod(*ordinal), away.why));
+        let other = other.map(|((site, ordinal), away)| {
+            format!("{} {}", self.sites[*site].pod(*ordinal), away.why)
+        });
         let votes = self.votes(&claim);
 
         let is_known = |since| self.time().duration_since(since).as_secs() > 90;
@@ -120,9 +121,14 @@ impl World {
 
     /// Notes that a member is about to be removed on request.
     pub(super) fn note_removal(&mut self, cluster: ClusterId, id: MemberId) {
-        let name = self.members(cluster).into_iter().find(|member| member.id == id).map(|member| member.name);
+        let name = self
+            .members(cluster)
+            .into_iter()
+            .find(|member| member.id == id)
+            .map(|member| member.name);
         let ordinal = |site: usize| self.sites[site].etcd.ordinal(name.as_ref()?);
-        let Some((site, ordinal)) = (0..self.sites.len()).find_map(|site| Some((site, ordinal(site)?)))
+        let Some((site, ordinal)) =
+            (0..self.sites.len()).find_map(|site| Some((site, ordinal(site)?)))
         else {
             return;
         };
@@ -130,14 +136,18 @@ impl World {
         if self.check_alone(site, ordinal, "leaves")
             && name.is_some_and(|name| self.upkeep.replaced.contains(&name))
         {
-            self.upkeep.away.insert((site, ordinal), Away { why: "is replaced", until: Until::Member(id) });
+            self.upkeep
+                .away
+                .insert((site, ordinal), Away { why: "is replaced", until: Until::Member(id) });
         }
     }
 
-    /// Forgets those that are back or aren't wanted any more. One that waits for an alarm to clear is away for that reason.
+    /// Forgets those that are back or aren't wanted any more. One that waits for an alarm to clear
+    /// is away for that reason.
     fn note_returns(&mut self) {
         for ((site, ordinal), away) in std::mem::take(&mut self.upkeep.away) {
-            let pod = self.sites[site].pods.get(&ordinal).map(|pod| (pod.container, pod.claim.clone()));
+            let pod =
+                self.sites[site].pods.get(&ordinal).map(|pod| (pod.container, pod.claim.clone()));
             let log = pod.as_ref().and_then(|(_, claim)| self.volumes.get(claim)?.log);
 
             // Another Etcd has removed it meanwhile.
@@ -207,7 +217,11 @@ impl World {
         self.work_of_druid(site);
 
         let kubernetes = &mut self.sites[site];
-        if kubernetes.etcd.status.condition("Ready").is_some_and(|ready| ready.reason == "QuorumLost")
+        if kubernetes
+            .etcd
+            .status
+            .condition("Ready")
+            .is_some_and(|ready| ready.reason == "QuorumLost")
             && let Some(task) = self.upkeep.recoveries.pop()
         {
             kubernetes.tasks.push(task);
@@ -228,10 +242,13 @@ impl World {
 
     /// Admits an eviction if the budget allows it, and deletes the pod one step later.
     fn evict(&mut self, site: usize) {
-        let Some(&(_, ordinal)) = self.upkeep.drained.iter().find(|(of, _)| *of == site) else { return };
+        let Some(&(_, ordinal)) = self.upkeep.drained.iter().find(|(of, _)| *of == site) else {
+            return;
+        };
         let (name, kubernetes) = (self.sites[site].pod(ordinal), &self.sites[site]);
-        let budget =
-            kubernetes.object(Kind::PodDisruptionBudget, &kubernetes.etcd.name).map(|budget| &budget.object);
+        let budget = kubernetes
+            .object(Kind::PodDisruptionBudget, &kubernetes.etcd.name)
+            .map(|budget| &budget.object);
         let (Some(budget), Some(pod)) = (budget, kubernetes.pods.get(&ordinal)) else {
             self.upkeep.drained.remove(&(site, ordinal));
             return self.set_disrupted(site, Value::Null);
@@ -247,9 +264,13 @@ impl World {
             return self.set_disrupted(site, Value::Null);
         }
 
-        let others = kubernetes.pods.values().filter(|other| other.ready && other.uid != pod.uid).count();
-        let least =
-            if self.lacks("held_evictions") { 2 } else { budget["spec"]["minAvailable"].as_u64().unwrap() };
+        let others =
+            kubernetes.pods.values().filter(|other| other.ready && other.uid != pod.uid).count();
+        let least = if self.lacks("held_evictions") {
+            2
+        } else {
+            budget["spec"]["minAvailable"].as_u64().unwrap()
+        };
         if others as u64 >= least {
             self.set_disrupted(site, json!({&name: pod.uid}));
             self.event(format!("the eviction of {name} is admitted"));
@@ -266,7 +287,8 @@ impl World {
 
     fn take_snapshots(&mut self, site: usize) {
         let is_due = |pod: &super::pod::Pod| {
-            let taken = pod.backup.as_ref().and_then(|backup| Some(&backup.requested.as_ref()?.occasion));
+            let taken =
+                pod.backup.as_ref().and_then(|backup| Some(&backup.requested.as_ref()?.occasion));
             pod.runs() && pod.snapshot_request.is_some() && pod.snapshot_request.as_ref() != taken
         };
 
@@ -297,7 +319,8 @@ impl World {
 
         let verified = until.clone().filter(|_| site.job.is_some());
         if (&before.until, &before.verified) != (&until, &verified) {
-            let report = BackupReport { from: Some(BEGIN.to_string()), until, verified, ..before.clone() };
+            let report =
+                BackupReport { from: Some(BEGIN.to_string()), until, verified, ..before.clone() };
             site.change_pod(ordinal).unwrap().backup = Some(report);
         }
     }
@@ -315,13 +338,17 @@ impl World {
     /// Copies the end of each operation into its task.
     fn end_tasks(&mut self, site: usize) {
         let kubernetes = &mut self.sites[site];
-        let ended = kubernetes.etcd.status.operations.iter().filter(|operation| !operation.is_active());
+        let ended =
+            kubernetes.etcd.status.operations.iter().filter(|operation| !operation.is_active());
         for operation in ended.cloned().collect::<Vec<_>>() {
-            let is_it =
-                |task: &&mut Value| task["metadata"]["uid"] == *operation.id && task["status"].is_null();
+            let is_it = |task: &&mut Value| {
+                task["metadata"]["uid"] == *operation.id && task["status"].is_null()
+            };
             if let Some(task) = kubernetes.tasks.iter_mut().find(is_it) {
-                task["status"] =
-                    json!({"state": operation.state, "lastOperation": {"description": operation.message}});
+                task["status"] = json!({
+                    "state": operation.state,
+                    "lastOperation": {"description": operation.message}
+                });
                 kubernetes.next();
             }
         }

@@ -64,7 +64,8 @@ pub(super) struct World {
     pub(super) spec: Value,
     /// The Etcds, each with what its API server stores for it.
     pub(super) sites: Vec<Kubernetes>,
-    /// The Etcd for which a user requests something later: the first one, or its successor under another name.
+    /// The Etcd for which a user requests something later: the first one, or its successor under
+    /// another name.
     pub(super) wished: usize,
     /// When etcd last started or ended on each volume.
     changed: BTreeMap<String, Duration>,
@@ -78,9 +79,11 @@ pub(super) struct World {
     pub(super) without: &'static str,
     /// The number of writes to volumes, and of events.
     pub(super) written: u64,
-    /// Whether an Etcd was deleted while no cluster answered, so that nothing could see an entry without a name.
+    /// Whether an Etcd was deleted while no cluster answered, so that nothing could see an entry
+    /// without a name.
     pub(super) left_unseen: bool,
-    /// Whether two pods in two Kubernetes clusters start at one peer URL, which this project counts on not to happen.
+    /// Whether two pods in two Kubernetes clusters start at one peer URL, which this project counts
+    /// on not to happen.
     pub(super) shares_url: bool,
     /// Earlier states of each volume.
     copies: BTreeMap<String, Vec<Volume>>,
@@ -98,7 +101,8 @@ pub(super) struct World {
     pub(super) obstacles: Vec<Obstacle>,
     /// For how many checks in a row each statement in a status has been untrue.
     pub(super) untrue: BTreeMap<String, usize>,
-    /// The mechanisms that were at work, the writes that were sent, and the statements that were checked.
+    /// The mechanisms that were at work, the writes that were sent, and the statements that were
+    /// checked.
     pub(super) seen: BTreeSet<String>,
     pub(super) violations: Vec<String>,
     pub(super) history: Vec<String>,
@@ -171,7 +175,8 @@ impl World {
             let member = Member { id, name: name.clone(), urls, learner: false, started: true };
             world.clusters.entry(SOURCE).or_default().push(Entry::Add(member));
 
-            let log = Log { member: id, cluster: SOURCE, length: usize::try_from(sources).unwrap() };
+            let log =
+                Log { member: id, cluster: SOURCE, length: usize::try_from(sources).unwrap() };
             world.volumes.insert(name.clone(), Volume { log: Some(log), ..Volume::empty() });
             world.run(&name, &name);
             world.source.push(name);
@@ -286,8 +291,8 @@ impl World {
         }
     }
 
-    /// Returns the volumes of the members behind the endpoints that an agent of this Etcd asks: one ready member behind
-    /// the Etcd's own Service, and the source's members.
+    /// Returns the volumes of the members behind the endpoints that an agent of this Etcd asks: one
+    /// ready member behind the Etcd's own Service, and the source's members.
     pub(super) fn endpoints(&mut self, site: usize) -> Vec<String> {
         let pods = self.sites[site].pods.values();
         let pods = pods.filter(|pod| pod.ready && self.running.contains_key(&pod.claim));
@@ -303,8 +308,8 @@ impl World {
         let of_etcd = self.editing.as_ref().and_then(|editing| editing.source);
         let of_etcd = of_etcd.into_iter().flat_map(|source| self.sites[source].pods.values());
         let source = self.source.iter().chain(of_etcd.map(|pod| &pod.claim));
-        let source =
-            source.filter(|member| has_source && !is_forgotten && self.running.contains_key(*member));
+        let source = source
+            .filter(|member| has_source && !is_forgotten && self.running.contains_key(*member));
         behind_service.into_iter().chain(source.cloned()).collect()
     }
 
@@ -322,8 +327,8 @@ impl World {
             }
         }
 
-        // A cluster that lost all its volumes right after its bootstrap, before the controller noticed it, doesn't
-        // count.
+        // A cluster that lost all its volumes right after its bootstrap, before the controller
+        // noticed it, doesn't count.
         let holds = |volume: &Volume, cluster| volume.log.is_some_and(|log| log.cluster == cluster);
         self.served.retain(|cluster| {
             self.volumes.values().any(|volume| holds(volume, *cluster))
@@ -369,7 +374,10 @@ impl World {
     pub(super) fn votes(&mut self, volume: &str) -> bool {
         let log = self.volumes.get(volume).and_then(|volume| volume.log);
         let Some(log) = log.filter(|_| self.running.contains_key(volume)) else { return false };
-        let votes = self.members(log.cluster).iter().any(|member| member.id == log.member && !member.learner);
+        let votes = self
+            .members(log.cluster)
+            .iter()
+            .any(|member| member.id == log.member && !member.learner);
         votes && (self.lacks("linearizable_read") || self.leader(log.cluster).is_some())
     }
 
@@ -382,9 +390,9 @@ impl World {
         site.delete_pod(ordinal);
     }
 
-    /// Returns the earlier states of a volume that differ from the present one in what the controller has recorded: the
-    /// number of starts, or the committed entry. The controller records them within a second or so, and restoring a
-    /// volume takes longer.
+    /// Returns the earlier states of a volume that differ from the present one in what the
+    /// controller has recorded: the number of starts, or the committed entry. The controller
+    /// records them within a second or so, and restoring a volume takes longer.
     pub(super) fn older(&self, site: usize, ordinal: u32, claim: &str) -> Vec<Volume> {
         let site = &self.sites[site];
         let text = site.text(&Config::name(&site.etcd.name), Starts::KEY);
@@ -392,7 +400,8 @@ impl World {
         let seen = starts.of(&site.pod(ordinal));
         let is_older = |copy: &&Volume| {
             let Some((seen, log)) = seen.zip(copy.log) else { return false };
-            log.member == seen.member && (copy.starts() < seen.starts || (log.length as u64) < seen.committed)
+            log.member == seen.member
+                && (copy.starts() < seen.starts || (log.length as u64) < seen.committed)
         };
         self.copies.get(claim).into_iter().flatten().filter(is_older).cloned().collect()
     }
@@ -414,8 +423,11 @@ impl World {
         let of_site = |site: &Kubernetes| {
             let is_source = site.etcd.spec.source().is_some() && name.starts_with("source");
             let is_source = is_source && !site.is_stranger;
-            let replicas =
-                if site.etcd.is_terminating || site.is_stranger { 0 } else { site.etcd.spec.replicas };
+            let replicas = if site.etcd.is_terminating || site.is_stranger {
+                0
+            } else {
+                site.etcd.spec.replicas
+            };
             is_source || (0..replicas).any(|ordinal| site.pod(ordinal) == name)
         };
         self.sites.iter().any(of_site)
@@ -437,15 +449,18 @@ impl World {
 
         let claims: Vec<String> = site.pods.values().map(|pod| pod.claim.clone()).collect();
         let (status, wanted) = (&site.etcd.status, site.etcd.spec.replicas as usize);
-        let settled =
-            ["Ready", "AllMembersReady", "ScaleOperationComplete"].iter().all(|kind| status.is_true(kind));
+        let settled = ["Ready", "AllMembersReady", "ScaleOperationComplete"]
+            .iter()
+            .all(|kind| status.is_true(kind));
         let Some(cluster) = site.formed().filter(|_| settled) else { return false };
 
-        let has_only_wanted = self.members(cluster).iter().all(|member| self.is_wanted(&member.name));
+        let has_only_wanted =
+            self.members(cluster).iter().all(|member| self.is_wanted(&member.name));
         has_only_wanted && claims.len() == wanted && claims.iter().all(|claim| self.votes(claim))
     }
 
-    /// Whether the voters that still have all acknowledged data are a quorum. Then everything must complete.
+    /// Whether the voters that still have all acknowledged data are a quorum. Then everything must
+    /// complete.
     pub(super) fn must_complete(&self) -> bool {
         let Some(cluster) = self.served.first() else {
             // A permit is only for the volumes that its members had.
@@ -464,7 +479,9 @@ impl World {
             volume.log.is_some_and(|log| (log.member, log.cluster) == (id, *cluster))
                 && !self.damaged.contains(name)
         };
-        let intact = voters.iter().filter(|voter| self.volumes.iter().any(|volume| has_it(volume, voter.id)));
+        let intact = voters
+            .iter()
+            .filter(|voter| self.volumes.iter().any(|volume| has_it(volume, voter.id)));
         intact.count() >= quorum(voters.len())
     }
 }
@@ -474,7 +491,12 @@ fn spec(sources: u64, replicas: u32) -> Value {
         return json!({ "replicas": replicas });
     }
 
-    let member = |number| json!({"name": format!("source-{number}"), "peerUrls": [format!("http://source-{number}.source.shop.svc:2380")]});
+    let member = |number| {
+        json!({
+            "name": format!("source-{number}"),
+            "peerUrls": [format!("http://source-{number}.source.shop.svc:2380")]
+        })
+    };
     let members: Vec<Value> = (1..=sources).map(member).collect();
     json!({"replicas": replicas, "etcd": {"bootstrapWithExistingCluster": {
         "members": members, "clientEndpoints": ["http://source-1:2379"]}}})

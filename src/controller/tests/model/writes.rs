@@ -1,4 +1,5 @@
-//! What each write of the controller does in the model. The match is exhaustive, so a new write needs its place here.
+//! What each write of the controller does in the model. The match is exhaustive, so a new write
+//! needs its place here.
 
 use std::rc::Rc;
 
@@ -49,7 +50,8 @@ impl World {
         Ok(())
     }
 
-    /// Performs a write, or the first of its two requests. Returns `None` if its precondition fails.
+    /// Performs a write, or the first of its two requests. Returns `None` if its precondition
+    /// fails.
     pub(super) fn take(&mut self, at: usize, etcd: &Etcd, write: &Write) -> Option<()> {
         self.check_write(at, write);
         let (now, site) = (self.time(), &mut self.sites[at]);
@@ -60,9 +62,12 @@ impl World {
                 site.etcd.finalizers.retain(|finalizer| finalizer != LEAVE_FINALIZER);
                 site.is_gone = site.etcd.is_terminating;
                 let clusters: Vec<_> = self.clusters.keys().copied().collect();
-                self.left_unseen |= !clusters.into_iter().any(|cluster| self.leader(cluster).is_some());
+                self.left_unseen |=
+                    !clusters.into_iter().any(|cluster| self.leader(cluster).is_some());
             }
-            Write::ClearQuorumLossPermission => drop(site.etcd.annotations.remove(ALLOW_QUORUM_LOSS)),
+            Write::ClearQuorumLossPermission => {
+                drop(site.etcd.annotations.remove(ALLOW_QUORUM_LOSS))
+            }
             Write::Apply { kind, name, uid, object } => {
                 site.apply(*kind, name, uid.as_deref(), object.clone()).then_some(())?;
             }
@@ -71,10 +76,16 @@ impl World {
             }
             Write::Delete { kind, uid, .. } => site.delete(*kind, uid),
             Write::RecordCluster(cluster) => site
-                .apply(Kind::ConfigMap, &ClusterRecord::name(&etcd.name), None, record_object(etcd, *cluster))
+                .apply(
+                    Kind::ConfigMap,
+                    &ClusterRecord::name(&etcd.name),
+                    None,
+                    record_object(etcd, *cluster),
+                )
                 .then_some(())?,
             Write::RecordStatus { uid, text } => {
-                let map = Rc::make_mut(&mut site.objects).iter_mut().find(|live| live.uid == *uid)?;
+                let map =
+                    Rc::make_mut(&mut site.objects).iter_mut().find(|live| live.uid == *uid)?;
                 map.object["metadata"]["annotations"][STATUS_RECORD] = text.clone().into();
             }
             Write::ReplacePod { pod, .. } => {
@@ -87,11 +98,15 @@ impl World {
                 self.patch(at, pod)?.resize(containers);
                 self.check_alone(at, ordinal, "is resized");
             }
-            Write::MarkRevision(pod, revision) => self.patch(at, pod)?.revision.clone_from(revision),
+            Write::MarkRevision(pod, revision) => {
+                self.patch(at, pod)?.revision.clone_from(revision)
+            }
             Write::GrowVolume { claim, size, .. } => {
                 site.volumes.get_mut(&claim.uid)?.requested.clone_from(size);
             }
-            Write::DeleteClaim { claim, .. } => site.claims.retain(|_, volume| *volume != claim.uid),
+            Write::DeleteClaim { claim, .. } => {
+                site.claims.retain(|_, volume| *volume != claim.uid)
+            }
             Write::OrphanPods { uid, .. } => {
                 Rc::make_mut(&mut site.objects).retain(|object| object.uid != *uid);
             }
@@ -122,10 +137,13 @@ impl World {
                 site.tasks.iter().all(|task| task["metadata"]["name"] != *name).then_some(())?;
                 site.tasks.push(task(name, &json!(full_snapshot(etcd, name))["spec"], now));
             }
-            Write::StopSource(_, patch) => self.scale_source(patch.patch["spec"]["replicas"].as_u64()?),
+            Write::StopSource(_, patch) => {
+                self.scale_source(patch.patch["spec"]["replicas"].as_u64()?)
+            }
             Write::HandOver(patch) => site.hand_over(patch)?,
             Write::Adopt(kind, patch) => {
-                let is_it = |live: &&mut LiveObject| live.kind == *kind && live.name == patch.object.name;
+                let is_it =
+                    |live: &&mut LiveObject| live.kind == *kind && live.name == patch.object.name;
                 json_patch::merge(
                     &mut Rc::make_mut(&mut site.objects).iter_mut().find(is_it)?.object,
                     &patch.patch,
@@ -143,7 +161,9 @@ impl World {
         }
 
         self.event(match write {
-            Write::Apply { kind, name, .. } => format!("controller: applies {} {name}", kind.name()),
+            Write::Apply { kind, name, .. } => {
+                format!("controller: applies {} {name}", kind.name())
+            }
             write => format!("controller of {}: {:.200}", etcd.name, format!("{write:?}")),
         });
         Some(())
@@ -168,13 +188,17 @@ impl World {
     /// Returns the ordinal of a pod, unless it has changed since it was seen.
     fn find(&mut self, at: usize, seen: &VersionedRef) -> Option<u32> {
         let site = &self.sites[at];
-        let (&ordinal, pod) = site.pods.iter().find(|(ordinal, _)| site.pod(**ordinal) == seen.name)?;
+        let (&ordinal, pod) =
+            site.pods.iter().find(|(ordinal, _)| site.pod(**ordinal) == seen.name)?;
         if pod.version.to_string() != seen.resource_version && !self.lacks("preconditions") {
             return None;
         }
 
         if pod.uid != seen.uid {
-            self.violation(format!("a request for {} reaches the pod that has replaced it", seen.name));
+            self.violation(format!(
+                "a request for {} reaches the pod that has replaced it",
+                seen.name
+            ));
         }
         Some(ordinal)
     }
@@ -187,11 +211,17 @@ impl World {
     /// Checks a write that can't be taken back.
     fn check_write(&mut self, at: usize, write: &Write) {
         let site = &self.sites[at];
-        let switches =
-            site.etcd.status.operations.iter().any(|operation| operation.stage.as_deref() == Some("Switch"));
+        let switches = site
+            .etcd
+            .status
+            .operations
+            .iter()
+            .any(|operation| operation.stage.as_deref() == Some("Switch"));
         let fault = match write {
             Write::Delete { kind: Kind::ConfigMap, .. } if switches => None,
-            Write::Delete { kind, .. } if *kind != Kind::StatefulSet && site.changes_hands() => None,
+            Write::Delete { kind, .. } if *kind != Kind::StatefulSet && site.changes_hands() => {
+                None
+            }
             Write::RemoveFinalizer if site.changes_hands() => None,
             Write::Delete { .. } | Write::RemoveFinalizer => {
                 (!site.etcd.is_terminating).then_some("the Etcd isn't being deleted")
@@ -200,7 +230,8 @@ impl World {
                 if site.etcd.is_terminating =>
             {
                 let template = &object["spec"]["template"];
-                let is_new = site.stateful_set().is_some_and(|set| set["spec"]["template"] != *template);
+                let is_new =
+                    site.stateful_set().is_some_and(|set| set["spec"]["template"] != *template);
                 let is_tried = !site.etcd.status.members.is_empty() && !site.changes_hands();
                 (is_new && is_tried && check_limit(template).is_err())
                     .then_some("no pod can be created from it")
@@ -211,8 +242,10 @@ impl World {
                     .get(&claim.uid)
                     .and_then(|volume| volume.log)
                     .filter(|log| Some(log.cluster) == site.formed());
-                log.filter(|log| self.members(log.cluster).iter().any(|member| member.id == log.member))
-                    .map(|_| "it has the data of a member")
+                log.filter(|log| {
+                    self.members(log.cluster).iter().any(|member| member.id == log.member)
+                })
+                .map(|_| "it has the data of a member")
             }
             Write::RequestEviction(..) | Write::StopSource(..) if self.upkeep.source_differs => {
                 Some("the other members lack keys of the source")

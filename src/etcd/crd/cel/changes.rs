@@ -1,14 +1,17 @@
-//! CEL rules about changes. Most of these rules are at the root, because the state of a join is in the status. No rule here can fail if neither spec nor status changes.
+//! CEL rules about changes. Most of these rules are at the root, because the state of a join is in
+//! the status. No rule here can fail if neither spec nor status changes.
 
 use super::fragments::{
-    ADVERTISED, BOOTSTRAP, has, has_tls, matches, not_joining, same_urls, takes_members_out, urls_within,
+    ADVERTISED, BOOTSTRAP, has, has_tls, matches, not_joining, same_urls, takes_members_out,
+    urls_within,
 };
 use super::{Validation, literal};
 use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, CLIENT_PORT, PEER_PORT};
 
 pub(super) fn validations() -> Vec<Validation> {
-    let mut all = vec![bootstrap_create_only(), bootstrap_no_removal(), frozen_members(), frozen_endpoints()];
+    let mut all =
+        vec![bootstrap_create_only(), bootstrap_no_removal(), frozen_members(), frozen_endpoints()];
     all.push(bootstrap_replicas_frozen());
     all.extend(bootstrap_settings_frozen());
     all.extend([replicas_no_shrink(), replicas_wake(), image_minor_jump()]);
@@ -16,15 +19,16 @@ pub(super) fn validations() -> Vec<Validation> {
     all
 }
 
-/// At the root, because the API server doesn't evaluate rules below `spec.etcd` if the stored object lacks that block.
+/// At the root, because the API server doesn't evaluate rules below `spec.etcd` if the stored
+/// object lacks that block.
 fn bootstrap_create_only() -> Validation {
     Validation::change(
         "bootstrap-create-only",
         "",
         format!("{} || !{}", has("oldSelf", BOOTSTRAP), has("self", BOOTSTRAP)),
         literal(
-            "an existing cluster can be named only when the Etcd is created. Remove the field, or create another Etcd \
-             with it",
+            "an existing cluster can be named only when the Etcd is created. Remove the field, or \
+             create another Etcd with it",
         ),
     )
     .with_field_path(".spec.etcd.bootstrapWithExistingCluster")
@@ -32,7 +36,11 @@ fn bootstrap_create_only() -> Validation {
 
 /// Returns the condition that the existing cluster of an object has members or client endpoints.
 fn has_entries(object: &str) -> String {
-    format!("({} || {})", has_entries_in(object, "members"), has_entries_in(object, "clientEndpoints"))
+    format!(
+        "({} || {})",
+        has_entries_in(object, "members"),
+        has_entries_in(object, "clientEndpoints")
+    )
 }
 
 fn has_entries_in(object: &str, list: &str) -> String {
@@ -52,14 +60,15 @@ fn bootstrap_no_removal() -> Validation {
             has_entries("oldSelf")
         ),
         literal(&format!(
-            "can't be removed or emptied {BEFORE_JOINED}: members may already be learners of the existing cluster. Put the \
-             field back, or delete the Etcd"
+            "can't be removed or emptied {BEFORE_JOINED}: members may already be learners of the \
+             existing cluster. Put the field back, or delete the Etcd"
         )),
     )
     .with_field_path(".spec.etcd.bootstrapWithExistingCluster")
 }
 
-/// Checks that a list is neither added, removed nor changed. Another rule reports the removal of the whole block.
+/// Checks that a list is neither added, removed nor changed. Another rule reports the removal of
+/// the whole block.
 fn frozen_list(list: &str, same: &str) -> Validation {
     let path = format!("{BOOTSTRAP}.{list}");
     Validation::change(
@@ -74,8 +83,8 @@ fn frozen_list(list: &str, same: &str) -> Validation {
             has("self", &path),
         ),
         literal(&format!(
-            "{list} can't be changed {BEFORE_JOINED}. Restore the stored value, and edit it after the join, or delete the Etcd \
-             and create it again"
+            "{list} can't be changed {BEFORE_JOINED}. Restore the stored value, and edit it after \
+             the join, or delete the Etcd and create it again"
         )),
     )
 }
@@ -88,8 +97,9 @@ fn frozen_members() -> Validation {
     frozen_list(
         "members",
         &format!(
-            "{old}.map(m, {0}) == {new}.map(m, {0}) && ({new} == {old} || {new}.all(m, {old}.exists(o, {1} == {0} && \
-             has(o.peerUrls) == has(m.peerUrls) && (!has(m.peerUrls) || {2}))))",
+            "{old}.map(m, {0}) == {new}.map(m, {0}) && ({new} == {old} || {new}.all(m, \
+             {old}.exists(o, {1} == {0} && has(o.peerUrls) == has(m.peerUrls) && (!has(m.peerUrls) \
+             || {2}))))",
             name("m"),
             name("o"),
             same_urls("o.peerUrls", "m.peerUrls")
@@ -101,8 +111,11 @@ fn frozen_members() -> Validation {
 fn frozen_endpoints() -> Validation {
     let old = format!("oldSelf.{BOOTSTRAP}.clientEndpoints");
     let new = format!("self.{BOOTSTRAP}.clientEndpoints");
-    frozen_list("clientEndpoints", &format!("({} && {})", urls_within(&old, &new), urls_within(&new, &old)))
-        .with_field_path(".spec.etcd.bootstrapWithExistingCluster.clientEndpoints")
+    frozen_list(
+        "clientEndpoints",
+        &format!("({} && {})", urls_within(&old, &new), urls_within(&new, &old)),
+    )
+    .with_field_path(".spec.etcd.bootstrapWithExistingCluster.clientEndpoints")
 }
 
 fn bootstrap_replicas_frozen() -> Validation {
@@ -110,14 +123,15 @@ fn bootstrap_replicas_frozen() -> Validation {
         "bootstrap-replicas-frozen",
         "",
         format!(
-            "{} || !{} || oldSelf.spec.replicas == 0 || {} && self.spec.replicas == oldSelf.spec.replicas",
+            "{} || !{} || oldSelf.spec.replicas == 0 || {} && self.spec.replicas == \
+             oldSelf.spec.replicas",
             not_joining(),
             has("oldSelf", "spec.replicas"),
             has("self", "spec.replicas")
         ),
         literal(&format!(
-            "can't change {BEFORE_JOINED}: each new member changes the quorum of the existing cluster. Write the \
-             stored number, and scale after the join"
+            "can't change {BEFORE_JOINED}: each new member changes the quorum of the existing \
+             cluster. Write the stored number, and scale after the join"
         )),
     )
     .with_field_path(".spec.replicas")
@@ -140,19 +154,21 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
     .into_iter()
     .map(|(field, what, same)| {
         let message = format!(
-            "{what} {BEFORE_JOINED}: the existing cluster may already know members by these addresses. Restore the \
-             stored value, and change it after the join"
+            "{what} {BEFORE_JOINED}: the existing cluster may already know members by these \
+             addresses. Restore the stored value, and change it after the join"
         );
         let expression = format!("{} || !{} || ({same})", not_joining(), has("self", "spec.etcd"));
-        Validation::change("bootstrap-settings-frozen", "", expression, literal(&message)).with_field_path(field)
+        Validation::change("bootstrap-settings-frozen", "", expression, literal(&message))
+            .with_field_path(field)
     })
     .collect()
 }
 
 /// Returns the condition that a port is unchanged. An absent port counts as `default`.
 fn same_port(name: &str, default: u16) -> String {
-    let port_of =
-        |object: &str| format!("(has({object}.spec.etcd.{name}) ? {object}.spec.etcd.{name} : {default})");
+    let port_of = |object: &str| {
+        format!("(has({object}.spec.etcd.{name}) ? {object}.spec.etcd.{name} : {default})")
+    };
     format!("{} == {}", port_of("self"), port_of("oldSelf"))
 }
 
@@ -170,15 +186,18 @@ fn same_value(path: &str) -> String {
 
 /// Returns the number of entries in `additionalAdvertisePeerURLs` that name a member.
 fn count_named_entries(object: &str) -> String {
-    format!("({} ? {object}.{ADVERTISED}.filter(m, has(m.memberName)).size() : 0)", has(object, ADVERTISED))
+    format!(
+        "({} ? {object}.{ADVERTISED}.filter(m, has(m.memberName)).size() : 0)",
+        has(object, ADVERTISED)
+    )
 }
 
-/// Returns the condition that the advertised URLs are unchanged. The order of the entries makes no difference. An
-/// absent list equals an empty list, and entries without a name are ignored.
+/// Returns the condition that the advertised URLs are unchanged. The order of the entries makes no
+/// difference. An absent list equals an empty list, and entries without a name are ignored.
 fn same_advertised() -> String {
     let found = format!(
-        "oldSelf.{ADVERTISED}.exists(o, has(o.memberName) && o.memberName == m.memberName && has(o.urls) == has(m.urls) && \
-         (!has(m.urls) || {}))",
+        "oldSelf.{ADVERTISED}.exists(o, has(o.memberName) && o.memberName == m.memberName && \
+         has(o.urls) == has(m.urls) && (!has(m.urls) || {}))",
         same_urls("o.urls", "m.urls")
     );
     format!(
@@ -197,17 +216,17 @@ fn replicas_no_shrink() -> Validation {
         "replicas-no-shrink",
         "",
         format!(
-            "!{} || {} && (self.spec.replicas <= 0 || self.spec.replicas >= oldSelf.spec.replicas || {}) || \
-             oldSelf.spec.replicas != 0 && !({})",
+            "!{} || {} && (self.spec.replicas <= 0 || self.spec.replicas >= oldSelf.spec.replicas \
+             || {}) || oldSelf.spec.replicas != 0 && !({})",
             has("oldSelf", "spec.replicas"),
             has("self", "spec.replicas"),
             takes_members_out(),
             not_joining()
         ),
         literal(
-            "can't shrink: no controller here removes members from a cluster, so the stopped ones would still count \
-             as voters, and the cluster could lose its quorum. Write the stored number or more, or 0 to hibernate \
-             the cluster",
+            "can't shrink: no controller here removes members from a cluster, so the stopped ones \
+             would still count as voters, and the cluster could lose its quorum. Write the stored \
+             number or more, or 0 to hibernate the cluster",
         ),
     )
     .with_field_path(".spec.replicas")
@@ -226,8 +245,8 @@ fn replicas_wake() -> Validation {
             has("oldSelf", "status.members")
         ),
         literal(
-            "can't wake with fewer members than are known (status.members): they may have no quorum. Write their \
-             number",
+            "can't wake with fewer members than are known (status.members): they may have no \
+             quorum. Write their number",
         ),
     )
     .with_field_path(".spec.replicas")
@@ -250,8 +269,9 @@ fn image_minor_jump() -> Validation {
         "image-minor-jump",
         "spec.etcd",
         format!(
-            "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !{} || !{} || \
-             ({} - {}) in (has(self.allowDowngrade) && self.allowDowngrade && {} >= 6 ? [-1, 0, 1] : [0, 1])",
+            "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !{} || !{} \
+             || ({} - {}) in (has(self.allowDowngrade) && self.allowDowngrade && {} >= 6 ? [-1, 0, \
+             1] : [0, 1])",
             matches("self.image", version_tag),
             matches("oldSelf.image", version_tag),
             image_minor("self"),
@@ -259,16 +279,17 @@ fn image_minor_jump() -> Validation {
             image_minor("oldSelf")
         ),
         literal(
-            "etcd's minor version can stay or rise by one: an older one can't read the data, and skipping one \
-             destroys the cluster. Write an image with the stored minor version or the next. To go back by one from \
-             3.6 or newer, set allowDowngrade",
+            "etcd's minor version can stay or rise by one: an older one can't read the data, and \
+             skipping one destroys the cluster. Write an image with the stored minor version or \
+             the next. To go back by one from 3.6 or newer, set allowDowngrade",
         ),
     )
     .with_field_path(".image")
 }
 
 fn immutable() -> Vec<Validation> {
-    const IMMUTABLE: &str = "can't change after the Etcd was created. Restore the stored value, or remove the field if it had none";
+    const IMMUTABLE: &str = "can't change after the Etcd was created. Restore the stored value, or \
+                             remove the field if it had none";
 
     let replaces = (
         "has(self.replaceVolumes) && self.replaceVolumes || ",
@@ -277,7 +298,12 @@ fn immutable() -> Vec<Validation> {
     [
         ("member-name-prefix-immutable", "memberNamePrefix", ".memberNamePrefix", ("", "")),
         ("storage-class-immutable", "storageClass", ".storageClass", replaces),
-        ("volume-claim-template-immutable", "volumeClaimTemplate", ".volumeClaimTemplate", ("", "")),
+        (
+            "volume-claim-template-immutable",
+            "volumeClaimTemplate",
+            ".volumeClaimTemplate",
+            ("", ""),
+        ),
     ]
     .into_iter()
     .map(|(rule, name, field, (unless, advice))| {
@@ -285,7 +311,8 @@ fn immutable() -> Vec<Validation> {
             rule,
             "spec",
             format!(
-                "{unless}has(self.{name}) == has(oldSelf.{name}) && (!has(self.{name}) || self.{name} == oldSelf.{name})"
+                "{unless}has(self.{name}) == has(oldSelf.{name}) && (!has(self.{name}) || \
+                 self.{name} == oldSelf.{name})"
             ),
             literal(&format!("{IMMUTABLE}{advice}")),
         )

@@ -1,7 +1,8 @@
 //! Parts that several CEL expressions share.
 //!
-//! The API server limits the estimated cost of an expression. The estimate knows the size of a value only if a plain field path leads to the value. The expressions therefore use chains of `has`, and no optional navigation to lists or maps that they
-//! iterate over.
+//! The API server limits the estimated cost of an expression. The estimate knows the size of a
+//! value only if a plain field path leads to the value. The expressions therefore use chains of
+//! `has`, and no optional navigation to lists or maps that they iterate over.
 
 use super::{Validation, literal};
 use crate::etcd::desired::{Port, TlsSource};
@@ -12,7 +13,8 @@ pub(super) const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
 /// The path of the further peer URLs of the Etcd's own members.
 pub(super) const ADVERTISED: &str = "spec.etcd.additionalAdvertisePeerURLs";
 
-/// Returns the condition that a field and all its parents are present: `has(o.spec) && has(o.spec.etcd)`.
+/// Returns the condition that a field and all its parents are present:
+/// `has(o.spec) && has(o.spec.etcd)`.
 pub(super) fn has(object: &str, path: &str) -> String {
     let ends = path.match_indices('.').map(|(at, _)| at).chain([path.len()]);
     let parts: Vec<String> =
@@ -20,7 +22,8 @@ pub(super) fn has(object: &str, path: &str) -> String {
     format!("({})", parts.join(" && "))
 }
 
-/// Returns the condition that the join of the stored object is complete: the status has the condition, with the value `True`.
+/// Returns the condition that the join of the stored object is complete: the status has the
+/// condition, with the value `True`.
 fn is_join_complete() -> String {
     format!(
         "({} && oldSelf.status.conditions.exists(c, c.type == '{BOOTSTRAPPED}') && \
@@ -29,27 +32,30 @@ fn is_join_complete() -> String {
     )
 }
 
-/// Returns the condition that the stored object isn't joining: the spec names no existing cluster, or the join is complete.
+/// Returns the condition that the stored object isn't joining: the spec names no existing cluster,
+/// or the join is complete.
 pub(super) fn not_joining() -> String {
     format!("!{} || {}", has("oldSelf", BOOTSTRAP), is_join_complete())
 }
 
-/// Returns the condition that a controller removes the members that the spec no longer has from the stored cluster. Only such a
-/// controller writes this condition.
+/// Returns the condition that a controller removes the members that the spec no longer has from the
+/// stored cluster. Only such a controller writes this condition.
 pub(super) fn takes_members_out() -> String {
     format!(
-        "{} && oldSelf.status.conditions.exists(c, has(c.type) && c.type == '{SCALE_OPERATION_COMPLETE}')",
+        "{} && oldSelf.status.conditions.exists(c, has(c.type) && c.type == \
+         '{SCALE_OPERATION_COMPLETE}')",
         has("oldSelf", "status.conditions")
     )
 }
 
-/// Returns a URL in lower case and without a dot before the port, so that case and dot make no difference in comparisons.
+/// Returns a URL in lower case and without a dot before the port, so that case and dot make no
+/// difference in comparisons.
 fn normalized_url(url: &str) -> String {
     format!("{url}.lowerAscii().replace('.:', ':')")
 }
 
-/// Returns a condition in which the variable `p` is the normalized URL. CEL then normalizes the URL only once,
-/// which reduces the cost.
+/// Returns a condition in which the variable `p` is the normalized URL. CEL then normalizes the URL
+/// only once, which reduces the cost.
 pub(super) fn with_normalized_url(url: &str, condition: &str) -> String {
     format!("[{}].all(p, {condition})", normalized_url(url))
 }
@@ -61,12 +67,13 @@ pub(super) fn equals_normalized_url(url: &str) -> String {
 
 /// Returns the condition that every URL of a list is also in another list.
 pub(super) fn urls_within(some: &str, others: &str) -> String {
-    let found = with_normalized_url("u", &format!("{others}.exists(v, {})", equals_normalized_url("v")));
+    let found =
+        with_normalized_url("u", &format!("{others}.exists(v, {})", equals_normalized_url("v")));
     format!("{some}.all(u, u in {others} || {found})")
 }
 
-/// Returns the condition that two lists without duplicates contain the same URLs. Comparing the sizes saves the
-/// search in one direction, and thus half of the cost.
+/// Returns the condition that two lists without duplicates contain the same URLs. Comparing the
+/// sizes saves the search in one direction, and thus half of the cost.
 pub(super) fn same_urls(one: &str, other: &str) -> String {
     format!("(size({one}) == size({other}) && {})", urls_within(one, other))
 }

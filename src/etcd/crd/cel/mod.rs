@@ -1,10 +1,11 @@
 //! The CEL rules of the CRD, which are about several fields or about changes.
 //!
-//! Each rule is at the deepest node that contains all fields which the rule reads. The API server evaluates a rule at
-//! the root on every write, even if only labels change. The API server's own ratcheting never tolerates a violation there. A rule
-//! about the object that needs the root or `spec.etcd` (for the name or the TLS settings) therefore reads the old
-//! object too (`optionalOldSelf`), and tolerates what was stored before. CEL can't read annotations, finalizers, the
-//! namespace or the deletion timestamp.
+//! Each rule is at the deepest node that contains all fields which the rule reads. The API server
+//! evaluates a rule at the root on every write, even if only labels change. The API server's own
+//! ratcheting never tolerates a violation there. A rule about the object that needs the root or
+//! `spec.etcd` (for the name or the TLS settings) therefore reads the old object too
+//! (`optionalOldSelf`), and tolerates what was stored before. CEL can't read annotations,
+//! finalizers, the namespace or the deletion timestamp.
 //!
 //! The rules need Kubernetes 1.31, for regular expressions, `quantity`, `isIP` and `ip`.
 
@@ -37,7 +38,8 @@ pub struct Validation {
     pub expression: String,
     /// The error message without the rule's id, as a CEL expression of type string.
     pub message: String,
-    /// Whether the API server also evaluates the expression on creation, with `oldSelf` as an optional value.
+    /// Whether the API server also evaluates the expression on creation, with `oldSelf` as an
+    /// optional value.
     pub old_is_optional: bool,
 }
 
@@ -91,7 +93,11 @@ impl Validation {
         expression: impl Into<String>,
         message: impl Into<String>,
     ) -> Self {
-        Self { stands: In::Both, reason: Reason::Forbidden, ..Self::new(rule, path, expression, message) }
+        Self {
+            stands: In::Both,
+            reason: Reason::Forbidden,
+            ..Self::new(rule, path, expression, message)
+        }
     }
 
     fn with_field_path(self, field: &'static str) -> Self {
@@ -140,7 +146,9 @@ pub fn validations() -> Vec<Validation> {
 }
 
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuchField> {
-    for validation in validations().iter().filter(|validation| validation.stands.applies_to(strength)) {
+    for validation in
+        validations().iter().filter(|validation| validation.stands.applies_to(strength))
+    {
         let node = node::at(schema, validation.path)?;
         match node.get_mut("x-kubernetes-validations").and_then(Value::as_array_mut) {
             Some(list) => list.push(validation.to_json()),

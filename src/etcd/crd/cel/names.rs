@@ -12,14 +12,16 @@ pub(super) fn validations() -> Vec<Validation> {
     all
 }
 
-/// Checks that `spec` is present. With the schema's `required` instead, an object without a spec couldn't even be
-/// deleted. Such an object can exist from a CRD without rules.
+/// Checks that `spec` is present. With the schema's `required` instead, an object without a spec
+/// couldn't even be deleted. Such an object can exist from a CRD without rules.
 fn required() -> Validation {
     Validation::new(
         "required",
         "",
         "has(self.spec) || (oldSelf.hasValue() && !has(oldSelf.value().spec))",
-        literal("an Etcd without spec describes no cluster; write labels, etcd, backup and replicas"),
+        literal(
+            "an Etcd without spec describes no cluster; write labels, etcd, backup and replicas",
+        ),
     )
     .with_field_path(".spec")
     .with_reason(Reason::Required)
@@ -39,9 +41,9 @@ fn name() -> Validation {
             "{} + {}",
             quoted("self.metadata.name"),
             literal(
-                " is no name for an Etcd: Services, pods and their labels are named after it, so it must be a \
-                 DNS-1035 label of at most 52 characters: a-z, 0-9 and -, beginning with a letter and ending with a \
-                 letter or a digit"
+                " is no name for an Etcd: Services, pods and their labels are named after it, so \
+                 it must be a DNS-1035 label of at most 52 characters: a-z, 0-9 and -, beginning \
+                 with a letter and ending with a letter or a digit"
             )
         ),
     )
@@ -53,17 +55,19 @@ fn member_name_prefix() -> Validation {
         "member-name-prefix",
         "spec.memberNamePrefix",
         matches("self", "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"),
-        " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a \
-                 digit",
+        " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a \
+         letter or a digit",
     )
 }
 
 /// Checks that `<prefix>-<name>-<ordinal>` fits a label, with an ordinal of at least one digit.
 fn member_name_length() -> Validation {
-    let digits = "(self.spec.replicas <= 10 ? 1 : self.spec.replicas <= 100 ? 2 : self.spec.replicas <= 1000 ? 3 : 10)";
+    let digits = "(self.spec.replicas <= 10 ? 1 : self.spec.replicas <= 100 ? 2 : \
+                  self.spec.replicas <= 1000 ? 3 : 10)";
     let same = "(oldSelf.hasValue() && has(oldSelf.value().spec.memberNamePrefix) && \
                 oldSelf.value().spec.memberNamePrefix == self.spec.memberNamePrefix && \
-                has(oldSelf.value().spec.replicas) && oldSelf.value().spec.replicas == self.spec.replicas)";
+                has(oldSelf.value().spec.replicas) && oldSelf.value().spec.replicas == \
+                self.spec.replicas)";
 
     Validation::new(
         "member-name-prefix",
@@ -74,8 +78,8 @@ fn member_name_length() -> Validation {
             has("self", "spec.memberNamePrefix")
         ),
         literal(
-            "makes a member name (<prefix>-<name>-<ordinal>) of more than 63 characters; shorten the prefix or the \
-             Etcd's name",
+            "makes a member name (<prefix>-<name>-<ordinal>) of more than 63 characters; shorten \
+             the prefix or the Etcd's name",
         ),
     )
     .with_field_path(".spec.memberNamePrefix")
@@ -83,20 +87,19 @@ fn member_name_length() -> Validation {
 }
 
 fn label_keys(path: &'static str) -> Validation {
-    const KEY_PATTERN: &str = "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?\
-                               [A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
+    const KEY_PATTERN: &str = "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
 
     let expression = format!("self.all(k, k.indexOf('/') <= 253 && {})", matches("k", KEY_PATTERN));
-    let message = "a key is malformed: write 1 to 63 characters of A-Z a-z 0-9 - _ . that begin and end with a letter or \
-                   a digit, perhaps after a DNS name and \"/\"";
+    let message = "a key is malformed: write 1 to 63 characters of A-Z a-z 0-9 - _ . that begin \
+                   and end with a letter or a digit, perhaps after a DNS name and \"/\"";
     Validation::new("labels", path, expression, literal(message))
 }
 
 fn label_value(path: &'static str) -> Validation {
     const VALUE_PATTERN: &str = "^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$";
 
-    let fault = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that begin and end with a \
-                 letter or a digit";
+    let fault = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that \
+                 begin and end with a letter or a digit";
     text_rule("labels", path, matches("self", VALUE_PATTERN), fault)
 }
 
@@ -116,8 +119,8 @@ fn bootstrap_member_name() -> Validation {
         "bootstrap-member-name",
         MEMBER_NAME,
         matches("self", "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"),
-        " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a \
-                 digit. Rename the member at the source (restart it with another --name)",
+        " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a \
+         letter or a digit. Rename the member at the source (restart it with another --name)",
     )
 }
 
@@ -127,8 +130,8 @@ fn bootstrap_member_name_default() -> Validation {
         MEMBER_NAME,
         "self != 'default'",
         literal(
-            "\"default\" is etcd's name for a member that was started without one, so several members can have it. \
-             Restart the source member with its own --name",
+            "\"default\" is etcd's name for a member that was started without one, so several \
+             members can have it. Restart the source member with its own --name",
         ),
     )
 }

@@ -1,4 +1,5 @@
-//! CEL rules that compare names and URLs with the Etcd's own. Most are at the root, where the Etcd's name is available.
+//! CEL rules that compare names and URLs with the Etcd's own. Most are at the root, where the
+//! Etcd's name is available.
 
 use super::fragments::{
     ADVERTISED, BOOTSTRAP, equals_normalized_url, has, matches, unchanged, with_normalized_url,
@@ -20,8 +21,8 @@ pub(super) fn validations() -> Vec<Validation> {
 const STEM: &str = "((has(self.spec.memberNamePrefix) ? self.spec.memberNamePrefix + '-' : '') + \
                     self.metadata.name + '-')";
 
-/// Returns a condition in which the variable `stem` is [`STEM`]. CEL then evaluates the stem only once, which reduces the
-/// cost.
+/// Returns a condition in which the variable `stem` is [`STEM`]. CEL then evaluates the stem only
+/// once, which reduces the cost.
 fn with_stem(condition: &str) -> String {
     format!("[{STEM}].all(stem, {condition})")
 }
@@ -55,9 +56,10 @@ fn bootstrap_member_name_collision() -> Validation {
     .with_optional_old_self()
 }
 
-/// Returns a condition in which the variable `own` lists the beginnings and ends of the Etcd's own host names. These
-/// are the names of the Etcd's Services without a namespace, which CEL doesn't know. CEL evaluates the list only once.
-/// This matters because the cost estimate assumes that a name is as long as the longest request.
+/// Returns a condition in which the variable `own` lists the beginnings and ends of the Etcd's own
+/// host names. These are the names of the Etcd's Services without a namespace, which CEL doesn't
+/// know. CEL evaluates the list only once. This matters because the cost estimate assumes that a
+/// name is as long as the longest request.
 fn with_own_hosts(condition: &str) -> String {
     let names = [
         "'://' + self.metadata.name + '-client",
@@ -124,15 +126,22 @@ fn peer_url_advertised() -> Validation {
         "bootstrap-peer-url-own",
         "spec.etcd",
         format!(
-            "!{} || !has(self.{OWN_URLS}) || ({} && {}) || self.{PEERS}.all(m, !has(m.peerUrls) || m.peerUrls.all(u, {}))",
+            "!{} || !has(self.{OWN_URLS}) || ({} && {}) || self.{PEERS}.all(m, !has(m.peerUrls) || \
+             m.peerUrls.all(u, {}))",
             has("self", PEERS),
             unchanged(PEERS),
             unchanged(OWN_URLS),
-            with_normalized_url("u", &format!("!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {}))", equals_normalized_url("v")))
+            with_normalized_url(
+                "u",
+                &format!(
+                    "!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {}))",
+                    equals_normalized_url("v")
+                )
+            )
         ),
         literal(
-            "one of them is an address that additionalAdvertisePeerURLs advertises for a member of this Etcd; a \
-             source member has another",
+            "one of them is an address that additionalAdvertisePeerURLs advertises for a member of \
+             this Etcd; a source member has another",
         ),
     )
     .with_field_path(".bootstrapWithExistingCluster.members")
@@ -162,8 +171,8 @@ fn advertised_member() -> Validation {
     .with_optional_old_self()
 }
 
-/// Checks that no entry names a member beyond the last one. Skips this at 0 replicas. Tolerates stored entries as long
-/// as the number of replicas doesn't change.
+/// Checks that no entry names a member beyond the last one. Skips this at 0 replicas. Tolerates
+/// stored entries as long as the number of replicas doesn't change.
 fn advertised_ordinal() -> Validation {
     let ordinal = "m.memberName.substring(size(stem))";
     let within = format!(
@@ -174,8 +183,9 @@ fn advertised_ordinal() -> Validation {
         "advertise-peer-urls",
         "",
         format!(
-            "!{} || !has(self.spec.replicas) || self.spec.replicas <= 0 || ({} && has(oldSelf.value().spec.replicas) && oldSelf.value().spec.replicas == self.spec.replicas) || \
-             {}",
+            "!{} || !has(self.spec.replicas) || self.spec.replicas <= 0 || ({} && \
+             has(oldSelf.value().spec.replicas) && oldSelf.value().spec.replicas == \
+             self.spec.replicas) || {}",
             has("self", ADVERTISED),
             unchanged(ADVERTISED),
             with_stem(&format!("self.{ADVERTISED}.all(m, {within})"))

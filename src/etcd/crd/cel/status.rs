@@ -1,5 +1,5 @@
-//! CEL rules about the immutable parts of a completed join's status. These rules are at the root, because there is no node for
-//! a status that is removed as a whole.
+//! CEL rules about the immutable parts of a completed join's status. These rules are at the root,
+//! because there is no node for a status that is removed as a whole.
 
 use super::fragments::has;
 use super::{Validation, literal};
@@ -22,8 +22,8 @@ fn status_snapshot_write_once() -> Validation {
             has("self", SNAPSHOT)
         ),
         literal(
-            "can't be changed or removed: it records which cluster was joined, and deletion and hibernation depend \
-             on it. Restore the stored value",
+            "can't be changed or removed: it records which cluster was joined, and deletion and \
+             hibernation depend on it. Restore the stored value",
         ),
     )
     .with_field_path(".status.bootstrapWithExistingCluster")
@@ -43,8 +43,9 @@ fn status_bootstrap_sticky() -> Validation {
             has("self", CONDITIONS)
         ),
         literal(&format!(
-            "{BOOTSTRAPPED} can't be removed and must stay True while status.bootstrapWithExistingCluster is set: \
-             the members have joined. Keep the condition, and say what is wrong in another one"
+            "{BOOTSTRAPPED} can't be removed and must stay True while \
+             status.bootstrapWithExistingCluster is set: the members have joined. Keep the \
+             condition, and say what is wrong in another one"
         )),
     )
     .with_field_path(".status.conditions")

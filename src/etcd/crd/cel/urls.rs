@@ -1,4 +1,5 @@
-//! CEL rules about URLs: the existing cluster's URLs, and the further peer URLs of the Etcd's own members.
+//! CEL rules about URLs: the existing cluster's URLs, and the further peer URLs of the Etcd's own
+//! members.
 
 use super::fragments::{
     ADVERTISED, equals_normalized_url, has, has_tls, matches, text_rule, tls_field, unchanged,
@@ -45,7 +46,8 @@ const URL_LISTS: [UrlList; 3] = [
 ];
 
 pub(super) fn validations() -> Vec<Validation> {
-    let mut all: Vec<Validation> = URL_LISTS.iter().flat_map(|urls| [syntax(urls), host(urls)]).collect();
+    let mut all: Vec<Validation> =
+        URL_LISTS.iter().flat_map(|urls| [syntax(urls), host(urls)]).collect();
     all.extend(schemes());
     all.extend([peer_url_unique(), client_endpoint_unique(), advertised_url_unique()]);
     all
@@ -59,10 +61,12 @@ const LABEL: &str = "[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?";
 /// A label of a source's host name, which may have underscores.
 const SOURCE_LABEL: &str = r"\w([-\w]{0,61}\w)?";
 
-const PORT: &str = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
+const PORT: &str =
+    "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 
-/// Checks that a URL has a valid host: a name that resolvers don't read as an address, an IPv4 address, or an IPv6
-/// address in brackets. Checks the port too. Kubernetes' functions don't accept IPv4-mapped IPv6 addresses, so such addresses aren't checked further.
+/// Checks that a URL has a valid host: a name that resolvers don't read as an address, an IPv4
+/// address, or an IPv6 address in brackets. Checks the port too. Kubernetes' functions don't accept
+/// IPv4-mapped IPv6 addresses, so such addresses aren't checked further.
 fn syntax(urls: &UrlList) -> Validation {
     let port = if urls.port_is_optional { format!("(:{PORT})?") } else { format!(":{PORT}") };
     let label = urls.label;
@@ -81,20 +85,20 @@ fn syntax(urls: &UrlList) -> Validation {
             matches("self", numeric)
         ),
         if urls.port_is_optional {
-            " is no client endpoint: write http or https, a DNS name or an IP address (IPv6 in brackets) and \
-                 perhaps a port, and nothing else, such as \"https://10.0.0.1:2379\""
+            " is no client endpoint: write http or https, a DNS name or an IP address (IPv6 in \
+             brackets) and perhaps a port, and nothing else, such as \"https://10.0.0.1:2379\""
         } else {
-            " is no peer URL that etcd takes: write http or https, a DNS name or an IP address (IPv6 in \
-                 brackets) and a port, and nothing else, such as \"https://10.0.0.1:2380\""
+            " is no peer URL that etcd takes: write http or https, a DNS name or an IP address \
+             (IPv6 in brackets) and a port, and nothing else, such as \"https://10.0.0.1:2380\""
         },
     )
 }
 
 fn host(urls: &UrlList) -> Validation {
-    let local =
-        r"^(?i)https?://(([^:]*\.)?localhost|localhost\.localdomain|ip6-localhost|ip6-loopback)\.?(:|$)";
+    let local = r"^(?i)https?://(([^:]*\.)?localhost|localhost\.localdomain|ip6-localhost|ip6-loopback)\.?(:|$)";
     let bracketed = r"^[^:]+://\[[0-9A-Fa-f:.]+\]";
-    let mapped = r"\[[0:]+:(?i:ffff):(127\.|0\.0\.0\.0|169\.254\.|22[4-9]\.|23[0-9]\.|255\.255\.255\.255)";
+    let mapped =
+        r"\[[0:]+:(?i:ffff):(127\.|0\.0\.0\.0|169\.254\.|22[4-9]\.|23[0-9]\.|255\.255\.255\.255)";
     let reachable = |ip: &str| format!("(!isIP({ip}) || ip({ip}).isGlobalUnicast())");
 
     text_rule(
@@ -108,8 +112,8 @@ fn host(urls: &UrlList) -> Validation {
             reachable(HOST),
             matches("self", local)
         ),
-        " can't be reached from other pods: its host is loopback, unspecified, link-local, multicast or \
-                 broadcast. Write a name or an address that they can reach",
+        " can't be reached from other pods: its host is loopback, unspecified, link-local, \
+         multicast or broadcast. Write a name or an address that they can reach",
     )
 }
 
@@ -140,8 +144,8 @@ fn schemes() -> [Validation; 3] {
     ]
 }
 
-/// Checks the scheme of every URL in a list. `every` returns the condition that a test is true for every URL `u` of a
-/// list.
+/// Checks the scheme of every URL in a list. `every` returns the condition that a test is true for
+/// every URL `u` of a list.
 fn scheme(
     rule: &'static str,
     port: Port,
@@ -154,8 +158,11 @@ fn scheme(
     let own = tls_field(port, TlsSource::Own);
 
     // Another rule reports URLs that can't be parsed.
-    let fits =
-        format!("!{} || {} == {has_tls}", matches("u", "^(?i)https?://"), matches("u", "^(?i)https://"));
+    let fits = format!(
+        "!{} || {} == {has_tls}",
+        matches("u", "^(?i)https?://"),
+        matches("u", "^(?i)https://")
+    );
     let stored = format!("({stored_has_tls} == {has_tls} && {})", unchanged(list));
     let either = if port == Port::Clients {
         format!("({has_tls} && self.?security.?plainClients.orValue(false)) || ")
@@ -185,28 +192,36 @@ fn scheme(
 
 /// Returns the message about a scheme that contradicts `tls_field`, which is set or absent.
 fn scheme_message(tls_field: &str, is_set: bool) -> String {
-    let (is, with, scheme, then) =
-        if is_set { ("is", "with", "https", "remove") } else { ("is not", "without", "http", "set") };
+    let (is, with, scheme, then) = if is_set {
+        ("is", "with", "https", "remove")
+    } else {
+        ("is not", "without", "http", "set")
+    };
     literal(&format!(
-        "spec.{tls_field} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every URL, or {then} \
-         spec.{tls_field}"
+        "spec.{tls_field} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every \
+         URL, or {then} spec.{tls_field}"
     ))
 }
 
-const DUPLICATE_MESSAGE: &str =
-    "an address appears twice (upper case and a final dot make no difference); remove one of the two";
+const DUPLICATE_MESSAGE: &str = "an address appears twice (upper case and a final dot make no \
+                                 difference); remove one of the two";
 
-/// Checks that no URL occurs twice, within one entry or in two. `urls` is the field of an entry that contains its URLs.
+/// Checks that no URL occurs twice, within one entry or in two. `urls` is the field of an entry
+/// that contains its URLs.
 fn unique_in_entries(rule: &'static str, path: &'static str, urls: &str) -> Validation {
     let same = equals_normalized_url("v");
     let once = format!(
-        "m.{urls}.exists_one(v, {same}) && self.exists_one(n, has(n.{urls}) && n.{urls}.exists(v, {same}))"
+        "m.{urls}.exists_one(v, {same}) && self.exists_one(n, has(n.{urls}) && n.{urls}.exists(v, \
+         {same}))"
     );
 
     Validation::new(
         rule,
         path,
-        format!("self.all(m, !has(m.{urls}) || m.{urls}.all(u, {}))", with_normalized_url("u", &once)),
+        format!(
+            "self.all(m, !has(m.{urls}) || m.{urls}.all(u, {}))",
+            with_normalized_url("u", &once)
+        ),
         literal(DUPLICATE_MESSAGE),
     )
     .with_reason(Reason::Duplicate)
@@ -226,7 +241,10 @@ fn client_endpoint_unique() -> Validation {
         "spec.etcd.bootstrapWithExistingCluster.clientEndpoints",
         format!(
             "self.all(u, {})",
-            with_normalized_url("u", &format!("self.exists_one(v, {})", equals_normalized_url("v")))
+            with_normalized_url(
+                "u",
+                &format!("self.exists_one(v, {})", equals_normalized_url("v"))
+            )
         ),
         literal(DUPLICATE_MESSAGE),
     )

@@ -9,12 +9,21 @@ use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_P
 
 pub(super) fn validations() -> Vec<Validation> {
     let mut all = tls_secret_refs();
-    all.extend(["spec.etcd.serverPort", "spec.etcd.clientPort", "spec.etcd.wrapperPort"].map(free_port));
+    all.extend(
+        ["spec.etcd.serverPort", "spec.etcd.clientPort", "spec.etcd.wrapperPort"].map(free_port),
+    );
     for field in declared() {
-        all.extend(field.check.map(|check| field_validations(check, &field.path)).unwrap_or_default());
+        all.extend(
+            field.check.map(|check| field_validations(check, &field.path)).unwrap_or_default(),
+        );
     }
 
-    all.extend([different_ports(), auto_compaction_required(), auto_compaction(), auto_compaction_range()]);
+    all.extend([
+        different_ports(),
+        auto_compaction_required(),
+        auto_compaction(),
+        auto_compaction_range(),
+    ]);
     all.push(backup_periods());
     all.extend(backup_store());
     all
@@ -46,7 +55,8 @@ fn field_validations(check: Check, path: &'static str) -> Vec<Validation> {
     }
 }
 
-/// Checks that each reference to a Secret has a name. Where possible, the schema checks which references are required.
+/// Checks that each reference to a Secret has a name. Where possible, the schema checks which
+/// references are required.
 fn tls_secret_refs() -> Vec<Validation> {
     let mut all: Vec<Validation> = [
         "spec.etcd.clientUrlTls.tlsCASecretRef",
@@ -69,8 +79,8 @@ fn tls_secret_refs() -> Vec<Validation> {
             "spec.etcd.clientUrlTls",
             "has(self.clientTLSSecretRef)",
             literal(
-                "write the name of the Secret that holds the client certificate of the members; a pod without it \
-                 can't start",
+                "write the name of the Secret that holds the client certificate of the members; a \
+                 pod without it can't start",
             ),
         )
         .with_field_path(".clientTLSSecretRef")
@@ -103,12 +113,13 @@ fn different_ports() -> Validation {
         "ports",
         "spec",
         format!(
-            "(oldSelf.hasValue() && [{old}] == [{new}]) || [[{new}]].all(l, l.all(p, p < 1 || p > 65535 || \
-             l.exists_one(q, q == p)))"
+            "(oldSelf.hasValue() && [{old}] == [{new}]) || [[{new}]].all(l, l.all(p, p < 1 || p > \
+             65535 || l.exists_one(q, q == p)))"
         ),
         literal(&format!(
-            "one pod can't listen on a port twice: etcd.serverPort ({PEER_PORT} if absent), etcd.clientPort \
-             ({CLIENT_PORT}), etcd.wrapperPort ({READINESS_PORT}) and backup.port ({BACKUP_PORT}) must differ"
+            "one pod can't listen on a port twice: etcd.serverPort ({PEER_PORT} if absent), \
+             etcd.clientPort ({CLIENT_PORT}), etcd.wrapperPort ({READINESS_PORT}) and backup.port \
+             ({BACKUP_PORT}) must differ"
         )),
     )
     .with_reason(Reason::Duplicate)
@@ -131,28 +142,37 @@ fn quantity(path: &'static str) -> Validation {
     Validation::new(
         "quantities",
         path,
-        "type(self) == int ? int(self) > 0 : (!string(self).matches('[eE][+-]?[0-9]{3}') && isQuantity(string(self)) && \
-         quantity(string(self)).isGreaterThan(quantity('0')) && quantity(string(self)).isLessThan(quantity('8Ei')))",
+        "type(self) == int ? int(self) > 0 : (!string(self).matches('[eE][+-]?[0-9]{3}') && \
+         isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0')) && \
+         quantity(string(self)).isLessThan(quantity('8Ei')))",
         literal(
-            "is no quantity above 0: write a number with a unit, such as 8Gi or 512Mi, or remove the field for the \
-             default",
+            "is no quantity above 0: write a number with a unit, such as 8Gi or 512Mi, or remove \
+             the field for the default",
         ),
     )
 }
 
-/// Checks a bound of the database or its volume, if the size is a number. For texts, which have no maximum length, the check would exceed the API server's cost limit. Another rule reports what isn't above 0.
+/// Checks a bound of the database or its volume, if the size is a number. For texts, which have no
+/// maximum length, the check would exceed the API server's cost limit. Another rule reports what
+/// isn't above 0.
 fn size(path: &'static str, is_outside: &str, message: &str) -> Validation {
-    Validation::new("quantities", path, format!("type(self) != int || !({is_outside})"), literal(message))
+    Validation::new(
+        "quantities",
+        path,
+        format!("type(self) != int || !({is_outside})"),
+        literal(message),
+    )
 }
 
 fn too_small(path: &'static str) -> Validation {
-    let message =
-        "is less than a megabyte, too little for etcd: write more, with a unit, such as 8Gi or 512Mi";
+    let message = "is less than a megabyte, too little for etcd: write more, with a unit, such as \
+                   8Gi or 512Mi";
     size(path, "int(self) > 0 && int(self) < 1000000", message)
 }
 
 fn too_large(path: &'static str) -> Validation {
-    let message = "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi";
+    let message =
+        "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi";
     size(path, &format!("int(self) > {}", 16_u64 << 40), message)
 }
 
@@ -170,36 +190,39 @@ const TOO_LONG: &str = r"(^|[a-zµ])0*[1-9]([0-9]{6,}(\.[0-9]+)?h|[0-9]{8,}(\.[0
 const DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
 
 fn duration(path: &'static str, allows_zero: bool) -> Validation {
-    // CEL can't convert longer durations, and the error would block every change of an object that is already stored.
-    let shape = format!("self.matches({}) && !self.matches({})", literal(DURATION), literal(TOO_LONG));
+    // CEL can't convert longer durations, and the error would block every change of an object that
+    // is already stored.
+    let shape =
+        format!("self.matches({}) && !self.matches({})", literal(DURATION), literal(TOO_LONG));
 
     // A text without any digit from 1 to 9 is a duration of 0.
     let expression = if allows_zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
     let above = if allows_zero { "" } else { " above 0" };
     let fault = format!(
-        " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \"30s\" or \"1h30m\" \
-         (a day is \"24h\")"
+        " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \
+         \"30s\" or \"1h30m\" (a day is \"24h\")"
     );
     text_rule("durations", path, expression, &fault)
 }
 
 fn duration_with_days(path: &'static str) -> Validation {
     let shape = matches("self", r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h|d))+$");
-    let too_long = matches("self", &format!("{TOO_LONG}|(^|[a-zµ])0*[1-9][0-9]{{5,}}(\\.[0-9]+)?d"));
-    let fault =
-        " is no duration above 0: write numbers with the units s, m, h or d, such as \"90d\" or \"1h30m\"";
+    let too_long =
+        matches("self", &format!("{TOO_LONG}|(^|[a-zµ])0*[1-9][0-9]{{5,}}(\\.[0-9]+)?d"));
+    let fault = " is no duration above 0: write numbers with the units s, m, h or d, such as \
+                 \"90d\" or \"1h30m\"";
     text_rule("durations", path, format!("{shape} && !{too_long} && self.matches('[1-9]')"), fault)
 }
 
 fn schedule(path: &'static str) -> Validation {
-    let fault = " is no schedule: write minute, hour, day of month, month and day of week (1-7), each as *, a number, \
-                 a-b, a/step or */step, such as \"0 */24 * * *\"";
+    let fault = " is no schedule: write minute, hour, day of month, month and day of week (1-7), \
+                 each as *, a number, a-b, a/step or */step, such as \"0 */24 * * *\"";
     text_rule("schedules", path, matches("self", &schedule_pattern()), fault)
 }
 
 fn own_schedule(path: &'static str) -> Validation {
-    let fault =
-        " is no schedule: write minute, hour, day of month, month and day of week, such as \"0 3 * * 1-5\"";
+    let fault = " is no schedule: write minute, hour, day of month, month and day of week, such as \
+                 \"0 3 * * 1-5\"";
     text_rule("schedules", path, matches("self", &own_schedule_pattern()), fault)
 }
 
@@ -212,8 +235,8 @@ fn auto_compaction_required() -> Validation {
         "spec.sharedConfig",
         format!("!({BY_REVISION}) || has(self.autoCompactionRetention)"),
         literal(
-            "write how many revisions to keep, such as \"1000\": the default, 30m, is no number of revisions, and etcd \
-             would never compact",
+            "write how many revisions to keep, such as \"1000\": the default, 30m, is no number of \
+             revisions, and etcd would never compact",
         ),
     )
     .with_field_path(".autoCompactionRetention")
@@ -228,16 +251,20 @@ fn auto_compaction() -> Validation {
     Validation::new(
         "auto-compaction",
         "spec.sharedConfig",
-        format!("!has({RETENTION}) || {whole} || !({BY_REVISION}) && {}", matches(RETENTION, DURATION)),
+        format!(
+            "!has({RETENTION}) || {whole} || !({BY_REVISION}) && {}",
+            matches(RETENTION, DURATION)
+        ),
         format!(
             "{} + ({BY_REVISION} ? {} : {})",
             quoted(RETENTION),
             literal(
-                " doesn't fit mode revision: write a number of revisions such as \"1000\". etcd reads a duration as a \
-                 huge number, and never compacts"
+                " doesn't fit mode revision: write a number of revisions such as \"1000\". etcd \
+                 reads a duration as a huge number, and never compacts"
             ),
             literal(
-                " doesn't fit mode periodic: write a duration such as \"30m\", or whole hours such as \"1\""
+                " doesn't fit mode periodic: write a duration such as \"30m\", or whole hours such \
+                 as \"1\""
             )
         ),
     )
@@ -252,8 +279,14 @@ fn auto_compaction_range() -> Validation {
     Validation::new(
         "auto-compaction",
         "spec.sharedConfig",
-        format!("!has({RETENTION}) || {BY_REVISION} || !{}", matches(RETENTION, &outside.join("|"))),
-        literal("must be at least 1s and below 1000000h in mode periodic: write a duration such as \"30m\""),
+        format!(
+            "!has({RETENTION}) || {BY_REVISION} || !{}",
+            matches(RETENTION, &outside.join("|"))
+        ),
+        literal(
+            "must be at least 1s and below 1000000h in mode periodic: write a duration such as \
+             \"30m\"",
+        ),
     )
     .with_field_path(".autoCompactionRetention")
 }
@@ -263,16 +296,18 @@ fn backup_periods() -> Validation {
     let delta = "self.deltaSnapshotPeriod";
     let garbage = "self.garbageCollectionPeriod";
     let representable = r"^([0-9]{1,5}(\.[0-9]{1,9})?(ns|us|µs|ms|s|m|h)){1,6}$";
-    let is_positive =
-        |text: &str| format!("{text}.matches({}) && {text}.matches('[1-9]')", literal(representable));
+    let is_positive = |text: &str| {
+        format!("{text}.matches({}) && {text}.matches('[1-9]')", literal(representable))
+    };
     Validation::new(
         "backup-periods",
         "spec.backup",
         format!(
-            "!has({delta}) || !has({garbage}) || !({} && {}) || duration({delta}) < duration({garbage}) || \
-             (oldSelf.hasValue() && has(oldSelf.value().deltaSnapshotPeriod) && \
-             has(oldSelf.value().garbageCollectionPeriod) && oldSelf.value().deltaSnapshotPeriod == {delta} && \
-             oldSelf.value().garbageCollectionPeriod == {garbage})",
+            "!has({delta}) || !has({garbage}) || !({} && {}) || duration({delta}) < \
+             duration({garbage}) || (oldSelf.hasValue() && \
+             has(oldSelf.value().deltaSnapshotPeriod) && \
+             has(oldSelf.value().garbageCollectionPeriod) && oldSelf.value().deltaSnapshotPeriod \
+             == {delta} && oldSelf.value().garbageCollectionPeriod == {garbage})",
             is_positive(delta),
             is_positive(garbage)
         ),
@@ -281,7 +316,8 @@ fn backup_periods() -> Validation {
             quoted(garbage),
             literal(" must be longer than spec.backup.deltaSnapshotPeriod (\""),
             literal(
-                "\"), or snapshots would be deleted too early; write a longer period here or a shorter one there"
+                "\"), or snapshots would be deleted too early; write a longer period here or a \
+                 shorter one there"
             )
         ),
     )
@@ -316,18 +352,25 @@ fn providers(is_listed: fn(StoreType) -> bool) -> String {
 }
 
 fn provider(path: &'static str) -> Validation {
-    let fault = format!(" is no provider: write one of {}", StoreType::providers(|_| true).join(", "));
+    let fault =
+        format!(" is no provider: write one of {}", StoreType::providers(|_| true).join(", "));
     text_rule("backup-store", path, format!("self in {}", providers(|_| true)), &fault)
 }
 
 fn container(path: &'static str) -> Validation {
-    let fault = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a \
-                 letter or a digit";
-    text_rule("backup-store", path, matches("self", "^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$"), fault)
+    let fault = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning \
+                 and ending with a letter or a digit";
+    text_rule(
+        "backup-store",
+        path,
+        matches("self", "^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$"),
+        fault,
+    )
 }
 
 fn endpoint(path: &'static str) -> Validation {
     let url = matches("self", r"^(?i:https?)://[^/?#\s[:cntrl:]]+[^\s[:cntrl:]]*$");
-    let fault = " is no address of a store: write an http or https URL with a host, such as \"https://minio.example:9000\"";
+    let fault = " is no address of a store: write an http or https URL with a host, such as \
+                 \"https://minio.example:9000\"";
     text_rule("backup-store", path, url, fault)
 }

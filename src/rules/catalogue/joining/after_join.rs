@@ -6,15 +6,21 @@ use crate::rules::input::source_edits::{describe_endpoints_edit, describe_member
 use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address};
 use crate::text::phrase::{Phrase, bare, phrase, quote, value};
 
-/// Rejects another name for a source member that keeps a peer URL: the member would be removed from the cluster.
+/// Rejects another name for a source member that keeps a peer URL: the member would be removed from
+/// the cluster.
 pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report) {
-    let leaving: HashSet<&str> = change.effects().leaving_sources.iter().map(String::as_str).collect();
+    let leaving: HashSet<&str> =
+        change.effects().leaving_sources.iter().map(String::as_str).collect();
     if leaving.is_empty() {
         return;
     }
 
-    let stored_names: HashMap<usize, &str> =
-        change.old.members.iter().filter_map(|(index, member)| Some((*index, member.name.text()?))).collect();
+    let stored_names: HashMap<usize, &str> = change
+        .old
+        .members
+        .iter()
+        .filter_map(|(index, member)| Some((*index, member.name.text()?)))
+        .collect();
     let stored_urls = by_address(&change.old.peer_urls);
 
     let urls = change.new.urls_by_member();
@@ -29,8 +35,10 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
             .find(|former| leaving.contains(former));
         let Some(former) = former else { continue };
 
-        let problem =
-            phrase!("has the peer URL of {}, which would be removed from the cluster", quote(former));
+        let problem = phrase!(
+            "has the peer URL of {}, which would be removed from the cluster",
+            quote(former)
+        );
         let fix = phrase!(
             "write {} again, or remove the whole entry if that member is to leave",
             value(quote(former))
@@ -42,7 +50,8 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
 
 /// Whether source members leave the cluster, at least under the newest etcd-druid.
 fn do_sources_leave(change: &Change<'_>) -> bool {
-    (change.takes_members_out() || change.is_run_by_druid()) && !change.effects().leaving_sources.is_empty()
+    (change.takes_members_out() || change.is_run_by_druid())
+        && !change.effects().leaving_sources.is_empty()
 }
 
 pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollector) {
@@ -54,7 +63,8 @@ pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollect
         return;
     }
 
-    let is_edited = describe_members_edit(change).is_some() || describe_endpoints_edit(change).is_some();
+    let is_edited =
+        describe_members_edit(change).is_some() || describe_endpoints_edit(change).is_some();
     if is_edited && !do_sources_leave(change) {
         warnings.announce(warning(
             BOOTSTRAP,
@@ -72,11 +82,13 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
     let names = Phrase::list(leaving.iter().map(bare));
     if change.takes_members_out() {
         let effect = phrase!("members of the source leave the cluster one by one: {}", names);
-        let advice = "give their clients the endpoints of this Etcd now; outside Kubernetes, turn off member discovery";
+        let advice = "give their clients the endpoints of this Etcd now; outside Kubernetes, turn \
+                      off member discovery";
         warnings.announce_with_advice(warning(BOOTSTRAP, effect).fix(advice));
     } else if change.is_run_by_druid() {
         let effect = phrase!(
-            "etcd-druid 0.39 and later remove these members from the cluster: {}. Under earlier releases they stay voters",
+            "etcd-druid 0.39 and later remove these members from the cluster: {}. Under earlier \
+             releases they stay voters",
             names
         );
         warnings.announce(warning(BOOTSTRAP, effect));
@@ -88,7 +100,8 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
 
 pub(super) fn backup_not_restored(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.is_joining() && view.store().is_some() {
-        let problem = "the backups in spec.backup.store are not restored into a cluster that joins another";
+        let problem =
+            "the backups in spec.backup.store are not restored into a cluster that joins another";
         warnings.add(
             warning(STORE, problem)
                 .fix("add the store after the join, unless you expect only new backups in it"),

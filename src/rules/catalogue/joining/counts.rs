@@ -15,13 +15,18 @@ pub(super) fn bootstrap_members(view: &View<'_>, _: &Settings, report: &mut Repo
     let Some(bootstrap) = view.bootstrap() else { return };
     let field = format_args!("{BOOTSTRAP}.members");
     if is_empty(&bootstrap.members) {
-        let fix = "list all members of the existing cluster, 1 to 10, each with its name and its peerUrls: etcd refuses to \
-                   join if one is missing";
+        let fix = "list all members of the existing cluster, 1 to 10, each with its name and its \
+                   peerUrls: etcd refuses to join if one is missing";
         report.add(required(field).fix(fix));
     } else if let Some(members) = longer_than(&bootstrap.members, ENTRIES_MAX) {
-        let problem =
-            phrase!("must have at most {} entries, and a join fails if a member is missing", ENTRIES_MAX);
-        let fix = phrase!("shrink the existing cluster to {} members first, then list them all", ENTRIES_MAX);
+        let problem = phrase!(
+            "must have at most {} entries, and a join fails if a member is missing",
+            ENTRIES_MAX
+        );
+        let fix = phrase!(
+            "shrink the existing cluster to {} members first, then list them all",
+            ENTRIES_MAX
+        );
         report.add(too_many(field, members).because(problem).fix(fix));
     }
 }
@@ -31,11 +36,13 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, settings: &Settings, report: 
     for (index, member) in &view.members {
         let field = format_args!("{BOOTSTRAP}.members[{index}].peerUrls");
         if is_empty(&member.peer_urls) {
-            let fix = "list all peer URLs of this member, 1 to 5, such as \"SCHEME://HOST:2380\": etcd compares them \
-                       with those that the existing cluster knows";
+            let fix = "list all peer URLs of this member, 1 to 5, such as \"SCHEME://HOST:2380\": \
+                       etcd compares them with those that the existing cluster knows";
             report.add(required(field).fix(fix).depends_on(member.name.text().unwrap_or_default()));
         } else if let Some(urls) = longer_than(&member.peer_urls, URLS_MAX) {
-            report.add(too_many(field, urls).explain(explain_too_many_peer_urls(settings.operator())));
+            report.add(
+                too_many(field, urls).explain(explain_too_many_peer_urls(settings.operator())),
+            );
         }
     }
 }
@@ -52,7 +59,8 @@ fn explain_too_many_peer_urls(operator: Operator) -> Mistake {
                 URLS_MAX
             ),
             phrase!(
-                "give the member at most {} peer URLs first (etcdctl member update), then list them all",
+                "give the member at most {} peer URLs first (etcdctl member update), then list \
+                 them all",
                 URLS_MAX
             ),
         ),
@@ -64,8 +72,8 @@ pub(super) fn bootstrap_client_endpoints(view: &View<'_>, _: &Settings, report: 
     let Some(bootstrap) = view.bootstrap() else { return };
     let field = format_args!("{BOOTSTRAP}.clientEndpoints");
     if is_empty(&bootstrap.client_endpoints) {
-        let fix = "list 1 to 10 client URLs of the existing cluster, such as \"SCHEME://HOST:2379\": new members \
-                   join through them";
+        let fix = "list 1 to 10 client URLs of the existing cluster, such as \
+                   \"SCHEME://HOST:2379\": new members join through them";
         report.add(required(field).fix(fix));
     }
     report.add(check_length(field, &bootstrap.client_endpoints, ENTRIES_MAX));
@@ -120,7 +128,8 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
     );
 
     warnings.add(
-        warning(REPLICAS, problem).fix("join with fewer replicas, or shrink the existing cluster first"),
+        warning(REPLICAS, problem)
+            .fix("join with fewer replicas, or shrink the existing cluster first"),
     );
 }
 

@@ -10,8 +10,8 @@ pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {
         return;
     }
 
-    let problem = "an existing cluster can be named only when the Etcd is created: this one has its own cluster, or has \
-                   left the one that it joined";
+    let problem = "an existing cluster can be named only when the Etcd is created: this one has \
+                   its own cluster, or has left the one that it joined";
     let fix = phrase!("{}, or create another Etcd with it", removal("remove the field"));
     report.add(forbidden(BOOTSTRAP).because(problem).fix(fix));
 }

@@ -1,5 +1,5 @@
-//! What can't change until the join is complete: the existing cluster, and all settings whose change would move an
-//! address under a member that is joining.
+//! What can't change until the join is complete: the existing cluster, and all settings whose
+//! change would move an address under a member that is joining.
 
 use std::fmt::Display;
 
@@ -37,8 +37,8 @@ pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
     }
 }
 
-/// Whether another rule already reports a list: the rule `type` reports a list of the wrong type, and `rule` an empty
-/// list.
+/// Whether another rule already reports a list: the rule `type` reports a list of the wrong type,
+/// and `rule` an empty list.
 fn is_reported_by_other_rule<T>(change: &Change<'_>, rule: &str, list: &Field<Vec<T>>) -> bool {
     list.is_wrong() || (is_empty(list) && change.rejects(rule))
 }
@@ -46,7 +46,8 @@ fn is_reported_by_other_rule<T>(change: &Change<'_>, rule: &str, list: &Field<Ve
 fn forbid_list_edit(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
     let field = format!("{BOOTSTRAP}.{list}");
     let fix = if are_votes_needed(change) {
-        "restore the stored value, and let the join complete: the existing cluster already needs this Etcd's votes"
+        "restore the stored value, and let the join complete: the existing cluster already needs \
+         this Etcd's votes"
     } else if change.was_wrong(&field) {
         "delete the Etcd and create it again, since the stored value breaks a rule itself"
     } else {
@@ -71,7 +72,8 @@ pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
         BEFORE_JOINED
     );
     let fix = if are_votes_needed(change) {
-        "put the field back, and let the join complete: the existing cluster already needs this Etcd's votes"
+        "put the field back, and let the join complete: the existing cluster already needs this \
+         Etcd's votes"
     } else {
         "put the field back, or delete the Etcd to cancel the join"
     };
@@ -84,7 +86,9 @@ fn is_source_removed(change: &Change<'_>) -> bool {
         Field::Absent => true,
         Field::Wrong(_) => false,
         // A block that was already stored empty, before there were rules, isn't emptied now.
-        Field::Set(bootstrap) => is_emptied(bootstrap) && !change.old.bootstrap().is_some_and(is_emptied),
+        Field::Set(bootstrap) => {
+            is_emptied(bootstrap) && !change.old.bootstrap().is_some_and(is_emptied)
+        }
     }
 }
 
@@ -92,7 +96,8 @@ fn is_emptied(bootstrap: &Bootstrap<'_>) -> bool {
     is_empty(&bootstrap.members) && is_empty(&bootstrap.client_endpoints)
 }
 
-/// Rejects changes of the number of members before the join is complete, except from 0 to the first size.
+/// Rejects changes of the number of members before the join is complete, except from 0 to the first
+/// size.
 pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
     if !change.old.is_joining() || old == 0 {

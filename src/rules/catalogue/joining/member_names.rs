@@ -26,28 +26,36 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, settings: &Settings, report
     }
 
     for (index, name) in source_names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
-        let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and \
-                       ending with a letter or a digit";
+        let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 \
+                       and -, beginning and ending with a letter or a digit";
         let fix = if settings.operator() == Operator::Druid {
-            "use the name that `etcdctl member list` shows. If that name breaks this rule, first restart the member with another --name"
+            "use the name that `etcdctl member list` shows. If that name breaks this rule, first \
+             restart the member with another --name"
         } else {
-            "use the name that `etcdctl member list` shows. If that name breaks this rule, write any label: the controller recognises the member by its peer URLs"
+            "use the name that `etcdctl member list` shows. If that name breaks this rule, write \
+             any label: the controller recognises the member by its peer URLs"
         };
-        report.add(invalid(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX));
+        report
+            .add(invalid(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX));
     }
 }
 
 /// Checks that no source member is called `default`.
-pub(super) fn bootstrap_member_name_default(view: &View<'_>, settings: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_member_name_default(
+    view: &View<'_>,
+    settings: &Settings,
+    report: &mut Report,
+) {
     for (index, name) in source_names(view).filter(|(_, name)| *name == "default") {
-        let problem =
-            "is etcd's name for a member that was started without one, so several members can have it";
+        let problem = "is etcd's name for a member that was started without one, so several \
+                       members can have it";
         let fix = if settings.operator() == Operator::Druid {
             "restart the source member with its own --name, and write that"
         } else {
             "write any other label: the controller recognises the member by its peer URLs"
         };
-        report.add(invalid(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX));
+        report
+            .add(invalid(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX));
     }
 }
 
@@ -58,9 +66,11 @@ pub(super) fn bootstrap_member_name_unique(view: &View<'_>, _: &Settings, report
         let first = *seen.entry(name).or_insert(index);
         if first != index {
             let problem = phrase!("members[{}] already has this name", first);
-            let fix = "write the name that each member has (etcdctl member list), and restart one with another --name \
-                       if two have the same";
-            report.add(duplicate(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX));
+            let fix = "write the name that each member has (etcdctl member list), and restart one \
+                       with another --name if two have the same";
+            report.add(
+                duplicate(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX),
+            );
         }
     }
 }

@@ -41,7 +41,8 @@ pub(super) const RULES: &[Rule] = &[
     rule!(
         "bootstrap-member-name-default",
         &[Object(member_names::bootstrap_member_name_default)],
-        "A source member can't be named `default`, since etcd gives that name to every member without one.",
+        "A source member can't be named `default`, since etcd gives that name to every member \
+         without one.",
     ),
     rule!(
         "bootstrap-member-name-unique",
@@ -74,7 +75,9 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_peer_url_unique)],
         "All peer URLs must be different.",
     )
-    .beyond_crd("CEL misses two spellings of one IPv6 address, since the API server limits a rule's cost"),
+    .beyond_crd(
+        "CEL misses two spellings of one IPv6 address, since the API server limits a rule's cost",
+    ),
     rule!(
         "bootstrap-peer-url-host",
         &[Object(urls::bootstrap_peer_url_host)],
@@ -85,7 +88,9 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_peer_url_own)],
         "A source member's peer URL can't be an address of this Etcd.",
     )
-    .beyond_crd("CEL can't read the Etcd's namespace, so it misses host names that include the namespace"),
+    .beyond_crd(
+        "CEL can't read the Etcd's namespace, so it misses host names that include the namespace",
+    ),
     rule!(
         "bootstrap-client-endpoints",
         &[Object(counts::bootstrap_client_endpoints)],
@@ -117,11 +122,14 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_client_endpoint_own)],
         "A client endpoint can't be an address of this Etcd.",
     )
-    .beyond_crd("CEL can't read the Etcd's namespace, so it misses host names that include the namespace"),
+    .beyond_crd(
+        "CEL can't read the Etcd's namespace, so it misses host names that include the namespace",
+    ),
     rule!(
         "bootstrap-replicas-frozen",
         &[Frozen(frozen::bootstrap_replicas_frozen)],
-        "Until the join is complete, `replicas` can only change from 0 to the first number of members.",
+        "Until the join is complete, `replicas` can only change from 0 to the first number of \
+         members.",
     ),
     rule!(
         "bootstrap-settings-frozen",
@@ -175,7 +183,8 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "edit-after-join",
         On::Changed(after_join::edit_after_join),
-        "`members` or `clientEndpoints` change after the join, which has no effect, except that members can be removed.",
+        "`members` or `clientEndpoints` change after the join, which has no effect, except that \
+         members can be removed.",
     ),
     warning!(
         "leave-source",

@@ -1,4 +1,5 @@
-//! The peer URLs and client endpoints of the source cluster: their syntax, their scheme against TLS, and their hosts.
+//! The peer URLs and client endpoints of the source cluster: their syntax, their scheme against
+//! TLS, and their hosts.
 
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, Operator};
@@ -19,7 +20,12 @@ pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &
 }
 
 pub(super) fn bootstrap_peer_url_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_unique(&view.peer_urls, UrlKind::SourcePeers, |one, other| one.owner() == other.owner(), report);
+    check_unique(
+        &view.peer_urls,
+        UrlKind::SourcePeers,
+        |one, other| one.owner() == other.owner(),
+        report,
+    );
 }
 
 pub(super) fn bootstrap_peer_url_host(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -32,15 +38,21 @@ pub(super) fn bootstrap_peer_url_own(view: &View<'_>, _: &Settings, report: &mut
     for url in &view.peer_urls {
         if let Some(finding) = check_own_name(view, url) {
             report.add(finding);
-        } else if let Some(own) = url.address().and_then(|address| advertised.get(&address.place())) {
-            let problem = phrase!("{} advertises this address for a member of this Etcd", plain(own.place));
+        } else if let Some(own) = url.address().and_then(|address| advertised.get(&address.place()))
+        {
+            let problem =
+                phrase!("{} advertises this address for a member of this Etcd", plain(own.place));
             let draft = invalid(url.place, url.text).because(problem);
             report.add(draft.fix("write the address of the source member").depends_on(own.text));
         }
     }
 }
 
-pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, settings: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_client_endpoint_syntax(
+    view: &View<'_>,
+    settings: &Settings,
+    report: &mut Report,
+) {
     check_syntax(view, &view.client_endpoints, UrlKind::SourceClients, report);
     check_underscores(&view.client_endpoints, settings, report);
 }
@@ -48,7 +60,12 @@ pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, settings: &Setti
 /// Checks that client endpoints use `https` exactly when clients use TLS.
 pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
     if !view.has_both_schemes() {
-        check_scheme(&view.client_endpoints, UrlKind::SourceClients, view.tls(Port::Clients), report);
+        check_scheme(
+            &view.client_endpoints,
+            UrlKind::SourceClients,
+            view.tls(Port::Clients),
+            report,
+        );
     }
 }
 
@@ -71,15 +88,19 @@ fn host_with_underscore<'u>(url: &'u UrlAt<'_>) -> Option<&'u str> {
     url.address()?.name().filter(|host| host.contains('_'))
 }
 
-/// Rejects underscores in hosts under etcd-druid. Only etcd-warden's agent is known to join a host that isn't a DNS name.
+/// Rejects underscores in hosts under etcd-druid. Only etcd-warden's agent is known to join a host
+/// that isn't a DNS name.
 fn check_underscores(urls: &[UrlAt<'_>], settings: &Settings, report: &mut Report) {
     if settings.operator() != Operator::Druid {
         return;
     }
     for url in urls {
         let Some(host) = host_with_underscore(url) else { continue };
-        let problem = phrase!("has the host {}, and a join with etcd-druid needs a DNS name", quote(host));
-        report.add(invalid(url.place, url.text).because(problem).fix("write a host without underscores"));
+        let problem =
+            phrase!("has the host {}, and a join with etcd-druid needs a DNS name", quote(host));
+        report.add(
+            invalid(url.place, url.text).because(problem).fix("write a host without underscores"),
+        );
     }
 }
 
@@ -89,7 +110,8 @@ pub(super) fn host_underscore(view: &View<'_>, warnings: &mut WarningCollector) 
     }
     for url in view.peer_urls.iter().chain(&view.client_endpoints) {
         let Some(host) = host_with_underscore(url) else { continue };
-        let problem = phrase!("the host {} has an underscore, so pods may not resolve it", quote(host));
+        let problem =
+            phrase!("the host {} has an underscore, so pods may not resolve it", quote(host));
         warnings.add(warning(url.place, problem).fix("check that they do, or use an IP address"));
     }
 }
@@ -102,25 +124,37 @@ fn check_own_name(view: &View<'_>, url: &UrlAt<'_>) -> Option<Finding> {
     }
 
     let draft = invalid(url.place, url.text).because("is an address of this Etcd itself");
-    Some(draft.fix("write an address of the existing cluster, or give this Etcd another name if that cluster has the same"))
+    Some(draft.fix(
+        "write an address of the existing cluster, or give this Etcd another name if that cluster \
+         has the same",
+    ))
 }
 
 pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollector) {
     let peers = by_address(&view.peer_urls);
     for endpoint in &view.client_endpoints {
-        let Some(peer) = endpoint.address().and_then(|address| peers.get(&address.place())) else { continue };
-        let problem =
-            phrase!("is also a peer URL ({}): etcd serves one or the other there", plain(peer.place));
+        let Some(peer) = endpoint.address().and_then(|address| peers.get(&address.place())) else {
+            continue;
+        };
+        let problem = phrase!(
+            "is also a peer URL ({}): etcd serves one or the other there",
+            plain(peer.place)
+        );
         warnings.add(field_warning(endpoint.place, problem).fix("write the client port"));
     }
 }
 
 pub(super) fn endpoint_without_port(view: &View<'_>, warnings: &mut WarningCollector) {
     for url in &view.client_endpoints {
-        let Some(address) = url.address().filter(|address| address.port.is_none()) else { continue };
+        let Some(address) = url.address().filter(|address| address.port.is_none()) else {
+            continue;
+        };
         let port: u16 = if address.https { 443 } else { 80 };
-        let problem =
-            phrase!("{} has no port: {} is used, etcd mostly listens on 2379", quote(url.text), port);
+        let problem = phrase!(
+            "{} has no port: {} is used, etcd mostly listens on 2379",
+            quote(url.text),
+            port
+        );
         let fix = phrase!("write the port, as in {}", value(quote(&format!("{address}:2379"))));
         warnings.add(warning(url.place, problem).fix(fix));
     }

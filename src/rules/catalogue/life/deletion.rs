@@ -11,7 +11,12 @@ use crate::text::phrase::{Phrase, bare, phrase, string};
 const PROTECTION_FIELD: &str = "metadata.annotations[etcd-warden.dev/deletion-protection]";
 
 /// Rejects the deletion of a protected Etcd.
-pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, _: &str, report: &mut Report) {
+pub(super) fn deletion_protected(
+    view: &View<'_>,
+    settings: &Settings,
+    _: &str,
+    report: &mut Report,
+) {
     if view.is_terminating() || !is_protected(view, settings) {
         return;
     }
@@ -21,10 +26,16 @@ pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, _: &str, 
         return;
     }
 
-    let protector = if is_annotated { "its annotation" } else { "the server's --deletion-protection" };
-    let fix =
-        phrase!("annotate the Etcd {}: {} first", DELETION_PROTECTION, string("false").at(PROTECTION_FIELD));
-    report.add(forbidden(NAME).because(phrase!("is protected from deletion by {}", protector)).fix(fix));
+    let protector =
+        if is_annotated { "its annotation" } else { "the server's --deletion-protection" };
+    let fix = phrase!(
+        "annotate the Etcd {}: {} first",
+        DELETION_PROTECTION,
+        string("false").at(PROTECTION_FIELD)
+    );
+    report.add(
+        forbidden(NAME).because(phrase!("is protected from deletion by {}", protector)).fix(fix),
+    );
 }
 
 /// Whether the Etcd has the annotation that Gardener writes just before deleting an object.
@@ -44,14 +55,19 @@ pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut Warni
     };
     let rest = match view.annotation(ALLOW_QUORUM_LOSS) {
         Some("true") => {
-            "; one that can't is given up after a minute, and stays in the cluster's list as a dead member"
+            "; one that can't is given up after a minute, and stays in the cluster's list as a \
+             dead member"
         }
         _ => "",
     };
     warnings.announce(warning(NAME, phrase!("{} before the Etcd goes{}", members, rest)));
 }
 
-pub(super) fn dead_members_remain(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
+pub(super) fn dead_members_remain(
+    view: &View<'_>,
+    settings: &Settings,
+    warnings: &mut WarningCollector,
+) {
     let is_rejected = quorum_lost_by_deletion(view, settings).is_some();
     if view.is_terminating() || left_behind(view, settings).is_none() || is_rejected {
         return;
@@ -78,7 +94,8 @@ pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut War
 
 pub(super) fn volumes_not_ready(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {
     if view.status().is_some_and(Status::has_unready_volume) && !view.is_terminating() {
-        let effect = "DataVolumesReady is False: if a PVC of this Etcd is being deleted, its data is lost with its pod";
+        let effect = "DataVolumesReady is False: if a PVC of this Etcd is being deleted, its data \
+                      is lost with its pod";
         warnings.announce(warning(NAME, effect));
     }
 }

@@ -28,10 +28,17 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
         } else {
             "the members restart one at a time"
         };
-        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list_fields(&effects.restart))));
+        warnings.announce(warning(
+            first,
+            phrase!("{} ({} changed)", what, list_fields(&effects.restart)),
+        ));
     } else if let Some(first) = effects.resize.first() {
-        let what = "the members get other CPU or memory one at a time, and restart if Kubernetes can't resize their pods";
-        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list_fields(&effects.resize))));
+        let what = "the members get other CPU or memory one at a time, and restart if Kubernetes \
+                    can't resize their pods";
+        warnings.announce(warning(
+            first,
+            phrase!("{} ({} changed)", what, list_fields(&effects.resize)),
+        ));
     } else {
         announce(Effect::Restart, change, warnings);
         announce(Effect::Autoscaling, change, warnings);
@@ -42,22 +49,27 @@ pub(super) fn quota_lowered(change: &Change<'_>, warnings: &mut WarningCollector
     let Some(old) = quota(change.old).amount() else { return };
     let Some(new) = quota(change.new).amount() else { return };
     if change.has_members() && new < old {
-        let draft =
-            field_warning(QUOTA, "is lowered: if the database is larger than that, etcd rejects all writes");
+        let draft = field_warning(
+            QUOTA,
+            "is lowered: if the database is larger than that, etcd rejects all writes",
+        );
         warnings.announce_with_advice(draft.fix("compare it with the size first"));
     }
 }
 
 pub(super) fn backups_stop(change: &Change<'_>, warnings: &mut WarningCollector) {
     if change.effects().backups == Backups::Stop {
-        warnings
-            .announce(warning(STORE, "backups stop: nothing that is written from now on can be recovered"));
+        warnings.announce(warning(
+            STORE,
+            "backups stop: nothing that is written from now on can be recovered",
+        ));
     }
 }
 
 pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) {
     if let Backups::Move(fields) = &change.effects().backups {
-        let effect = phrase!("moves ({} changed): an empty backup history begins", plain(fields.join(", ")));
+        let effect =
+            phrase!("moves ({} changed): an empty backup history begins", plain(fields.join(", ")));
         warnings.announce(field_warning(STORE, effect));
     }
 }
@@ -70,7 +82,8 @@ pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollect
 
     let problem = phrase!("the annotation {} has no effect on a running cluster", RESTORE);
     let fix = phrase!(
-        "{}: a later Etcd would go back to that moment. To go back now: etcd-warden restore {} -n {}",
+        "{}: a later Etcd would go back to that moment. To go back now: etcd-warden restore {} -n \
+         {}",
         removal("remove it from your manifest"),
         bare(change.new.name()),
         bare(change.new.namespace)

@@ -14,8 +14,10 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     let Some(new) = Minor::of_image(image) else { return };
     let Some(old) = change.old.image().and_then(Minor::of_image) else { return };
 
-    let allows_downgrade = change.new.config().is_some_and(|config| config.allow_downgrade.is_true());
-    let is_allowed_downgrade = allows_downgrade && old.can_go_back_to(new) && !change.is_run_by_druid();
+    let allows_downgrade =
+        change.new.config().is_some_and(|config| config.allow_downgrade.is_true());
+    let is_allowed_downgrade =
+        allows_downgrade && old.can_go_back_to(new) && !change.is_run_by_druid();
     if old.may_become(new) || is_allowed_downgrade {
         return;
     }
@@ -29,7 +31,12 @@ fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> Mistake {
     if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
         let has_store = change.new.store_type().is_some_and(StoreType::is_supported);
         let and_store = if has_store { "" } else { " and spec.backup.store" };
-        let fix = phrase!("set {}{}, or write an image of etcd {}", ALLOW_DOWNGRADE, and_store, plain(old));
+        let fix = phrase!(
+            "set {}{}, or write an image of etcd {}",
+            ALLOW_DOWNGRADE,
+            and_store,
+            plain(old)
+        );
         Mistake::new("etcd needs a downgrade first", fix)
     } else if new < old {
         let fix = phrase!("write an image of etcd {}", plain(old));
@@ -50,14 +57,16 @@ pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut 
     let tls = view.config().and_then(|config| config.peer_url_tls.get());
     let skips_san_verification = tls.is_some_and(|tls| tls.skip_client_san_verification.is_true());
     if Release::of_image(image).is_some_and(Release::loses_promotions) {
-        let problem =
-            "releases of 3.5 before 3.5.20 lose promotions, and the controller starts no member with them";
+        let problem = "releases of 3.5 before 3.5.20 lose promotions, and the controller starts no \
+                       member with them";
         report.add(invalid(IMAGE, image).because(problem).fix("write 3.5.33 or newer"));
     } else if skips_san_verification
         && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification())
     {
         let problem = "the controller can't give this release peerUrlTls.skipClientSANVerification";
-        report.add(invalid(IMAGE, image).because(problem).fix("write 3.6 or newer, or remove that field"));
+        report.add(
+            invalid(IMAGE, image).because(problem).fix("write 3.6 or newer, or remove that field"),
+        );
     }
 }
 
@@ -76,7 +85,8 @@ pub(super) fn image_allowed(view: &View<'_>, settings: &Settings, report: &mut R
         }
 
         let prefixes = Phrase::list(allowed.iter().map(|prefix| plain(quoted(prefix))));
-        let draft = unsupported(field, image).because("the server's --allowed-images doesn't allow it");
+        let draft =
+            unsupported(field, image).because("the server's --allowed-images doesn't allow it");
         report.add(draft.fix(phrase!("write an image that begins with one of {}", prefixes)));
     }
 }

@@ -24,7 +24,8 @@ pub(super) fn storage_class_immutable(change: &Change<'_>, report: &mut Report) 
         Operator::Druid => "",
     };
 
-    if let Some(finding) = check_immutable(change, "spec.storageClass", |spec| &spec.storage_class, other_way)
+    if let Some(finding) =
+        check_immutable(change, "spec.storageClass", |spec| &spec.storage_class, other_way)
     {
         report.add(finding.reads(&[REPLACE_VOLUMES]));
     }
@@ -32,7 +33,12 @@ pub(super) fn storage_class_immutable(change: &Change<'_>, report: &mut Report) 
 
 /// Checks that `spec.volumeClaimTemplate` doesn't change.
 pub(super) fn volume_claim_template_immutable(change: &Change<'_>, report: &mut Report) {
-    report.add(check_immutable(change, "spec.volumeClaimTemplate", |spec| &spec.volume_claim_template, ""));
+    report.add(check_immutable(
+        change,
+        "spec.volumeClaimTemplate",
+        |spec| &spec.volume_claim_template,
+        "",
+    ));
 }
 
 /// Finds a change of an immutable field. `other_way` is appended to the fix.

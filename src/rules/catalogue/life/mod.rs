@@ -17,65 +17,83 @@ const GROUP: Group = Group::Life;
 
 pub(super) const RULES: &[Rule] = &[
     rule!(
-        "replicas-range", &[Object(replicas::replicas_range)],
+        "replicas-range",
+        &[Object(replicas::replicas_range)],
         "`replicas` must be set, from 0 to 99.",
     )
     .beyond_crd("it has no upper bound")
     .on_scale_too(),
     rule!(
-        "replicas-no-shrink", &[Changed(replicas::replicas_no_shrink)],
-        "`replicas` can only shrink if a controller takes members out of the cluster, or to 0. After that, it must be at least \
-         the number of known members.",
+        "replicas-no-shrink",
+        &[Changed(replicas::replicas_no_shrink)],
+        "`replicas` can only shrink if a controller takes members out of the cluster, or to 0. \
+         After that, it must be at least the number of known members.",
     )
     .on_scale_too(),
     rule!(
-        "image-minor-jump", &[Changed(image::image_minor_jump)],
-        "etcd's version can only stay in its minor or move to the next one, or go back by one with `allowDowngrade`.",
+        "image-minor-jump",
+        &[Changed(image::image_minor_jump)],
+        "etcd's version can only stay in its minor or move to the next one, or go back by one with \
+         `allowDowngrade`.",
     ),
     rule!(
-        "image-unusable", &[Object(image::image_unusable)],
-        "With etcd-warden's controller, the image must have a release of etcd that members start with.",
+        "image-unusable",
+        &[Object(image::image_unusable)],
+        "With etcd-warden's controller, the image must have a release of etcd that members start \
+         with.",
     )
     .beyond_crd("CEL doesn't know which controller runs"),
     rule!(
-        "image-allowed", &[Object(image::image_allowed)],
+        "image-allowed",
+        &[Object(image::image_allowed)],
         "If `--allowed-images` is set, each image must begin with one of its prefixes.",
     )
     .beyond_crd("the allowed prefixes are a flag of the server"),
     rule!(
-        "leave-finalizer-held", &[Changed(quorum::leave_finalizer_held)],
-        "Only the controller may remove the finalizer `etcd-warden.dev/leave` while the Etcd has known members.",
+        "leave-finalizer-held",
+        &[Changed(quorum::leave_finalizer_held)],
+        "Only the controller may remove the finalizer `etcd-warden.dev/leave` while the Etcd has \
+         known members.",
     )
     .beyond_crd("CEL sees neither finalizers, annotations nor who asks"),
     rule!(
-        "joined-hibernate", &[Changed(quorum::joined_hibernate)],
-        "An Etcd in a combined cluster can't be hibernated if the remaining members would have no quorum.",
+        "joined-hibernate",
+        &[Changed(quorum::joined_hibernate)],
+        "An Etcd in a combined cluster can't be hibernated if the remaining members would have no \
+         quorum.",
     )
     .beyond_crd("CEL sees no annotations, so it can't know whether the quorum may be lost"),
     rule!(
-        "joined-delete", &[Deleted(quorum::joined_delete)],
-        "An Etcd in a combined cluster can't be deleted if the remaining members would have no quorum.",
+        "joined-delete",
+        &[Deleted(quorum::joined_delete)],
+        "An Etcd in a combined cluster can't be deleted if the remaining members would have no \
+         quorum.",
     )
     .beyond_crd("a CRD says nothing of deletion"),
     rule!(
-        "deletion-protected", &[Deleted(deletion::deletion_protected)],
+        "deletion-protected",
+        &[Deleted(deletion::deletion_protected)],
         "An Etcd with deletion protection can't be deleted.",
     )
     .beyond_crd("a CRD says nothing of deletion"),
     rule!(
-        "member-name-prefix-immutable", &[Frozen(immutable::member_name_prefix_immutable)],
+        "member-name-prefix-immutable",
+        &[Frozen(immutable::member_name_prefix_immutable)],
         "`memberNamePrefix` can't be changed, added or removed.",
     ),
     rule!(
-        "storage-class-immutable", &[Frozen(immutable::storage_class_immutable)],
+        "storage-class-immutable",
+        &[Frozen(immutable::storage_class_immutable)],
         "`storageClass` can't be changed, added or removed without `replaceVolumes`.",
     ),
     rule!(
-        "volume-claim-template-immutable", &[Frozen(immutable::volume_claim_template_immutable)],
+        "volume-claim-template-immutable",
+        &[Frozen(immutable::volume_claim_template_immutable)],
         "`volumeClaimTemplate` can't be changed, added or removed.",
     ),
     rule!(
-        "takeover-frozen", &[Changed(takeover::takeover_frozen)],
+        "takeover-frozen",
+        &[Changed(takeover::takeover_frozen)],
         "`replicas`, ports, TLS and authentication can't change during a takeover.",
     )
     .beyond_crd("CEL can't read finalizers"),

@@ -13,15 +13,19 @@ use crate::text::phrase::{Phrase, phrase, string};
 const ALLOW_QUORUM_LOSS_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-quorum-loss]";
 const SOURCES_REMOVED_FIELD: &str = "metadata.annotations[etcd-warden.dev/sources-removed]";
 
-/// The users that delete the objects of a deleted namespace: with and without `--use-service-account-credentials`.
+/// The users that delete the objects of a deleted namespace: with and without
+/// `--use-service-account-credentials`.
 const NAMESPACE_CONTROLLERS: [&str; 2] =
     ["system:serviceaccount:kube-system:namespace-controller", "system:kube-controller-manager"];
 
-/// Rejects the removal of the controller's finalizer by other users while the Etcd has members in the cluster.
+/// Rejects the removal of the controller's finalizer by other users while the Etcd has members in
+/// the cluster.
 pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     let has_members = change.old.status().is_some_and(|status| status.member_count() > 0);
-    let is_removed = change.old.has_finalizer(LEAVE_FINALIZER) && !change.new.has_finalizer(LEAVE_FINALIZER);
-    let is_unreadable = change.new.etcd.metadata.get().is_none_or(|metadata| metadata.finalizers.is_wrong());
+    let is_removed =
+        change.old.has_finalizer(LEAVE_FINALIZER) && !change.new.has_finalizer(LEAVE_FINALIZER);
+    let is_unreadable =
+        change.new.etcd.metadata.get().is_none_or(|metadata| metadata.finalizers.is_wrong());
     let is_reported_by_other_rule = is_unreadable && !change.waives_object_rules();
 
     // `--with-controller` names no user, and neither does a manifest or a short review.
@@ -37,26 +41,38 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     }
 
     let problem = phrase!(
-        "{} can't be removed while status.members lists members: their cluster could lose its quorum, or keep them as \
-         dead voters",
+        "{} can't be removed while status.members lists members: their cluster could lose its \
+         quorum, or keep them as dead voters",
         LEAVE_FINALIZER
     );
     let fix = match change.settings.operator() {
         Operator::Warden => {
-            "keep the finalizer: the controller removes it after the members, and the condition Left says what it waits for".into()
+            "keep the finalizer: the controller removes it after the members, and the condition \
+             Left says what it waits for"
+                .into()
         }
-        Operator::Druid => phrase!("remove the members first (etcdctl member remove), and then {}", advise_allowing_loss()),
+        Operator::Druid => phrase!(
+            "remove the members first (etcdctl member remove), and then {}",
+            advise_allowing_loss()
+        ),
     };
-    report.add(forbidden("metadata.finalizers").because(problem).fix(fix).reads(&[ALLOW_QUORUM_LOSS_FIELD]));
+    report.add(
+        forbidden("metadata.finalizers")
+            .because(problem)
+            .fix(fix)
+            .reads(&[ALLOW_QUORUM_LOSS_FIELD]),
+    );
 }
 
-/// Rejects the hibernation of a part of a combined cluster if the other members would lose their quorum.
+/// Rejects the hibernation of a part of a combined cluster if the other members would lose their
+/// quorum.
 pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     let hibernates = replicas_changed(change).is_some_and(|(old, new)| old > 0 && new == 0);
     if !hibernates || is_size_frozen(change) || allows_quorum_loss(change.new) {
         return;
     }
-    let Some(combined) = CombinedCluster::from_view(change.old).filter(|combined| combined.loses_quorum())
+    let Some(combined) =
+        CombinedCluster::from_view(change.old).filter(|combined| combined.loses_quorum())
     else {
         return;
     };
@@ -65,28 +81,33 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     }
 
     let problem = phrase!("can't become 0: {}", describe_loss(combined));
-    let first =
-        advise_first_step(combined, "keep it running until the source members have left the cluster".into());
+    let first = advise_first_step(
+        combined,
+        "keep it running until the source members have left the cluster".into(),
+    );
     let fix = phrase!("{}, or {} if the cluster may stop", first, advise_allowing_loss());
     let finding = forbidden(REPLICAS).because(problem).fix(fix);
     report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
 }
 
-/// Rejects the deletion of a part of a combined cluster if the other members would lose their quorum.
+/// Rejects the deletion of a part of a combined cluster if the other members would lose their
+/// quorum.
 pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, report: &mut Report) {
-    // Kubernetes stops at the first rejection, and would never delete a joiner in the same namespace. The controller keeps the
-    // members running for as long as their votes are needed.
+    // Kubernetes stops at the first rejection, and would never delete a joiner in the same
+    // namespace. The controller keeps the members running for as long as their votes are needed.
     let is_held = settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
     if is_held && view.replicas() > Some(0) && NAMESPACE_CONTROLLERS.contains(&user) {
         return;
     }
     let Some(combined) = quorum_lost_by_deletion(view, settings) else { return };
 
-    let lacks_controller = settings.operator() == Operator::Druid && view.has_finalizer(LEAVE_FINALIZER);
+    let lacks_controller =
+        settings.operator() == Operator::Druid && view.has_finalizer(LEAVE_FINALIZER);
     let condition = if lacks_controller { " without etcd-warden's controller" } else { "" };
     let problem = phrase!("can't be deleted{}: {}", condition, describe_loss(combined));
 
-    // No status shows that members were removed by hand, so the deletion needs the annotation even then.
+    // No status shows that members were removed by hand, so the deletion needs the annotation even
+    // then.
     let remove = phrase!(
         "remove this Etcd's members from the cluster (etcdctl member remove), and then {}",
         advise_allowing_loss()
@@ -94,7 +115,11 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
     let fix = match combined.others {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => advise_first_step(combined, remove),
         OtherVoters::Joiners => {
-            phrase!("{}, or {} if the cluster may be lost", LET_JOINERS_LEAVE_FIX, advise_allowing_loss())
+            phrase!(
+                "{}, or {} if the cluster may be lost",
+                LET_JOINERS_LEAVE_FIX,
+                advise_allowing_loss()
+            )
         }
     };
     report.add(forbidden(NAME).because(problem).fix(fix));
@@ -106,7 +131,8 @@ fn describe_loss(combined: CombinedCluster) -> Phrase {
         OtherVoters::Joiners => "joined",
     };
     phrase!(
-        "the cluster of this Etcd has {} {} and {} own members, and the {} members alone are fewer than its quorum of {}",
+        "the cluster of this Etcd has {} {} and {} own members, and the {} members alone are fewer \
+         than its quorum of {}",
         combined.sources,
         others,
         combined.targets,
@@ -133,5 +159,9 @@ fn advise_first_step(combined: CombinedCluster, if_joined: Phrase) -> Phrase {
 }
 
 fn advise_allowing_loss() -> Phrase {
-    phrase!("annotate the Etcd {}: {}", ALLOW_QUORUM_LOSS, string("true").at(ALLOW_QUORUM_LOSS_FIELD))
+    phrase!(
+        "annotate the Etcd {}: {}",
+        ALLOW_QUORUM_LOSS,
+        string("true").at(ALLOW_QUORUM_LOSS_FIELD)
+    )
 }

@@ -5,7 +5,9 @@ use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
 };
 use crate::rules::input::combined::CombinedCluster;
-use crate::rules::input::replicas::{KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed};
+use crate::rules::input::replicas::{
+    KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed,
+};
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
 use crate::text::phrase::{bare, phrase, value};
 
@@ -22,14 +24,18 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
         Field::Set(_) | Field::Wrong(_) => return,
     };
 
-    let fix =
-        phrase!("write the number of members, usually {}, {} or {}", value("1"), value("3"), value("5"));
+    let fix = phrase!(
+        "write the number of members, usually {}, {} or {}",
+        value("1"),
+        value("3"),
+        value("5")
+    );
     report.add(draft.fix(fix).or_stored_value());
 }
 
-/// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid removes
-/// members since 0.39, and the CRD of earlier releases rejects the change. Also checks that a hibernated cluster wakes
-/// with at least its known number of members.
+/// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the
+/// cluster. etcd-druid removes members since 0.39, and the CRD of earlier releases rejects the
+/// change. Also checks that a hibernated cluster wakes with at least its known number of members.
 pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
     if is_size_frozen(change) || new == 0 {
@@ -42,17 +48,18 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let draft = forbidden(REPLICAS);
     let finding = if new < old && !change.takes_members_out() && !is_left_to_druid {
         let problem = phrase!(
-            "can't shrink from {} to {}: no controller here removes members from a cluster, so the stopped ones would \
-             still count as voters, and the cluster could lose its quorum",
+            "can't shrink from {} to {}: no controller here removes members from a cluster, so the \
+             stopped ones would still count as voters, and the cluster could lose its quorum",
             old,
             new
         );
 
-        let fix = if CombinedCluster::from_view(change.old).is_some_and(CombinedCluster::loses_quorum) {
-            phrase!("write {} or more", value(old))
-        } else {
-            phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))
-        };
+        let fix =
+            if CombinedCluster::from_view(change.old).is_some_and(CombinedCluster::loses_quorum) {
+                phrase!("write {} or more", value(old))
+            } else {
+                phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))
+            };
         draft.because(problem).fix(fix)
     } else if old == 0 && new < members {
         let problem = phrase!(
@@ -108,11 +115,12 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
 
 fn announce_hibernation(change: &Change<'_>, warnings: &mut WarningCollector) {
     if change.old.status().is_some_and(Status::has_unready_volume) {
-        let effect =
-            "DataVolumesReady is False: all members stop, unless that would lose the data of deleted PVCs";
+        let effect = "DataVolumesReady is False: all members stop, unless that would lose the data \
+                      of deleted PVCs";
         warnings.announce_with_advice(warning(REPLICAS, effect).fix("see etcd-warden status"));
     } else {
-        let effect = "all members stop and keep their data: the cluster doesn't answer until it wakes";
+        let effect =
+            "all members stop and keep their data: the cluster doesn't answer until it wakes";
         warnings.announce(warning(REPLICAS, effect));
     }
 }

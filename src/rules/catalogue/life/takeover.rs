@@ -36,7 +36,8 @@ pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
 }
 
 fn forbid_change(field: &str) -> Finding {
-    let problem = "can't change during a takeover or the way back, while pods of etcd-druid and of etcd-warden work together";
+    let problem = "can't change during a takeover or the way back, while pods of etcd-druid and of \
+                   etcd-warden work together";
     forbidden(field).because(problem).fix("restore the stored value, and change it afterwards")
 }
 

@@ -35,7 +35,8 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
 
         let urls_field = format_args!("{ADVERTISED}[{index}].urls");
         if is_empty(&entry.urls) {
-            let fix = "list the further peer URLs of this member, 1 to 5 of them, or remove the entry";
+            let fix =
+                "list the further peer URLs of this member, 1 to 5 of them, or remove the entry";
             report.add(required(urls_field).fix(fix).depends_on(name));
         }
         report.add(check_length(urls_field, &entry.urls, URLS_MAX));
@@ -48,9 +49,12 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
     check_unique(urls, UrlKind::OwnPeers, |one, other| one.owner() == other.owner(), report);
 }
 
-/// Checks `additionalAdvertisedURLs` like `additionalAdvertisePeerURLs`. etcd-druid has the field since 0.39.
+/// Checks `additionalAdvertisedURLs` like `additionalAdvertisePeerURLs`. etcd-druid has the field
+/// since 0.39.
 pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let Some(all) = view.config().and_then(|config| config.additional_advertised_urls.get()) else { return };
+    let Some(all) = view.config().and_then(|config| config.additional_advertised_urls.get()) else {
+        return;
+    };
     // Clients may reach several members through one load balancer, so their URLs needn't differ.
     let clients = check_members(view, "clientURLs", &all.client_urls, report);
     check_syntax(view, &clients, UrlKind::OwnClients, report);
@@ -73,7 +77,11 @@ struct AdditionalUrlPlace {
 
 impl fmt::Display for AdditionalUrlPlace {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{ADDITIONAL_URLS}.{}.members[{}].urls[{}]", self.block, self.member, self.url)
+        write!(
+            formatter,
+            "{ADDITIONAL_URLS}.{}.members[{}].urls[{}]",
+            self.block, self.member, self.url
+        )
     }
 }
 
@@ -105,7 +113,9 @@ fn check_members<'a>(
 
         let urls_field = format_args!("{path}[{index}].urls");
         if is_empty(&member.urls) {
-            report.add(required(urls_field).fix("list 1 to 5 URLs, or remove the entry").depends_on(name));
+            report.add(
+                required(urls_field).fix("list 1 to 5 URLs, or remove the entry").depends_on(name),
+            );
         }
 
         report.add(check_length(urls_field, &member.urls, URLS_MAX));
@@ -145,12 +155,15 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
         };
 
         if !seen.insert(host) {
-            let draft = duplicate(field, text).because("etcd-druid would give two members this address");
+            let draft =
+                duplicate(field, text).because("etcd-druid would give two members this address");
             report.add(draft.fix("write the address of this member"));
         }
     }
 
-    if let Some(replicas) = view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed)) {
+    if let Some(replicas) =
+        view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed))
+    {
         let draft = invalid_number(REPLICAS, replicas).because(phrase!(
             "etcd-druid requires the length of {}, which is {}",
             EXTERNAL_ADDRESSES,
@@ -165,7 +178,10 @@ fn read_host(text: &str) -> Option<Address> {
     if text.starts_with('[') {
         return None;
     }
-    let url =
-        if text.parse::<Ipv6Addr>().is_ok() { format!("http://[{text}]") } else { format!("http://{text}") };
+    let url = if text.parse::<Ipv6Addr>().is_ok() {
+        format!("http://[{text}]")
+    } else {
+        format!("http://{text}")
+    };
     Address::read(&url).ok().filter(|address| address.port.is_none())
 }

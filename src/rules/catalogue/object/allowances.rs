@@ -12,7 +12,8 @@ use crate::text::phrase::{Phrase, phrase, removal};
 
 const WARNING_ID: &str = "not-allowed";
 
-/// Returns a warning for each thing that an object newly asks for, and the administrator doesn't allow.
+/// Returns a warning for each thing that an object newly asks for, and the administrator doesn't
+/// allow.
 pub(crate) fn not_allowed(
     new: &View<'_>,
     old: Option<&View<'_>>,
@@ -66,13 +67,18 @@ fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding
     let store = view.store().filter(|store| store.kind() == Some(StoreType::Local))?;
     let is_decided = !view.namespace.is_empty() || allowances.local_stores == LocalStores::None;
     if !is_decided
-        || allowances.local_stores.allows(store.container.text().unwrap_or_default(), view.namespace)
+        || allowances
+            .local_stores
+            .allows(store.container.text().unwrap_or_default(), view.namespace)
     {
         return None;
     }
 
-    let problem = "spec.backup.store: no backups are taken, since the controller's --local-stores doesn't allow this Local store";
-    Some(warning(STORE, problem).fix(or_ask_administrator("write an object store")).reads(&["./**"]))
+    let problem = "spec.backup.store: no backups are taken, since the controller's --local-stores \
+                   doesn't allow this Local store";
+    Some(
+        warning(STORE, problem).fix(or_ask_administrator("write an object store")).reads(&["./**"]),
+    )
 }
 
 fn or_ask_administrator(fix: impl Into<Phrase>) -> Phrase {

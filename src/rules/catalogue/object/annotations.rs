@@ -1,5 +1,5 @@
-//! The annotations of this program, where a typo would silently do nothing, and the pod annotations that the API
-//! server validates itself.
+//! The annotations of this program, where a typo would silently do nothing, and the pod annotations
+//! that the API server validates itself.
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -18,7 +18,8 @@ const CONTAINER_SECCOMP: &str = "container.seccomp.security.alpha.kubernetes.io/
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 const MIRROR: &str = "kubernetes.io/config.mirror";
 
-/// Checks the names and values of the annotations, and that no annotation of this program is in another map.
+/// Checks the names and values of the annotations, and that no annotation of this program is in
+/// another map.
 pub(super) fn annotations(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if let Some(metadata) = view.etcd.metadata.get() {
         for (name, value) in entries(&metadata.annotations) {
@@ -69,14 +70,16 @@ fn short_name(annotation: &Annotation) -> &'static str {
     annotation.name.trim_start_matches(PREFIX)
 }
 
-/// Returns the annotation whose domain and name are similar to a key's. Of two equally similar ones, the later one wins.
+/// Returns the annotation whose domain and name are similar to a key's. Of two equally similar
+/// ones, the later one wins.
 fn find_similar_annotation(key: &str) -> Option<&'static Annotation> {
     if !has_similar_domain(key) {
         return None;
     }
 
     let (_, name) = key.split_once('/')?;
-    let similar = rank_similar(&name.to_ascii_lowercase(), ANNOTATIONS.iter().rev().map(short_name));
+    let similar =
+        rank_similar(&name.to_ascii_lowercase(), ANNOTATIONS.iter().rev().map(short_name));
     let best = *similar.first()?;
     ANNOTATIONS.iter().find(|known| short_name(known) == best)
 }
@@ -93,7 +96,8 @@ fn misplaced(field: impl Display, name: &str, problem: &'static str) -> Finding 
     invalid(field, name).because(problem).fix("write it in metadata.annotations").at_key()
 }
 
-/// Checks an entry of `spec.annotations`. The API server rejects the StatefulSet if a well-known annotation is invalid.
+/// Checks an entry of `spec.annotations`. The API server rejects the StatefulSet if a well-known
+/// annotation is invalid.
 fn check_pod_annotation(
     name: &str,
     value: Option<&str>,
@@ -109,7 +113,8 @@ fn check_pod_annotation(
             return check_profile(field, value?, "");
         }
 
-        let fix = phrase!("write one of {}", Phrase::list(containers.into_iter().map(Phrase::from)));
+        let fix =
+            phrase!("write one of {}", Phrase::list(containers.into_iter().map(Phrase::from)));
         let finding = invalid(field, container)
             .because(phrase!("the pods of {} have no such container", settings.operator().name()))
             .fix(fix);
@@ -118,17 +123,27 @@ fn check_pod_annotation(
         check_profile(field, value?, "docker/default")
     } else if name == DELETION_COST {
         let cost = value.filter(|cost| !is_deletion_cost(cost))?;
-        Some(invalid(field, cost).fix("write a whole number that fits 32 bits, without + and leading zeros"))
+        Some(
+            invalid(field, cost)
+                .fix("write a whole number that fits 32 bits, without + and leading zeros"),
+        )
     } else if name == MIRROR {
-        Some(forbidden(field).because("only a kubelet's static pods can have it").fix(removal("remove it")))
+        Some(
+            forbidden(field)
+                .because("only a kubelet's static pods can have it")
+                .fix(removal("remove it")),
+        )
     } else {
         None
     }
 }
 
-/// Checks the name of a profile of `AppArmor` or seccomp. `further` is the one name that only this kind of profile accepts.
+/// Checks the name of a profile of `AppArmor` or seccomp. `further` is the one name that only this
+/// kind of profile accepts.
 fn check_profile(field: impl Display, profile: &str, further: &str) -> Option<Finding> {
-    if ["runtime/default", "unconfined", further].contains(&profile) || profile.starts_with("localhost/") {
+    if ["runtime/default", "unconfined", further].contains(&profile)
+        || profile.starts_with("localhost/")
+    {
         return None;
     }
 

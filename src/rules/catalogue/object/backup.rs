@@ -26,10 +26,12 @@ pub(super) fn backup_periods(view: &View<'_>, _: &Settings, report: &mut Report)
         quote(delta_text)
     );
     let draft = invalid(GARBAGE_PERIOD, garbage_text).because(problem);
-    report.add(draft.fix("write a longer period here or a shorter one there").depends_on(delta_text));
+    report
+        .add(draft.fix("write a longer period here or a shorter one there").depends_on(delta_text));
 }
 
-/// Checks that the store has a prefix and a container. The store's other fields are checked one by one in `etcd::checks`.
+/// Checks that the store has a prefix and a container. The store's other fields are checked one by
+/// one in `etcd::checks`.
 pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(store) = view.store() else { return };
     if store.prefix.is_absent() {
@@ -40,9 +42,13 @@ pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
         report.add(required(STORE_PREFIX).fix(fix));
     }
 
-    if let Some(prefix) = store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == "..")) {
+    if let Some(prefix) =
+        store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == ".."))
+    {
         report.add(
-            invalid(STORE_PREFIX, prefix).because("a path in a store has no \"..\"").fix("remove that part"),
+            invalid(STORE_PREFIX, prefix)
+                .because("a path in a store has no \"..\"")
+                .fix("remove that part"),
         );
     }
 
@@ -64,8 +70,8 @@ pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Re
         "write another prefix".into()
     };
 
-    let draft =
-        invalid(STORE_PREFIX, prefix).because(phrase!("the backups of {} are there already", bare(other)));
+    let draft = invalid(STORE_PREFIX, prefix)
+        .because(phrase!("the backups of {} are there already", bare(other)));
     report.add(draft.fix(fix).reads(&["spec.backup.store.**"]));
 }
 
@@ -73,7 +79,8 @@ pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) 
     let Some(backup) = view.backup() else { return };
 
     if is_zero_period(&backup.delta_snapshot_period) {
-        let draft = field_warning(DELTA_PERIOD, "is 0: changes between full snapshots are not saved");
+        let draft =
+            field_warning(DELTA_PERIOD, "is 0: changes between full snapshots are not saved");
         warnings.add(draft.fix(removal("remove the field for the default")));
     }
 

@@ -1,4 +1,5 @@
-//! The warning about keys without a value, such as `authentication:`. The parsed object treats such keys as absent, so this module reads the JSON.
+//! The warning about keys without a value, such as `authentication:`. The parsed object treats such
+//! keys as absent, so this module reads the JSON.
 
 use serde_json::Value;
 
@@ -13,7 +14,11 @@ use crate::text::phrase::{phrase, value};
 /// Returns a warning for each bare key of an object, unless the old object had the same bare key.
 pub(crate) fn bare_keys(new: &Value, old: Option<&Value>) -> Vec<Finding> {
     let before = old.map(find_bare_keys).unwrap_or_default();
-    find_bare_keys(new).into_iter().filter(|field| !before.contains(field)).map(warn_of_bare_key).collect()
+    find_bare_keys(new)
+        .into_iter()
+        .filter(|field| !before.contains(field))
+        .map(warn_of_bare_key)
+        .collect()
 }
 
 fn warn_of_bare_key(field: &str) -> Finding {
@@ -30,7 +35,8 @@ fn warn_of_bare_key(field: &str) -> Finding {
 fn find_bare_keys(object: &Value) -> Vec<&'static str> {
     // `kubectl apply` drops such keys from the object, but not from its copy of the manifest.
     let applied = at(object, "metadata.annotations")[LAST_APPLIED].as_str();
-    let applied: Value = applied.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+    let applied: Value =
+        applied.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let absent = switches().iter().copied().filter(|field| at(object, field).is_null());
     absent.filter(|field| is_bare(object, field) || is_bare(&applied, field)).collect()
 }

@@ -24,7 +24,8 @@ impl WrittenSize {
     }
 }
 
-/// Checks that bounds don't contradict each other, and that volumes which the controller changes have room for the quota.
+/// Checks that bounds don't contradict each other, and that volumes which the controller changes
+/// have room for the quota.
 pub(super) fn bounds(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(spec) = view.spec() else { return };
     let autoscaling = spec.autoscaling.get();
@@ -48,10 +49,13 @@ fn read_bound(
     report: &mut Report,
 ) -> Option<WrittenSize> {
     let text = field.get()?.as_text();
-    let size =
-        WrittenSize::read(&text).filter(|size| size.amount.is_positive() && size.amount < Quantity::TOO_MANY);
+    let size = WrittenSize::read(&text)
+        .filter(|size| size.amount.is_positive() && size.amount < Quantity::TOO_MANY);
     if size.is_none() {
-        report.add(invalid(path, &text).fix(phrase!("write a quantity above 0, such as {}", value(example))));
+        report.add(
+            invalid(path, &text)
+                .fix(phrase!("write a quantity above 0, such as {}", value(example))),
+        );
     }
     size
 }
@@ -64,7 +68,10 @@ fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Repo
     };
 
     if storage.max_quota.is_absent() {
-        report.add(required(MAX_QUOTA).fix(phrase!("write the highest quota, such as {}", value(&example))));
+        report.add(
+            required(MAX_QUOTA)
+                .fix(phrase!("write the highest quota, such as {}", value(&example))),
+        );
     }
 
     if let Some(most) = read_bound(MAX_QUOTA, &storage.max_quota, example, report) {
@@ -148,7 +155,9 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
         }
 
         let least = read_bound(&least_path, least, scaled.example.into(), report);
-        let Some(most) = read_bound(&most_path, most, scaled.example.into(), report) else { continue };
+        let Some(most) = read_bound(&most_path, most, scaled.example.into(), report) else {
+            continue;
+        };
         if let Some(mistake) = explain_upper_bound(scaled.name, least, most.amount, resources) {
             report.add(invalid(most_path, &most.text).explain(mistake).reads(scaled.reads));
         }
@@ -177,8 +186,10 @@ fn explain_upper_bound(
             Some(Mistake::new(problem, phrase!("write more, or add minAllowed.{}", name)))
         }
         _ if limit.is_some_and(|limit| limit < most) => {
-            let problem =
-                phrase!("is above spec.etcd.resources.limits.{}, which no request may exceed", name);
+            let problem = phrase!(
+                "is above spec.etcd.resources.limits.{}, which no request may exceed",
+                name
+            );
             Some(Mistake::new(problem, "write less, or raise that"))
         }
         _ => None,

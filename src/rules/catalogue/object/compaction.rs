@@ -13,18 +13,22 @@ pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report
     let Some(mode) = CompactionMode::from_config(shared) else { return };
     match (&shared.auto_compaction_retention, mode) {
         (Field::Absent, CompactionMode::Revision) => {
-            let problem = "the default, 30m, is no number of revisions, and etcd would never compact";
+            let problem =
+                "the default, 30m, is no number of revisions, and etcd would never compact";
             let fix = phrase!("write how many revisions to keep, such as {}", string("1000"));
             report.add(required(RETENTION).because(problem).fix(fix));
         }
         (Field::Set(retention), CompactionMode::Periodic) => report.add(check_period(retention)),
         (Field::Set(retention), CompactionMode::Revision) if !is_whole_number(retention) => {
-            let problem = "in mode revision, etcd reads a duration as a huge number, and never compacts";
+            let problem =
+                "in mode revision, etcd reads a duration as a huge number, and never compacts";
             let fix = phrase!(
                 "write a number of revisions such as {}, or set autoCompactionMode: periodic",
                 string("1000")
             );
-            report.add(invalid(RETENTION, retention).because(problem).fix(fix).depends_on("revision"));
+            report.add(
+                invalid(RETENTION, retention).because(problem).fix(fix).depends_on("revision"),
+            );
         }
         _ => {}
     }
@@ -32,8 +36,11 @@ pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report
 
 fn check_period(retention: &str) -> Option<Finding> {
     let finding = if !is_whole_number(retention) && Duration::read(retention).is_none() {
-        let fix =
-            phrase!("write a duration such as {}, or whole hours such as {}", string("30m"), string("1"));
+        let fix = phrase!(
+            "write a duration such as {}, or whole hours such as {}",
+            string("30m"),
+            string("1")
+        );
         invalid(RETENTION, retention).because("is no period, which mode periodic needs").fix(fix)
     } else if is_usable_period(retention) {
         return None;
@@ -50,7 +57,8 @@ fn is_whole_number(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit()) && text.parse::<i64>().is_ok()
 }
 
-/// Whether etcd's compactor can calculate with a period: the compactor divides by a tenth of the period, and counts in 63 bits.
+/// Whether etcd's compactor can calculate with a period: the compactor divides by a tenth of the
+/// period, and counts in 63 bits.
 fn is_usable_period(retention: &str) -> bool {
     const SECOND: Duration = Duration { nanoseconds: 1_000_000_000 };
     let period = Duration::read(retention).or_else(|| Duration::read(&format!("{retention}h")));
@@ -70,6 +78,8 @@ pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
                 phrase!("write how many revisions to keep, such as {}", string("1000"))
             }
         };
-        warnings.add(field_warning(RETENTION, "is 0: etcd never compacts, and grows to its quota").fix(fix));
+        warnings.add(
+            field_warning(RETENTION, "is 0: etcd never compacts, and grows to its quota").fix(fix),
+        );
     }
 }

@@ -13,7 +13,8 @@ const HIBERNATED_FIELD: &str = "metadata.annotations[etcd-warden.dev/hibernated-
 
 pub(super) fn druid_security(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.security().is_some() {
-        let draft = warning(SECURITY, "etcd-druid ignores spec.security, and runs the cluster without it");
+        let draft =
+            warning(SECURITY, "etcd-druid ignores spec.security, and runs the cluster without it");
         let fix = "use spec.etcd.clientUrlTls and peerUrlTls instead";
         warnings.add(draft.fix(fix));
     }
@@ -22,7 +23,8 @@ pub(super) fn druid_security(view: &View<'_>, warnings: &mut WarningCollector) {
 pub(super) fn druid_probe_tls(view: &View<'_>, warnings: &mut WarningCollector) {
     let has_tls = view.config().is_some_and(|config| config.client_url_tls.is_set());
     if has_tls && view.backup().is_some_and(|backup| backup.tls.is_absent()) {
-        let problem = "under etcd-druid, pods with clientUrlTls never become ready without spec.backup.tls";
+        let problem =
+            "under etcd-druid, pods with clientUrlTls never become ready without spec.backup.tls";
         warnings.add(warning(CLIENT_TLS, problem).fix("set both"));
     }
 }
@@ -32,7 +34,8 @@ pub(super) fn druid_image(view: &View<'_>, warnings: &mut WarningCollector) {
     let name = short_name(image);
     if name == "etcd" || (Minor::of_image(image).is_some() && !name.contains("wrapper")) {
         let fix = phrase!("write an image of etcd-wrapper, or {}", removal("remove the field"));
-        warnings.add(warning(IMAGE, "under etcd-druid, an image of plain etcd doesn't start").fix(fix));
+        warnings
+            .add(warning(IMAGE, "under etcd-druid, an image of plain etcd doesn't start").fix(fix));
     }
 }
 
@@ -45,8 +48,10 @@ fn short_name(image: &str) -> &str {
 
 pub(super) fn druid_restore(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.annotation(RESTORE).is_some() {
-        let problem =
-            phrase!("etcd-druid ignores {}: it restores the newest backup, or begins empty", RESTORE);
+        let problem = phrase!(
+            "etcd-druid ignores {}: it restores the newest backup, or begins empty",
+            RESTORE
+        );
         let fix = match view.annotation(RESTORE_PREFIX) {
             Some(_) => phrase!("remove the annotation, and {}", RESTORE_PREFIX),
             None => removal("remove the annotation"),
@@ -64,7 +69,8 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
 
     if old > 1 && new == 0 && hibernated_size(change.new) < old {
         let problem = phrase!(
-            "etcd-druid forgets that the cluster has {} members, and it has no quorum if it wakes with fewer",
+            "etcd-druid forgets that the cluster has {} members, and it has no quorum if it wakes \
+             with fewer",
             old
         );
         let size = value(phrase!("\"{}\"", old)).at(HIBERNATED_FIELD);
@@ -76,7 +82,8 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
         )));
     } else if old == 0 && new > 0 && !change.has_members() && hibernated_size(change.old) == 0 {
         let problem = phrase!(
-            "the size before the hibernation isn't known: if the cluster had more members than {}, it may have no quorum",
+            "the size before the hibernation isn't known: if the cluster had more members than {}, \
+             it may have no quorum",
             new
         );
         let fix = phrase!("first annotate the Etcd {} with that size", HIBERNATED_REPLICAS);
@@ -87,7 +94,8 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
 /// Returns the warning that the prefix of a store overlaps another Etcd's prefix.
 pub(crate) fn overlapping_prefix(other: &str) -> Finding {
     let problem = phrase!(
-        "under etcd-druid, a restore can pick a snapshot of {}, since one prefix begins with the other",
+        "under etcd-druid, a restore can pick a snapshot of {}, since one prefix begins with the \
+         other",
         bare(other)
     );
     let finding = warning(STORE_PREFIX, problem).fix("write another prefix");

@@ -1,4 +1,5 @@
-//! Further environment variables. The API server checks most of their rules only when a pod is created, and by then the old pod is gone.
+//! Further environment variables. The API server checks most of their rules only when a pod is
+//! created, and by then the old pod is gone.
 
 use std::sync::LazyLock;
 
@@ -72,7 +73,11 @@ fn check_memory_limit(limit: &JsonNode<'_, '_>) -> Option<Finding> {
     }
 
     let meant = format!("{}iB", text.to_uppercase().trim_end_matches(['I', 'B']));
-    let example = if parse_go_bytes(&meant).is_some() { value(quote(&meant)) } else { string("1536MiB") };
+    let example =
+        if parse_go_bytes(&meant).is_some() { value(quote(&meant)) } else { string("1536MiB") };
     let draft = limit.invalid().because("Go can't read this size, and etcd would exit at once");
-    Some(draft.fix(phrase!("write a whole number with B, KiB, MiB, GiB or TiB, such as {}", example)))
+    Some(
+        draft
+            .fix(phrase!("write a whole number with B, KiB, MiB, GiB or TiB, such as {}", example)),
+    )
 }

@@ -18,7 +18,8 @@ const NAME_MAX: usize = 80;
 /// What a finding about the cipher suites depends on.
 const CIPHER_DEPENDENCIES: &[&str] = &["./**", "../tls-min-version"];
 
-/// Checks name, type and range of each setting for the image's minor, and the ranges of the health check.
+/// Checks name, type and range of each setting for the image's minor, and the ranges of the health
+/// check.
 pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) {
     match view.config().map(|config| config.settings.value()) {
         None | Some(Value::Null) => {}
@@ -43,8 +44,8 @@ fn check_each_setting(all: &settings::Settings, view: &View<'_>, report: &mut Re
     for (name, mistake) in settings::faults(all, view.image().and_then(Minor::of_image)) {
         let Some(written) = all.get(name) else { continue };
         let text = settings::text(written).unwrap_or_else(|| written.to_string());
-        let finding =
-            invalid(format_args!("{SETTINGS}[{}]", shortened(name, NAME_MAX)), &text).explain(mistake);
+        let finding = invalid(format_args!("{SETTINGS}[{}]", shortened(name, NAME_MAX)), &text)
+            .explain(mistake);
         report.add(finding.reads(if name == CIPHERS { CIPHER_DEPENDENCIES } else { &["./**"] }));
     }
 }

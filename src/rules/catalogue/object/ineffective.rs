@@ -1,4 +1,5 @@
-//! Warnings about fields that have no effect: the controller ignores the field, or the field needs another field.
+//! Warnings about fields that have no effect: the controller ignores the field, or the field needs
+//! another field.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -87,8 +88,10 @@ fn check_backups(view: &View<'_>, warnings: &mut WarningCollector) {
     if backup.store.is_absent()
         && let Some((field, _)) = dependent_fields.iter().find(|(_, is_set)| *is_set)
     {
-        warnings
-            .add(field_warning(field, "has no effect: no backups are taken").fix(phrase!("write {}", STORE)));
+        warnings.add(
+            field_warning(field, "has no effect: no backups are taken")
+                .fix(phrase!("write {}", STORE)),
+        );
     }
 
     if backup.verification_schedule.is_set() && view.store_type() == Some(StoreType::Local) {
@@ -107,7 +110,8 @@ fn check_certificates(view: &View<'_>, warnings: &mut WarningCollector) {
         if is_set && !view.is_issued(port) {
             let problem = phrase!("has no effect: {} takes precedence", view.tls(port).field());
             warnings.add(
-                field_warning(format_args!("{ISSUED}.{name}"), problem).fix(removal("remove one of the two")),
+                field_warning(format_args!("{ISSUED}.{name}"), problem)
+                    .fix(removal("remove one of the two")),
             );
         }
     }
@@ -153,7 +157,8 @@ fn check_volumes(view: &View<'_>, warnings: &mut WarningCollector) {
     for volume in volumes(view).named_items() {
         let name = volume.field("name").text();
         if !mounted.contains(name) {
-            let draft = warning(volume.path, phrase!("no container mounts the volume {}", quote(name)));
+            let draft =
+                warning(volume.path, phrase!("no container mounts the volume {}", quote(name)));
             let finding = draft.fix("add it to spec.etcd.volumeMounts or spec.backup.volumeMounts");
             warnings.add(finding.reads(&["spec.*.volumeMounts[*].name", "./name"]));
         }

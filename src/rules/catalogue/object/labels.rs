@@ -15,8 +15,15 @@ const SPEC_ANNOTATION_BYTES_MAX: usize = ANNOTATION_BYTES_MAX - 16 * 1024;
 pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if let Some(metadata) = view.etcd.metadata.get() {
         check_labels("metadata.labels", &metadata.labels, report);
-        check_annotations("metadata.annotations", &metadata.annotations, ANNOTATION_BYTES_MAX, report);
-        for (index, name) in items(&metadata.finalizers).filter(|(_, name)| !is_qualified_name(name)) {
+        check_annotations(
+            "metadata.annotations",
+            &metadata.annotations,
+            ANNOTATION_BYTES_MAX,
+            report,
+        );
+        for (index, name) in
+            items(&metadata.finalizers).filter(|(_, name)| !is_qualified_name(name))
+        {
             let fix = phrase!("write a name such as {}", string("example.com/held"));
             report.add(invalid(format_args!("metadata.finalizers[{index}]"), name).fix(fix));
         }
@@ -24,9 +31,13 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
 
     let Some(spec) = view.spec() else { return };
     if spec.labels.is_absent() && settings.operator() == Operator::Druid {
-        let fix =
-            phrase!("write the labels of the pods, or \"labels: {}\" for none of your own", value("{}"));
-        report.add(required("spec.labels").because("etcd-druid requires it").fix(fix).or_stored_value());
+        let fix = phrase!(
+            "write the labels of the pods, or \"labels: {}\" for none of your own",
+            value("{}")
+        );
+        report.add(
+            required("spec.labels").because("etcd-druid requires it").fix(fix).or_stored_value(),
+        );
     }
 
     check_labels("spec.labels", &spec.labels, report);
@@ -46,12 +57,18 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
     }
 }
 
-fn check_annotations(field: &str, map: &Field<StringMap<'_>>, bytes_max: usize, report: &mut Report) {
+fn check_annotations(
+    field: &str,
+    map: &Field<StringMap<'_>>,
+    bytes_max: usize,
+    report: &mut Report,
+) {
     let Some(StringMap(entries)) = map.get() else { return };
     let mut bytes = 0;
     for (key, value) in entries {
         bytes += key.len() + value.text().map_or(0, str::len);
-        // Kubernetes validates the keys of annotations in lower case, so a prefix may have upper case.
+        // Kubernetes validates the keys of annotations in lower case, so a prefix may have upper
+        // case.
         if !is_qualified_name(key) && !is_qualified_name(&key.to_ascii_lowercase()) {
             report.add(invalid_key(field, key));
         }
@@ -70,15 +87,17 @@ fn check_labels(field: &str, map: &Field<StringMap<'_>>, report: &mut Report) {
             report.add(invalid_key(field, key));
         }
         if let Some(value) = value.text().filter(|value| !is_label_value(value)) {
-            let draft = invalid(format_args!("{field}[{key}]"), value).because("is no value of a label");
-            let fix = "write at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter or a digit";
+            let draft =
+                invalid(format_args!("{field}[{key}]"), value).because("is no value of a label");
+            let fix = "write at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with \
+                       a letter or a digit";
             report.add(draft.fix(fix).depends_on(key));
         }
     }
 }
 
 fn invalid_key(field: &str, key: &str) -> Finding {
-    let fix = "write at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter or a digit, after \
-               an optional DNS subdomain and \"/\"";
+    let fix = "write at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a \
+               letter or a digit, after an optional DNS subdomain and \"/\"";
     invalid(format_args!("{field}[{key}]"), key).because("is no valid key").fix(fix).at_key()
 }

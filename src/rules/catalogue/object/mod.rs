@@ -45,161 +45,198 @@ use crate::rules::common::effects::announce;
 const GROUP: Group = Group::Object;
 
 pub(super) const RULES: &[Rule] = &[
+    rule!("type", &[Object(schema::type_)], "Each value must have the JSON type of its field.")
+        .on_scale_too(),
     rule!(
-        "type", &[Object(schema::type_)],
-        "Each value must have the JSON type of its field."
-    )
-    .on_scale_too(),
-    rule!(
-        "required", &[Object(schema::required_)],
-        "`spec` must be set, and so must the fields that Kubernetes requires in its own types. For etcd-druid, `spec.etcd` and `spec.backup` must be set too."
+        "required",
+        &[Object(schema::required_)],
+        "`spec` must be set, and so must the fields that Kubernetes requires in its own types. For \
+         etcd-druid, `spec.etcd` and `spec.backup` must be set too."
     ),
     rule!(
-        "name", &[Created(names::name)],
+        "name",
+        &[Created(names::name)],
         "`metadata.name` must be a DNS-1035 label of at most 52 characters.",
     ),
     rule!(
-        "long-name", &[Object(names::long_name)],
+        "long-name",
+        &[Object(names::long_name)],
         "For etcd-druid, `metadata.name` can have at most 37 characters.",
     )
     .beyond_crd("CEL doesn't know which controller runs"),
     rule!(
-        "member-name-prefix", &[Object(names::member_name_prefix)],
-        "`memberNamePrefix` must be an RFC 1123 label, and short enough that members' names have at most 63 characters.",
+        "member-name-prefix",
+        &[Object(names::member_name_prefix)],
+        "`memberNamePrefix` must be an RFC 1123 label, and short enough that members' names have \
+         at most 63 characters.",
     ),
     rule!(
-        "labels", &[Object(labels::labels)],
+        "labels",
+        &[Object(labels::labels)],
         "Labels must have valid keys and values. For etcd-druid, `labels` must be set."
     ),
     rule!(
-        "tls-secret-refs", &[Object(references::tls_secret_refs)],
+        "tls-secret-refs",
+        &[Object(references::tls_secret_refs)],
         "References to Secrets must be complete, and can't lead to another namespace.",
     )
     .beyond_crd("CEL sees no namespace, so it can't recognize another one"),
     rule!(
-        "security", &[Object(security::security)],
-        "Certificates must be possible to issue, and a joined cluster must be able to accept them and the password.",
+        "security",
+        &[Object(security::security)],
+        "Certificates must be possible to issue, and a joined cluster must be able to accept them \
+         and the password.",
     )
     .beyond_crd("it checks only that an issuer has a name"),
     rule!(
-        "users", &[Object(users::users_)],
+        "users",
+        &[Object(users::users_)],
         "Each declared user needs a name of its own that isn't reserved, and usable prefixes.",
     )
     .beyond_crd("the controller makes the same checks before it changes a user"),
     rule!(
-        "etcd-settings", &[Object(etcd_settings::etcd_settings)],
-        "Each further setting must be one that the image's etcd has, within its range. So must those of the health check.",
+        "etcd-settings",
+        &[Object(etcd_settings::etcd_settings)],
+        "Each further setting must be one that the image's etcd has, within its range. So must \
+         those of the health check.",
     )
     .beyond_crd("it checks only that the settings are an object"),
     rule!(
-        "bounds", &[Object(bounds::bounds)],
-        "Bounds of autoscaling must not contradict each other, and if the controller may grow or replace the volumes, `storageCapacity` must exceed the quota.",
+        "bounds",
+        &[Object(bounds::bounds)],
+        "Bounds of autoscaling must not contradict each other, and if the controller may grow or \
+         replace the volumes, `storageCapacity` must exceed the quota.",
     )
     .beyond_crd("it doesn't compare quantities"),
     rule!(
-        "maintenance", &[Object(maintenance::maintenance)],
+        "maintenance",
+        &[Object(maintenance::maintenance)],
         "A maintenance window must open, and a downgrade needs a backup store.",
     )
     .beyond_crd("it doesn't read these fields"),
     rule!(
-        "ports", &[Field, Object(ports::ports)],
+        "ports",
+        &[Field, Object(ports::ports)],
         "Ports must be 1 to 65535, all different, and not that of etcd's metrics."
     ),
     rule!("quantities", &[Field], "Quantities must be valid, and of a size with which etcd runs.")
-    .beyond_crd("it checks the size only of a number without a unit"),
+        .beyond_crd("it checks the size only of a number without a unit"),
     rule!(
-        "resources", &[Object(resources::resources)],
+        "resources",
+        &[Object(resources::resources)],
         "Requests and limits must be those of a pod that can start."
     )
     .beyond_crd("it checks only the form of each quantity"),
     rule!(
-        "scheduling", &[Object(scheduling::scheduling)],
+        "scheduling",
+        &[Object(scheduling::scheduling)],
         "Affinity, spread constraints and tolerations must be valid for a pod.",
     )
     .beyond_crd("these lists have no bound, which CEL needs"),
     rule!(
-        "references", &[Object(references::references)],
+        "references",
+        &[Object(references::references)],
         "Names of classes, Secrets, keys, images and the volume must be valid.",
     )
     .beyond_crd("most of these texts have no bound, which CEL needs"),
     rule!(
-        "annotations", &[Object(annotations::annotations)],
-        "Each annotation of `etcd-warden.dev` must exist, have a valid value, and be in `metadata`. Those that Kubernetes reads must be valid for the pods.",
+        "annotations",
+        &[Object(annotations::annotations)],
+        "Each annotation of `etcd-warden.dev` must exist, have a valid value, and be in \
+         `metadata`. Those that Kubernetes reads must be valid for the pods.",
     )
     .beyond_crd("it can't see annotations"),
     rule!("numbers", &[Field], "Counts must be above 0."),
     rule!(
-        "durations", &[Field],
+        "durations",
+        &[Field],
         "Durations must be valid and above 0. Some can be 0, which switches a feature off.",
     ),
     rule!(
-        "schedules", &[Field, Object(schedules::schedules)],
-        "Schedules must be cron expressions. Next to etcd-druid, they must be those that its CRD accepts."
+        "schedules",
+        &[Field, Object(schedules::schedules)],
+        "Schedules must be cron expressions. Next to etcd-druid, they must be those that its CRD \
+         accepts."
     ),
     rule!("enums", &[Field], "The value must be one that the field allows."),
     rule!(
-        "auto-compaction", &[Object(compaction::auto_compaction)],
+        "auto-compaction",
+        &[Object(compaction::auto_compaction)],
         "`autoCompactionRetention` must match `autoCompactionMode`.",
     ),
     rule!(
-        "backup-periods", &[Object(backup::backup_periods)],
+        "backup-periods",
+        &[Object(backup::backup_periods)],
         "`deltaSnapshotPeriod` must be shorter than `garbageCollectionPeriod`.",
     ),
     rule!(
-        "backup-store", &[Field, Object(backup::backup_store)],
+        "backup-store",
+        &[Field, Object(backup::backup_store)],
         "The store must have a prefix, and a valid provider, container and endpoint.",
     ),
     rule!(
-        "backup-store-shared", &[Object(backup::backup_store_shared)],
+        "backup-store-shared",
+        &[Object(backup::backup_store_shared)],
         "Two Etcds can't have their backups at the same place.",
     )
     .beyond_crd("CEL sees only one object"),
     rule!(
-        "restore", &[Object(restore::restore), Created(restore::restore_prefix)],
+        "restore",
+        &[Object(restore::restore), Created(restore::restore_prefix)],
         "The backup that a new cluster begins with must be named, and in the store.",
     )
     .beyond_crd("it can't see annotations"),
     rule!(
-        "advertise-peer-urls", &[Object(advertised::advertise_peer_urls)],
+        "advertise-peer-urls",
+        &[Object(advertised::advertise_peer_urls)],
         "Advertised peer URLs must be valid, and belong to members of this Etcd.",
     ),
     rule!(
-        "advertised-urls", &[Object(advertised::advertised_urls)],
+        "advertised-urls",
+        &[Object(advertised::advertised_urls)],
         "The URLs in `additionalAdvertisedURLs` must be valid, and belong to members of this Etcd.",
     )
     .beyond_crd("only etcd-druid acts on the field, and has its own CRD"),
     rule!(
-        "env", &[Object(env::env)],
+        "env",
+        &[Object(env::env)],
         "Further variables must be valid for a pod, and etcd must start with them."
     )
     .beyond_crd("the CRD doesn't describe these types of Kubernetes"),
     rule!(
-        "volumes", &[Object(volumes::volumes)],
+        "volumes",
+        &[Object(volumes::volumes)],
         "The sources of further volumes must be valid for a pod."
     )
     .beyond_crd("the CRD doesn't describe these types of Kubernetes"),
     rule!(
-        "volume-mounts", &[Object(mounts::volume_mounts)],
-        "Further volumes must have valid and different names, and each mount must be valid for a container.",
+        "volume-mounts",
+        &[Object(mounts::volume_mounts)],
+        "Further volumes must have valid and different names, and each mount must be valid for a \
+         container.",
     )
     .beyond_crd("the CRD doesn't describe these types of Kubernetes"),
     rule!(
-        "external-members", &[Object(advertised::external_members)],
+        "external-members",
+        &[Object(advertised::external_members)],
         "Members outside of pods need etcd-druid, and one host name or IP address each.",
     )
     .beyond_crd("only etcd-druid acts on the field, and has its own CRD"),
     rule!(
-        "require-tls", &[Object(production::require_tls)],
+        "require-tls",
+        &[Object(production::require_tls)],
         "Off by default. Peers and clients must use TLS with certificates that authenticate them."
     )
     .beyond_crd("its level is a flag of the server"),
     rule!(
-        "require-authentication", &[Object(production::require_authentication)],
+        "require-authentication",
+        &[Object(production::require_authentication)],
         "Off by default. Clients must authenticate."
     )
     .beyond_crd("its level is a flag of the server"),
     rule!(
-        "require-backup", &[Object(production::require_backup)],
+        "require-backup",
+        &[Object(production::require_backup)],
         "Off by default. The Etcd must have a backup store."
     )
     .beyond_crd("its level is a flag of the server"),
@@ -215,7 +252,8 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "backup-part-off",
         On::Object(backup::backup_part_off),
-        "`deltaSnapshotPeriod` or `garbageCollectionPeriod` is 0, which switches that part of backups off.",
+        "`deltaSnapshotPeriod` or `garbageCollectionPeriod` is 0, which switches that part of \
+         backups off.",
     ),
     warning!(
         "weekday-7",
@@ -232,11 +270,16 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         On::Object(unlikely::unlikely_value),
         "A size, a number, a port or a setting is valid, but probably a slip."
     ),
-    warning!("schedule-never", On::Object(schedules::schedule_never), "The time of a schedule never comes."),
+    warning!(
+        "schedule-never",
+        On::Object(schedules::schedule_never),
+        "The time of a schedule never comes."
+    ),
     warning!(
         "schedule-differs",
         On::Object(only_under!(Warden, schedules::schedule_differs)),
-        "With etcd-warden's controller, a schedule is due on other days than in a CronJob or under etcd-druid.",
+        "With etcd-warden's controller, a schedule is due on other days than in a CronJob or under \
+         etcd-druid.",
     ),
     warning!(
         "store-without-provider",
@@ -251,7 +294,8 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "not-allowed",
         On::Elsewhere,
-        "The controller leaves out a volume, a ServiceAccount or a store that its flags don't allow."
+        "The controller leaves out a volume, a ServiceAccount or a store that its flags don't \
+         allow."
     ),
     warning!(
         "no-controller",
@@ -274,7 +318,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         On::Object(weak_security::weak_security),
         "A setting of `spec.security` protects less than it seems to."
     ),
-    warning!("users-overlap", On::Object(users::users_overlap), "Two declared users reach the same keys."),
+    warning!(
+        "users-overlap",
+        On::Object(users::users_overlap),
+        "Two declared users reach the same keys."
+    ),
     warning!(
         "users-not-isolated",
         On::Object(only_under!(Warden, users::users_not_isolated)),
@@ -338,7 +386,8 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "not-judged",
         On::Elsewhere,
-        "With `--enforcement warn`: the review couldn't be validated. Without it, the request would be rejected.",
+        "With `--enforcement warn`: the review couldn't be validated. Without it, the request \
+         would be rejected.",
     ),
     warning!("more-warnings", On::Elsewhere, "The response had no room for all warnings."),
 ];

@@ -32,7 +32,8 @@ pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut R
 
             let path = mount.given("mountPath");
             if path.value.is_string() && !paths.insert(path.text()) {
-                let draft = duplicate(path.path, path.text()).because("another mount has this path");
+                let draft =
+                    duplicate(path.path, path.text()).because("another mount has this path");
                 report.add(draft.fix("change or remove one of the two"));
             }
             check_options(&mount, report);
@@ -77,7 +78,9 @@ fn check_options(mount: &JsonNode<'_, '_>, report: &mut Report) {
     if matches!(recursive.text(), "IfPossible" | "Enabled") && !is_possible {
         let draft = recursive.forbidden().because("needs readOnly: true, and no mountPropagation");
         report.add(
-            draft.fix(phrase!("write that, or {}", removal("remove the field"))).reads(&["../readOnly"]),
+            draft
+                .fix(phrase!("write that, or {}", removal("remove the field")))
+                .reads(&["../readOnly"]),
         );
     }
 }

@@ -6,14 +6,15 @@ use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
 use crate::text::phrase::{phrase, quote, string, value};
 
 const GENERATE_NAME: &str = "metadata.generateName";
-/// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived from the Etcd's name.
+/// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller
+/// revisions are derived from the Etcd's name.
 const NAME_MAX: usize = 52;
 /// Maximum length of a name that etcd-druid can put into a label of its Role.
 const DRUID_NAME_MAX: usize = LABEL_MAX - "druid.gardener.cloud-etcd-".len();
 /// Number of characters that the API server appends to `generateName`.
 const GENERATED_SUFFIX_LENGTH: usize = 5;
-/// Minimum number of members that a prefix must leave room for, however few replicas there are now: ordinals have at
-/// least one digit.
+/// Minimum number of members that a prefix must leave room for, however few replicas there are now:
+/// ordinals have at least one digit.
 const ORDINALS_MIN: i64 = 10;
 
 /// Checks that the name is valid for all objects that are named after the Etcd.
@@ -30,7 +31,11 @@ pub(super) fn name(view: &View<'_>, report: &mut Report) {
     match (name, generate_name) {
         (Field::Wrong(_), _) | (Field::Absent, Field::Wrong(_)) => {}
         (Field::Absent, Field::Absent) => {
-            let fix = phrase!("write a name of at most {} characters, such as {}", NAME_MAX, string("main"));
+            let fix = phrase!(
+                "write a name of at most {} characters, such as {}",
+                NAME_MAX,
+                string("main")
+            );
             report.add(required(NAME).fix(fix));
         }
         (Field::Absent, Field::Set(stem)) => {
@@ -53,7 +58,8 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
     let characters = written.chars().count() + appended;
     if characters > NAME_MAX {
         let problem = phrase!(
-            "has {} characters; Services, pods and their labels are named after it, so it can have at most {}",
+            "has {} characters; Services, pods and their labels are named after it, so it can have \
+             at most {}",
             characters,
             NAME_MAX
         );
@@ -96,7 +102,8 @@ pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Repor
     let is_reported_by_name_rule = characters > NAME_MAX && report.rejects("name");
     if characters > DRUID_NAME_MAX && !is_reported_by_name_rule {
         let problem = phrase!(
-            "the name has {} characters, and etcd-druid never creates the cluster with more than {}",
+            "the name has {} characters, and etcd-druid never creates the cluster with more than \
+             {}",
             characters,
             DRUID_NAME_MAX
         );
@@ -110,11 +117,14 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
     if !is_rfc1123_label(prefix) {
         let draft = invalid(MEMBER_NAME_PREFIX, prefix).because("must be an RFC 1123 label");
         report.add(draft.fix(
-            "write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit",
+            "write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a \
+             digit",
         ));
         return;
     }
-    let Some(names) = view.member_names().filter(|names| names.name.len() <= NAME_MAX) else { return };
+    let Some(names) = view.member_names().filter(|names| names.name.len() <= NAME_MAX) else {
+        return;
+    };
 
     let replicas = view.replicas().unwrap_or(0);
     let longest = format!("{names}-{}", replicas.max(ORDINALS_MIN) - 1);
@@ -131,12 +141,19 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
 
     let fits_with_fewer = format!("{names}-{}", ORDINALS_MIN - 1).len() <= LABEL_MAX;
     let fix = if fits_with_fewer {
-        phrase!("write at most {} replicas, or create the Etcd with a shorter prefix or name", ORDINALS_MIN)
+        phrase!(
+            "write at most {} replicas, or create the Etcd with a shorter prefix or name",
+            ORDINALS_MIN
+        )
     } else {
         "create the Etcd with a shorter prefix or name".into()
     };
     report.add(
-        invalid(MEMBER_NAME_PREFIX, prefix).because(problem).fix(fix).depends_on(longest).reads(&[NAME]),
+        invalid(MEMBER_NAME_PREFIX, prefix)
+            .because(problem)
+            .fix(fix)
+            .depends_on(longest)
+            .reads(&[NAME]),
     );
 }
 
@@ -146,9 +163,12 @@ mod tests {
 
     #[test]
     fn offered_label_is_valid() {
-        for (name, offered) in
-            [("orders_db", Some("orders-db")), ("Orders.DB.", Some("orders-db")), ("0a", None), ("__", None)]
-        {
+        for (name, offered) in [
+            ("orders_db", Some("orders-db")),
+            ("Orders.DB.", Some("orders-db")),
+            ("0a", None),
+            ("__", None),
+        ] {
             assert_eq!(similar_label(name).as_deref(), offered, "{name}");
         }
     }

@@ -7,7 +7,11 @@ use crate::rules::input::{NAMESPACE, Settings, View};
 use crate::text::phrase::{bare, phrase};
 
 /// Returns the warning if no controller would carry out a request for an Etcd.
-pub(crate) fn no_controller(view: &View<'_>, settings: &Settings, managed: &Namespaces) -> Option<Finding> {
+pub(crate) fn no_controller(
+    view: &View<'_>,
+    settings: &Settings,
+    managed: &Namespaces,
+) -> Option<Finding> {
     // A manifest may leave its namespace to kubectl.
     if settings.operator() != Operator::Warden
         || view.namespace.is_empty()
@@ -17,7 +21,8 @@ pub(crate) fn no_controller(view: &View<'_>, settings: &Settings, managed: &Name
     }
 
     let problem = phrase!(
-        "metadata.namespace: no controller acts on this Etcd, since the controller's --namespaces doesn't list {}",
+        "metadata.namespace: no controller acts on this Etcd, since the controller's --namespaces \
+         doesn't list {}",
         bare(view.namespace)
     );
     Some(

@@ -6,7 +6,8 @@ use crate::rules::input::ports::{PodPort, backup_port, etcd_ports};
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::phrase;
 
-/// Checks that all ports differ, including defaults. Reports a collision at the later field that the manifest sets.
+/// Checks that all ports differ, including defaults. Reports a collision at the later field that
+/// the manifest sets.
 pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
     let etcd = etcd_ports(view);
     for port in etcd {
@@ -21,14 +22,16 @@ pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
         // An invalid port collides with no other.
         let Some(number @ 1..=65535) = port.number else { continue };
         let mut same = all().filter(|(_, other)| other.number == port.number);
-        let Some((_, other)) = same.find(|(earlier, other)| *earlier < position || !other.is_set) else {
+        let Some((_, other)) = same.find(|(earlier, other)| *earlier < position || !other.is_set)
+        else {
             continue;
         };
 
         let how = if other.is_set { "is the same port" } else { "has it by default" };
         let first = port.field.min(other.field);
         let second = port.field.max(other.field);
-        let finding = collision(port, number, other.field, how).related_to(other.field).reads(&["spec.etcd"]);
+        let finding =
+            collision(port, number, other.field, how).related_to(other.field).reads(&["spec.etcd"]);
         report.add(finding.same_at("ports", format_args!("{first} {second} {number}")));
     }
 }

@@ -1,15 +1,17 @@
-//! The rules that are off until an administrator requires TLS, authentication or backups. These rules count only what the operator
-//! that runs the cluster acts on.
+//! The rules that are off until an administrator requires TLS, authentication or backups. These
+//! rules count only what the operator that runs the cluster acts on.
 
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{Field, Operator, Spec};
 use crate::rules::finding::{Finding, Report, forbidden, required, unsupported};
-use crate::rules::input::security::{AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_CLIENTS, TLS_FIELDS};
+use crate::rules::input::security::{
+    AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_CLIENTS, TLS_FIELDS,
+};
 use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
 use crate::text::phrase::{choice, phrase, removal, value};
 
-const MOVE_CLIENTS_TO_TLS_FIX: &str =
-    "write \"tls: {}\" and \"plainClients: true\", move the clients to https, and then remove plainClients";
+const MOVE_CLIENTS_TO_TLS_FIX: &str = "write \"tls: {}\" and \"plainClients: true\", move the \
+                                       clients to https, and then remove plainClients";
 
 /// Returns the spec, unless a block with its TLS or authentication has the wrong type.
 fn readable_spec<'a>(view: &View<'a>) -> Option<&'a Spec<'a>> {
@@ -38,9 +40,11 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
 
     match tls.source {
         Some(TlsSource::Own) if operator == Operator::Druid => None,
-        _ if operator == Operator::Druid => {
-            Some(required(own).because(problem).fix(phrase!("name its Secrets in {}", secret_fields(port))))
-        }
+        _ if operator == Operator::Druid => Some(
+            required(own)
+                .because(problem)
+                .fix(phrase!("name its Secrets in {}", secret_fields(port))),
+        ),
         None if view.security().is_some_and(|security| security.tls.is_wrong()) => None,
         None if view.is_joining() => {
             let fix = phrase!(
@@ -57,7 +61,11 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
         }
         Some(TlsSource::Automatic) => {
             let problem = phrase!("TLS that authenticates {} is required here", port.name());
-            Some(forbidden(tls.field()).because(problem).fix(phrase!("remove the field, and set {}", ISSUED)))
+            Some(
+                forbidden(tls.field())
+                    .because(problem)
+                    .fix(phrase!("remove the field, and set {}", ISSUED)),
+            )
         }
         Some(_) if port == Port::Clients && view.has_both_schemes() => Some(
             forbidden(PLAIN_CLIENTS)
@@ -83,9 +91,12 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
     }
     if settings.operator() == Operator::Druid {
         if view.config().is_none_or(|config| config.client_url_tls.is_absent()) {
-            let problem =
-                "authentication is required here, and etcd-druid authenticates clients only by certificates";
-            let fix = phrase!("set {} in this field and in spec.backup.tls", secret_fields(Port::Clients));
+            let problem = "authentication is required here, and etcd-druid authenticates clients \
+                           only by certificates";
+            let fix = phrase!(
+                "set {} in this field and in spec.backup.tls",
+                secret_fields(Port::Clients)
+            );
             report.add(required(CLIENT_TLS).because(problem).fix(fix));
         }
         return;
@@ -98,14 +109,17 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
     }
 
     let fix = if view.is_joining() {
-        phrase!("name the Secret with the password of the existing cluster's root in {}", AUTH_SECRET)
+        phrase!(
+            "name the Secret with the password of the existing cluster's root in {}",
+            AUTH_SECRET
+        )
     } else {
         phrase!("write \"authentication: {}\"", value("{}"))
     };
     let finding = required(AUTHENTICATION).because("authentication is required here").fix(fix);
-    report.add(
-        finding.if_kept("set it with a user for each client: clients that don't log in are then locked out"),
-    );
+    report.add(finding.if_kept(
+        "set it with a user for each client: clients that don't log in are then locked out",
+    ));
 }
 
 /// Checks that there is a store that backups can be written to.
@@ -140,7 +154,8 @@ fn check_store(view: &View<'_>, operator: Operator) -> Option<Finding> {
             Some(required(STORE_PROVIDER).because(BACKUPS_REQUIRED).fix(fix))
         }
         Field::Set(name) if operator == Operator::Warden && is_unsupported => {
-            let problem = phrase!("{}, and the controller takes none with this provider", BACKUPS_REQUIRED);
+            let problem =
+                phrase!("{}, and the controller takes none with this provider", BACKUPS_REQUIRED);
             let fix = phrase!(
                 "write {}, {}, {} or {}",
                 choice("aws"),

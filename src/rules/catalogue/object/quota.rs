@@ -21,7 +21,9 @@ pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     let most = view.spec().and_then(|spec| spec.autoscaling.get()?.storage.get()?.max_quota.get());
     let (field, shown) = if quota.amount() > Some(ADVISED_QUOTA_MAX) {
         (QUOTA, bare(quota))
-    } else if let Some(most) = most.filter(|most| Quantity::read(&most.as_text()) > Some(ADVISED_QUOTA_MAX)) {
+    } else if let Some(most) =
+        most.filter(|most| Quantity::read(&most.as_text()) > Some(ADVISED_QUOTA_MAX))
+    {
         (MAX_QUOTA, bare(most.as_text()))
     } else {
         return;
@@ -40,7 +42,8 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     // etcd also preallocates the next WAL file.
     let wal_mebibytes = (u64::from(files) + 1) * WAL_FILE_MEBIBYTES;
     let capacity_bytes = capacity_amount.rounded_up().unwrap_or(u64::MAX);
-    let room_mebibytes = capacity_bytes.saturating_sub(quota_amount.rounded_up().unwrap_or_default()) >> 20;
+    let room_mebibytes =
+        capacity_bytes.saturating_sub(quota_amount.rounded_up().unwrap_or_default()) >> 20;
 
     let finding = if quota_amount >= capacity_amount {
         let problem = phrase!(

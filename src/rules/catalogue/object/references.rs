@@ -1,4 +1,5 @@
-//! The names of objects, keys and images that a spec refers to. Each must be a valid name of its kind.
+//! The names of objects, keys and images that a spec refers to. Each must be a valid name of its
+//! kind.
 
 use std::fmt::Display;
 
@@ -12,8 +13,8 @@ use crate::text::phrase::{phrase, quote, removal, string};
 /// Maximum length of an image, as in the CRD.
 const IMAGE_LENGTH_MAX: usize = 1024;
 
-/// Checks that references to Secrets are complete and stay in the Etcd's namespace: pods can't mount Secrets of other
-/// namespaces.
+/// Checks that references to Secrets are complete and stay in the Etcd's namespace: pods can't
+/// mount Secrets of other namespaces.
 pub(super) fn tls_secret_refs(view: &View<'_>, _: &Settings, report: &mut Report) {
     for reference in secret_references(view) {
         report.add(check_is_named(&reference));
@@ -38,7 +39,10 @@ fn check_is_named(SecretReference { path, field, holds }: &SecretReference<'_>) 
     Some(draft.because("a pod can't start without this Secret").fix(fix))
 }
 
-fn check_namespace(SecretReference { path, field, .. }: &SecretReference<'_>, own: &str) -> Option<Finding> {
+fn check_namespace(
+    SecretReference { path, field, .. }: &SecretReference<'_>,
+    own: &str,
+) -> Option<Finding> {
     let namespace = field.get()?.namespace.text()?;
     if namespace.is_empty() || namespace == own {
         return None;
@@ -46,7 +50,9 @@ fn check_namespace(SecretReference { path, field, .. }: &SecretReference<'_>, ow
 
     let fix = match own {
         "" => removal("remove the namespace"),
-        own => phrase!("{}, and put the Secret into {}", removal("remove the namespace"), quote(own)),
+        own => {
+            phrase!("{}, and put the Secret into {}", removal("remove the namespace"), quote(own))
+        }
     };
     let draft = invalid(format_args!("{path}.namespace"), namespace);
 
@@ -68,31 +74,38 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
 
     for (index, secret) in items(&spec.image_pull_secrets) {
         if let Some(name) = secret.name.text() {
-            report.add(check_object_name(format_args!("spec.imagePullSecrets[{index}].name"), name));
+            report
+                .add(check_object_name(format_args!("spec.imagePullSecrets[{index}].name"), name));
         }
     }
 
     if let Some(name) = spec.volume_claim_template.text().filter(|name| !is_rfc1123_label(name)) {
         let problem = "the pods' volume has this name, so it must be an RFC 1123 label";
         report.add(
-            invalid("spec.volumeClaimTemplate", name).because(problem).fix("write 1 to 63 of a-z, 0-9 and -"),
+            invalid("spec.volumeClaimTemplate", name)
+                .because(problem)
+                .fix("write 1 to 63 of a-z, 0-9 and -"),
         );
     }
 
     report.add(check_image(IMAGE, view.image()));
-    report.add(check_image("spec.backup.image", view.backup().and_then(|backup| backup.image.text())));
+    report.add(check_image(
+        "spec.backup.image",
+        view.backup().and_then(|backup| backup.image.text()),
+    ));
     for SecretReference { path, field, .. } in secret_references(view) {
         let Some(secret) = field.get() else { continue };
         report.add(check_name_or_empty(format_args!("{path}.name"), &secret.name));
         if let Some(key) = secret.data_key.text().filter(|key| !is_key(key)) {
-            let draft =
-                invalid(format_args!("{path}.dataKey"), key).because("no key of a Secret can have this name");
+            let draft = invalid(format_args!("{path}.dataKey"), key)
+                .because("no key of a Secret can have this name");
             report.add(draft.fix(phrase!("write A-Z a-z 0-9 - _ ., such as {}", string("ca.crt"))));
         }
     }
 }
 
-/// Checks a name that may be empty. An empty class means the default class, and `tls-secret-refs` reports an empty name of a Secret.
+/// Checks a name that may be empty. An empty class means the default class, and `tls-secret-refs`
+/// reports an empty name of a Secret.
 fn check_name_or_empty(field: impl Display, name: &Field<Text<'_>>) -> Option<Finding> {
     check_object_name(field, name.text().filter(|name| !name.is_empty())?)
 }
@@ -106,7 +119,9 @@ fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
 /// Whether a text consists of letters, digits, `-`, `_` and `.`, and isn't empty.
 fn is_image_component(text: &str, is_letter: fn(&u8) -> bool) -> bool {
     !text.is_empty()
-        && text.bytes().all(|byte| is_letter(&byte) || byte.is_ascii_digit() || b"-_.".contains(&byte))
+        && text
+            .bytes()
+            .all(|byte| is_letter(&byte) || byte.is_ascii_digit() || b"-_.".contains(&byte))
 }
 
 fn is_image(image: &str) -> bool {
@@ -129,12 +144,17 @@ mod tests {
 
     #[test]
     fn images_are_told_from_slips() {
-        for image in
-            ["etcd", "etcd:3.6.1-0", "Registry.example:5000/a/etcd:RC_1", "etcd@sha256:ab", "[::1]:5000/etcd"]
-        {
+        for image in [
+            "etcd",
+            "etcd:3.6.1-0",
+            "Registry.example:5000/a/etcd:RC_1",
+            "etcd@sha256:ab",
+            "[::1]:5000/etcd",
+        ] {
             assert!(is_image(image), "{image}");
         }
-        for image in ["", "etcd:", " etcd", "Etcd:3.6", "https://registry.example/etcd", "a//b", "etcd:v3:6"]
+        for image in
+            ["", "etcd:", " etcd", "Etcd:3.6", "https://registry.example/etcd", "a//b", "etcd:v3:6"]
         {
             assert!(!is_image(image), "{image}");
         }

@@ -14,7 +14,8 @@ use crate::text::phrase::{Mistake, bare, choice, phrase, plain, removal, string}
 /// Below this limit of memory or disk, the container is killed before etcd has started.
 const LIMIT_MIN: Quantity = Quantity::mebibytes(16);
 
-/// Why a request or a limit is invalid. Ratcheting tolerates a value only while its fault stays the same.
+/// Why a request or a limit is invalid. Ratcheting tolerates a value only while its fault stays the
+/// same.
 #[derive(Clone, Copy, Debug)]
 enum ResourceFault<'v> {
     UnknownName,
@@ -38,7 +39,11 @@ impl ResourceFault<'_> {
             }
             Self::NotQuantity => {
                 let fix = if name == "cpu" {
-                    phrase!("write a number of CPUs, such as {} or {}", choice("\"2\""), choice("\"100m\""))
+                    phrase!(
+                        "write a number of CPUs, such as {} or {}",
+                        choice("\"2\""),
+                        choice("\"100m\"")
+                    )
                 } else {
                     phrase!(
                         "write a number with a unit, such as {} or {}",
@@ -60,9 +65,10 @@ impl ResourceFault<'_> {
                 phrase!("{} can't be divided", plain(name)),
                 phrase!("write a multiple of {}", unit),
             ),
-            Self::LimitDiffers => {
-                Mistake::new(phrase!("{} needs a limit that equals its request", plain(name)), "write one")
-            }
+            Self::LimitDiffers => Mistake::new(
+                phrase!("{} needs a limit that equals its request", plain(name)),
+                "write one",
+            ),
         }
     }
 }
@@ -72,10 +78,14 @@ pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
     for resources in nodes(RESOURCES, view) {
         visit_resources(&resources, |resource| {
             let fault = check_name(resource.name, resources.value);
-            let Some(fault) = fault.or_else(|| check_amount(&resource, resources.value)) else { return };
+            let Some(fault) = fault.or_else(|| check_amount(&resource, resources.value)) else {
+                return;
+            };
 
-            let finding = invalid(resource.field, &resource.text).explain(fault.explain(resource.name));
-            report.add(finding.depends_on(fingerprint(&fault)).reads(fields_read_for(resource.name)));
+            let finding =
+                invalid(resource.field, &resource.text).explain(fault.explain(resource.name));
+            report
+                .add(finding.depends_on(fingerprint(&fault)).reads(fields_read_for(resource.name)));
         });
 
         let claims = resources.field("claims");
@@ -101,7 +111,8 @@ fn fields_read_for(name: &str) -> &'static [&'static str] {
 }
 
 fn check_name(name: &str, resources: &Value) -> Option<ResourceFault<'static>> {
-    let is_extended = name.contains('/') && is_qualified_name(name) && !name.starts_with("requests.");
+    let is_extended =
+        name.contains('/') && is_qualified_name(name) && !name.starts_with("requests.");
     if USUAL_RESOURCES.contains(&name) || is_extended {
         return None;
     }
@@ -124,7 +135,10 @@ fn page_size(name: &str) -> Option<i128> {
     Quantity::read(name.strip_prefix(HUGE_PAGES)?)?.whole().filter(|bytes| *bytes > 0)
 }
 
-fn check_amount<'v>(resource: &ResourceAmount<'_>, resources: &'v Value) -> Option<ResourceFault<'v>> {
+fn check_amount<'v>(
+    resource: &ResourceAmount<'_>,
+    resources: &'v Value,
+) -> Option<ResourceFault<'v>> {
     let name = resource.name;
     let valid = Quantity::units(0)..Quantity::TOO_MANY;
     let Some(amount) = resource.amount.filter(|amount| valid.contains(amount)) else {

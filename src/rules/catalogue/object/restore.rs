@@ -14,8 +14,8 @@ pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
     }
 
     if view.bootstrap().is_some() {
-        let draft =
-            forbidden(RESTORE_FIELD).because("a cluster that joins another one gets the data of that one");
+        let draft = forbidden(RESTORE_FIELD)
+            .because("a cluster that joins another one gets the data of that one");
         report.add(draft.fix(phrase!("{}, or {}", removal("remove the annotation"), BOOTSTRAP)));
     } else if view.backup().is_some_and(|backup| backup.store.is_absent()) {
         report.add(

@@ -7,7 +7,8 @@ use crate::rules::input::schedules::{self, WINDOW, druid_schedules};
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, quote, string};
 
-/// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs the cluster.
+/// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs the
+/// cluster.
 pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if settings.operator() != Operator::Druid {
         return;
@@ -19,8 +20,8 @@ pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Repor
         }
 
         let fix = phrase!(
-            "write minute, hour, day of month, month and day of week (1-7), each as *, a number, a-b, a/step or */step, \
-             such as {}",
+            "write minute, hour, day of month, month and day of week (1-7), each as *, a number, \
+             a-b, a/step or */step, such as {}",
             string("0 */24 * * *")
         );
         report.add(invalid(field, text).because(phrase!("for etcd-druid, {}", problem)).fix(fix));
@@ -43,7 +44,9 @@ pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
     for (field, text) in schedules::schedules(view) {
         if Schedule::read(text).is_some_and(|schedule| !schedule.is_ever_due()) {
             let draft = field_warning(field, "this time never comes").showing(quote(text));
-            warnings.add(draft.fix("write a date that exists, and each range with its lower number first"));
+            warnings.add(
+                draft.fix("write a date that exists, and each range with its lower number first"),
+            );
         }
     }
 }

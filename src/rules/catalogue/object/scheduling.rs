@@ -16,14 +16,18 @@ const NODE_OPERATORS: [&str; 6] = ["In", "NotIn", "Exists", "DoesNotExist", "Gt"
 
 /// Checks affinity, spread constraints and tolerations.
 pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let Some(constraints) = view.spec().and_then(|spec| spec.scheduling_constraints.get()) else { return };
+    let Some(constraints) = view.spec().and_then(|spec| spec.scheduling_constraints.get()) else {
+        return;
+    };
     let affinity = JsonNode::new(AFFINITY, constraints.affinity.value());
     check_node_affinity(&affinity.field("nodeAffinity"), report);
     check_pod_affinity(&affinity.field("podAffinity"), report);
     check_pod_affinity(&affinity.field("podAntiAffinity"), report);
 
     let mut seen = HashSet::default();
-    for constraint in JsonNode::new(SPREADS, constraints.topology_spread_constraints.value()).items() {
+    for constraint in
+        JsonNode::new(SPREADS, constraints.topology_spread_constraints.value()).items()
+    {
         let key = constraint.field("topologyKey").text();
         let when = constraint.field("whenUnsatisfiable").text();
         if !seen.insert((key, when)) && !key.is_empty() {
@@ -98,7 +102,10 @@ fn check_pod_term(term: &JsonNode<'_, '_>, report: &mut Report) {
     for namespace in term.field("namespaces").items() {
         if namespace.fails(is_rfc1123_label) {
             report.add(
-                namespace.invalid().because("isn't the name of a namespace").fix("write a-z, 0-9 and -"),
+                namespace
+                    .invalid()
+                    .because("isn't the name of a namespace")
+                    .fix("write a-z, 0-9 and -"),
             );
         }
     }
@@ -126,13 +133,17 @@ fn check_counted_pods(term: &JsonNode<'_, '_>, report: &mut Report) {
 
     let mut used: HashSet<&str> = selector.field("matchLabels").set_fields().collect();
     used.extend(
-        selector.field("matchExpressions").items().map(|requirement| requirement.field("key").text()),
+        selector
+            .field("matchExpressions")
+            .items()
+            .map(|requirement| requirement.field("key").text()),
     );
     used.extend(mismatching.items().map(|key| key.text()));
 
     for key in matching.items() {
         if !used.insert(key.text()) {
-            let draft = duplicate(key.path, key.text()).because("this term already selects by that key");
+            let draft =
+                duplicate(key.path, key.text()).because("this term already selects by that key");
             report.add(draft.fix("remove one of the two"));
         }
     }
@@ -164,8 +175,13 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, report: &mut Report) {
     let seconds = toleration.field("tolerationSeconds");
 
     if key.text().is_empty() && toleration.value.is_object() && operator.text() != "Exists" {
-        let draft = toleration.forbidden().because("a toleration without a key needs operator: Exists");
-        report.add(draft.fix("write a key, or that operator to tolerate every taint").reads(&["./operator"]));
+        let draft =
+            toleration.forbidden().because("a toleration without a key needs operator: Exists");
+        report.add(
+            draft
+                .fix("write a key, or that operator to tolerate every taint")
+                .reads(&["./operator"]),
+        );
     }
 
     report.add(check_label_key(&key));
@@ -179,7 +195,10 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, report: &mut Report) {
 
     if seconds.is_set() && effect.text() != "NoExecute" {
         let draft = seconds.forbidden().because("needs effect: NoExecute");
-        report
-            .add(draft.fix(phrase!("write that, or {}", removal("remove the field"))).reads(&["../effect"]));
+        report.add(
+            draft
+                .fix(phrase!("write that, or {}", removal("remove the field")))
+                .reads(&["../effect"]),
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The types of values, and the fields that must be set.
 //!
-//! The API server checks Kubernetes' own types too, but before `/validate`, so that only these checks get its rejections
-//! into the audit log.
+//! The API server checks Kubernetes' own types too, but before `/validate`, so that only these
+//! checks get its rejections into the audit log.
 
 use std::sync::LazyLock;
 
@@ -26,7 +26,8 @@ pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {
     });
 }
 
-/// Checks that `spec` is present, for etcd-druid `spec.etcd` and `spec.backup`, and the fields that Kubernetes requires.
+/// Checks that `spec` is present, for etcd-druid `spec.etcd` and `spec.backup`, and the fields that
+/// Kubernetes requires.
 pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Report) {
     match &view.etcd.spec {
         Field::Absent => {
@@ -35,20 +36,31 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
                 Operator::Warden => "{replicas: 3}",
                 Operator::Druid => "{replicas: 3, labels: {}, etcd: {}, backup: {}}",
             };
-            report.add(draft.fix(phrase!("write at least \"spec: {}\"", value(least))).or_stored_value());
+            report.add(
+                draft.fix(phrase!("write at least \"spec: {}\"", value(least))).or_stored_value(),
+            );
         }
         Field::Wrong(_) => {}
         Field::Set(_) if settings.operator() == Operator::Warden => {}
         Field::Set(spec) => {
             if spec.etcd.is_absent() {
-                let fix = phrase!("write \"etcd: {}\" for a cluster with default settings", value("{}"));
-                report
-                    .add(required("spec.etcd").because("etcd-druid requires it").fix(fix).or_stored_value());
+                let fix =
+                    phrase!("write \"etcd: {}\" for a cluster with default settings", value("{}"));
+                report.add(
+                    required("spec.etcd")
+                        .because("etcd-druid requires it")
+                        .fix(fix)
+                        .or_stored_value(),
+                );
             }
             if spec.backup.is_absent() {
-                let fix = phrase!("write \"backup: {}\" for a cluster without backups", value("{}"));
+                let fix =
+                    phrase!("write \"backup: {}\" for a cluster without backups", value("{}"));
                 report.add(
-                    required("spec.backup").because("etcd-druid requires it").fix(fix).or_stored_value(),
+                    required("spec.backup")
+                        .because("etcd-druid requires it")
+                        .fix(fix)
+                        .or_stored_value(),
                 );
             }
         }
@@ -71,7 +83,8 @@ fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) 
     });
 
     for ((path, find), shape) in &*SHAPES {
-        // A value that can't be parsed is `null` here. Such a value has a number that no API server sends.
+        // A value that can't be parsed is `null` here. Such a value has a number that no API server
+        // sends.
         if let Some(value) = find(view).map(Field::value).filter(|value| !value.is_null()) {
             shape.find_misfits(value, &Path::Field(&Path::Root, path), visit);
         }

@@ -1,4 +1,5 @@
-//! `spec.security`: certificates must be possible to issue, and a source cluster must accept the certificates and the password.
+//! `spec.security`: certificates must be possible to issue, and a source cluster must accept the
+//! certificates and the password.
 
 use std::net::IpAddr;
 
@@ -6,11 +7,15 @@ use crate::etcd::checks::Duration;
 use crate::etcd::desired::{Desired, Port, TlsSource};
 use crate::etcd::json::own::Own as _;
 use crate::etcd::settings::TOKEN_LIFETIME;
-use crate::etcd::{CERT_MANAGER, Field, IssuedTls, IssuerRef, OwnedSpec, Text, is_rfc1123_subdomain, users};
+use crate::etcd::{
+    CERT_MANAGER, Field, IssuedTls, IssuerRef, OwnedSpec, Text, is_rfc1123_subdomain, users,
+};
 use crate::rules::common::names::is_key;
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required, unsupported};
 use crate::rules::input::secrets::secret_references;
-use crate::rules::input::security::{AUTH_SECRET, CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, is_automatic};
+use crate::rules::input::security::{
+    AUTH_SECRET, CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, is_automatic,
+};
 use crate::rules::input::{Settings, View, items};
 use crate::text::phrase::{phrase, removal, value};
 use crate::text::typos::count_edits;
@@ -22,7 +27,8 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(security) = view.security() else { return };
     for port in Port::ALL {
         if is_automatic(security, port) && view.tls(port).source == Some(TlsSource::Own) {
-            let problem = phrase!("{} names certificates for the same port", port.field(TlsSource::Own));
+            let problem =
+                phrase!("{} names certificates for the same port", port.field(TlsSource::Own));
             let draft = forbidden(port.field(TlsSource::Automatic)).because(problem);
             report.add(draft.fix(removal("remove one of the two")));
         }
@@ -40,8 +46,12 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
     if let Some(lifetime) = authentication.token_lifetime.text()
         && users::token_seconds(lifetime).is_none()
     {
-        let fix =
-            phrase!("write a duration from {} to {}, such as {}", value("1m"), value("365d"), value("1h"));
+        let fix = phrase!(
+            "write a duration from {} to {}, such as {}",
+            value("1m"),
+            value("365d"),
+            value("1h")
+        );
         report.add(invalid(TOKEN_LIFETIME, lifetime).fix(fix));
     }
 
@@ -54,7 +64,11 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
 
 fn check_password_key(key: &str) -> Option<Finding> {
     if key == "username" {
-        Some(invalid(PASSWORD_KEY, key).because("this key has the name of the user").fix("write another"))
+        Some(
+            invalid(PASSWORD_KEY, key)
+                .because("this key has the name of the user")
+                .fix("write another"),
+        )
     } else if is_key(key) {
         None
     } else {
@@ -89,16 +103,20 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
 
     let has_own_client_ca = tls.issuer_ref.is_absent() && view.is_issued(Port::Clients);
     let has_own_peer_ca = tls.peer_issuer_ref.is_absent() && view.is_issued(Port::Peers);
-    if view.is_joining() && (has_own_client_ca || has_own_peer_ca) && tls.ca_secret_name.is_absent() {
+    if view.is_joining() && (has_own_client_ca || has_own_peer_ca) && tls.ca_secret_name.is_absent()
+    {
         let draft = required(CA_SECRET).because("the existing cluster doesn't trust a new CA");
-        let finding = draft.fix("name the CA Secret of its Etcd, or set peerUrlTls and clientUrlTls instead");
+        let finding =
+            draft.fix("name the CA Secret of its Etcd, or set peerUrlTls and clientUrlTls instead");
         report.add(finding.reads(&[PEER_AUTO_TLS, CLIENT_AUTO_TLS]));
     }
 }
 
 fn check_name(field: &str, name: &Field<Text<'_>>) -> Option<Finding> {
     let name = name.text().filter(|name| !is_rfc1123_subdomain(name))?;
-    Some(invalid(field, name).because("no object can have this name").fix("write a-z, 0-9, - and ."))
+    Some(
+        invalid(field, name).because("no object can have this name").fix("write a-z, 0-9, - and ."),
+    )
 }
 
 /// Whether the controller writes other things to a Secret, or pods mount the Secret.
@@ -106,15 +124,19 @@ fn has_other_use(view: &View<'_>, secret: &str) -> bool {
     let security = view.security().and_then(|security| security.own(None)).unwrap_or_default();
     let spec = OwnedSpec { security, ..OwnedSpec::default() };
     let written = Desired { name: view.name(), spec: &spec }.own_secrets();
-    let mut mounted =
-        secret_references(view).into_iter().filter_map(|reference| reference.field.get()?.name.text());
+    let mut mounted = secret_references(view)
+        .into_iter()
+        .filter_map(|reference| reference.field.get()?.name.text());
     written.iter().any(|name| name == secret) || mounted.any(|name| name == secret)
 }
 
 fn check_issuer(field: &str, issuer: &Field<IssuerRef<'_>>, report: &mut Report) {
     let Some(issuer) = issuer.get() else { return };
     if issuer.name.is_absent() {
-        report.add(required(format_args!("{field}.name")).fix("write the name of an issuer of cert-manager"));
+        report.add(
+            required(format_args!("{field}.name"))
+                .fix("write the name of an issuer of cert-manager"),
+        );
     }
     report.add(check_name(&format!("{field}.name"), &issuer.name));
 
@@ -122,12 +144,16 @@ fn check_issuer(field: &str, issuer: &Field<IssuerRef<'_>>, report: &mut Report)
     let kind = issuer.kind.text().unwrap_or_default();
     if !is_rfc1123_subdomain(group) {
         let draft = invalid(format_args!("{field}.group"), group).because("is no API group");
-        report.add(draft.fix(phrase!("write one without a version, such as {}", value(CERT_MANAGER))));
+        report.add(
+            draft.fix(phrase!("write one without a version, such as {}", value(CERT_MANAGER))),
+        );
     } else if group != CERT_MANAGER && count_edits(group, CERT_MANAGER) <= 2 {
-        let draft = invalid(format_args!("{field}.group"), group).because("no issuer has this group");
+        let draft =
+            invalid(format_args!("{field}.group"), group).because("no issuer has this group");
         report.add(draft.fix(phrase!("write {}", value(CERT_MANAGER))));
     } else if group == CERT_MANAGER && !["", "Issuer", "ClusterIssuer"].contains(&kind) {
-        let draft = unsupported(format_args!("{field}.kind"), kind).because("cert-manager has no such kind");
+        let draft = unsupported(format_args!("{field}.kind"), kind)
+            .because("cert-manager has no such kind");
         let fix = phrase!(
             "write {} or {}, or the group of an external issuer",
             value("Issuer"),
@@ -148,7 +174,7 @@ fn check_lifetime(name: &str, lifetime: &Field<Text<'_>>, minutes_min: u64) -> O
         return None;
     }
 
-    let draft =
-        invalid(format_args!("{ISSUED}.{name}"), text).because("a renewal wouldn't reach the pods in time");
+    let draft = invalid(format_args!("{ISSUED}.{name}"), text)
+        .because("a renewal wouldn't reach the pods in time");
     Some(draft.fix(phrase!("write {} or more", value(phrase!("{}m", minutes_min)))))
 }

@@ -11,11 +11,15 @@ use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS};
 use crate::rules::input::{NAME, NAMESPACE, View};
 use crate::text::phrase::{bare, phrase};
 
-const SELECTOR_DEPENDENCIES: &[&str] = &[NAME, NAMESPACE, "spec.labels.**", "spec.schedulingConstraints.**"];
+const SELECTOR_DEPENDENCIES: &[&str] =
+    &[NAME, NAMESPACE, "spec.labels.**", "spec.schedulingConstraints.**"];
 
 /// The labels that the StatefulSet's controller adds, with values that differ between pods.
-const PER_POD_LABELS: [&str; 3] =
-    ["controller-revision-hash", "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"];
+const PER_POD_LABELS: [&str; 3] = [
+    "controller-revision-hash",
+    "statefulset.kubernetes.io/pod-name",
+    "apps.kubernetes.io/pod-index",
+];
 
 type Labels<'l> = BTreeMap<&'l str, &'l str>;
 
@@ -27,13 +31,15 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
     }
 
     let written = spec.labels.get().into_iter().flat_map(|labels| &labels.0);
-    let mut labels: Labels<'_> = written.filter_map(|(key, value)| Some((&**key, value.text()?))).collect();
+    let mut labels: Labels<'_> =
+        written.filter_map(|(key, value)| Some((&**key, value.text()?))).collect();
     labels.extend(member_labels(view.name(), warnings.operator));
     let selects_members = |term: &Value| may_select(term, &labels, view.namespace);
 
     let together = items_of(at(&constraints.affinity.value()["podAffinity"], REQUIRED));
 
-    if view.replicas() > Some(1) && together.iter().any(|term| is_for_one_node(term) && selects_members(term))
+    if view.replicas() > Some(1)
+        && together.iter().any(|term| is_for_one_node(term) && selects_members(term))
     {
         let draft = warning(AFFINITY, "podAffinity puts all members on one node");
         warnings.add(draft.fix("did you mean podAntiAffinity?").reads(SELECTOR_DEPENDENCIES));
@@ -45,8 +51,8 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
     let mut terms = items_of(&apart[REQUIRED]).iter().chain(preferred).chain(spreads).peekable();
     if terms.peek().is_some() && !terms.any(selects_members) {
         let field = if spreads.is_empty() { AFFINITY } else { SPREADS };
-        let problem =
-            "no labelSelector in spec.schedulingConstraints matches the members, so nothing keeps them apart";
+        let problem = "no labelSelector in spec.schedulingConstraints matches the members, so \
+                       nothing keeps them apart";
         warnings.add(
             warning(field, problem)
                 .fix(phrase!("select {}: {}", PART_OF, bare(view.name())))
@@ -59,7 +65,8 @@ fn is_for_one_node(term: &Value) -> bool {
     term["topologyKey"] == "kubernetes.io/hostname"
 }
 
-/// Whether an affinity term or a spread constraint may select the pods with `labels` in `namespace`.
+/// Whether an affinity term or a spread constraint may select the pods with `labels` in
+/// `namespace`.
 fn may_select(term: &Value, labels: &Labels<'_>, namespace: &str) -> bool {
     may_match_labels(&term["labelSelector"], labels) && may_include_namespace(term, namespace)
 }
@@ -75,7 +82,9 @@ fn may_include_namespace(term: &Value, namespace: &str) -> bool {
 fn may_match_labels(selector: &Value, labels: &Labels<'_>) -> bool {
     let mut wanted = selector["matchLabels"].as_object().into_iter().flatten();
     selector.is_object()
-        && wanted.all(|(key, value)| PER_POD_LABELS.contains(&key.as_str()) || has_label(labels, key, value))
+        && wanted.all(|(key, value)| {
+            PER_POD_LABELS.contains(&key.as_str()) || has_label(labels, key, value)
+        })
         && items_of(&selector["matchExpressions"])
             .iter()
             .all(|requirement| may_meet_requirement(requirement, labels))
@@ -87,7 +96,8 @@ fn may_meet_requirement(requirement: &Value, labels: &Labels<'_>) -> bool {
         return true;
     }
 
-    let is_listed = items_of(&requirement["values"]).iter().any(|value| has_label(labels, key, value));
+    let is_listed =
+        items_of(&requirement["values"]).iter().any(|value| has_label(labels, key, value));
     match requirement["operator"].as_str() {
         Some("In") => is_listed,
         Some("NotIn") => !is_listed,

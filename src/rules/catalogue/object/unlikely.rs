@@ -41,9 +41,14 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
         && replicas > MEMBERS_MAX
         && view.bootstrap().is_none()
     {
-        let draft = field_warning(REPLICAS, phrase!("more than {} members slow each write", MEMBERS_MAX));
-        warnings
-            .add(draft.showing(replicas).fix(phrase!("write at most {}", MEMBERS_MAX)).reads(&[BOOTSTRAP]));
+        let draft =
+            field_warning(REPLICAS, phrase!("more than {} members slow each write", MEMBERS_MAX));
+        warnings.add(
+            draft
+                .showing(replicas)
+                .fix(phrase!("write at most {}", MEMBERS_MAX))
+                .reads(&[BOOTSTRAP]),
+        );
     }
 
     check_resources(view, warnings);
@@ -80,7 +85,13 @@ fn check_bounds(path: &'static str, bounds: &Field<Compute<'_>>, warnings: &mut 
         let Some(text) = bound.get().map(IntOrText::as_text) else { continue };
         let amount = Quantity::read(&text);
         check_resource(
-            &ResourceAmount { field: Path::Field(&path, name), is_limit: false, name, text, amount },
+            &ResourceAmount {
+                field: Path::Field(&path, name),
+                is_limit: false,
+                name,
+                text,
+                amount,
+            },
             warnings,
         );
     }
@@ -101,14 +112,16 @@ fn check_resource(resource: &ResourceAmount<'_>, warnings: &mut WarningCollector
         }
         _ => return,
     };
-    warnings.add(field_warning(resource.field, phrase!("{} {}", quote(&resource.text), problem)).fix(fix));
+    warnings.add(
+        field_warning(resource.field, phrase!("{} {}", quote(&resource.text), problem)).fix(fix),
+    );
 }
 
 fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
     let request_bytes = setting(view, REQUEST_BYTES).and_then(|bytes| bytes.parse::<u64>().ok());
     if request_bytes > Some(REQUEST_BYTES_MAX) {
-        let problem = "max-request-bytes is above etcd's advice of 10 MiB: one such request delays all others, and can \
-                       cause an election";
+        let problem = "max-request-bytes is above etcd's advice of 10 MiB: one such request delays \
+                       all others, and can cause an election";
         let draft = warning(format_args!("{SETTINGS}[{REQUEST_BYTES}]"), problem);
         warnings.add(draft.fix(phrase!("write at most {}", value(REQUEST_BYTES_MAX))));
     }
@@ -117,22 +130,29 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
         matches!(view.tls(Port::Clients).source, Some(TlsSource::Automatic | TlsSource::Issued));
     if has_ecdsa_keys && cipher_suites(view).is_some_and(|suites| !suites.contains("ECDSA")) {
         let [with_ecdsa, _] = OF_HTTP2;
-        let problem =
-            "no cipher suite fits the members' ECDSA certificates, so only clients with TLS 1.3 can connect";
+        let problem = "no cipher suite fits the members' ECDSA certificates, so only clients with \
+                       TLS 1.3 can connect";
         let draft = warning(format_args!("{SETTINGS}[{CIPHERS}]"), problem);
-        warnings.add(draft.fix(phrase!("add {}", with_ecdsa)).reads(&["./**", "../tls-min-version"]));
+        warnings
+            .add(draft.fix(phrase!("add {}", with_ecdsa)).reads(&["./**", "../tls-min-version"]));
     }
 }
 
 fn check_variables(view: &View<'_>, warnings: &mut WarningCollector) {
     for list in nodes(VARIABLES, view) {
-        for variable in list.items().filter(|variable| variable.field("name").text() == "GOMEMLIMIT") {
-            let is_small =
-                parse_go_bytes(variable.field("value").text()).is_some_and(|bytes| bytes < 16 << 20);
-            let divisor = Quantity::of_json(at(variable.value, "valueFrom.resourceFieldRef.divisor"));
+        for variable in
+            list.items().filter(|variable| variable.field("name").text() == "GOMEMLIMIT")
+        {
+            let is_small = parse_go_bytes(variable.field("value").text())
+                .is_some_and(|bytes| bytes < 16 << 20);
+            let divisor =
+                Quantity::of_json(at(variable.value, "valueFrom.resourceFieldRef.divisor"));
             if is_small || divisor > Some(Quantity::units(1)) {
-                let problem = "GOMEMLIMIT counts bytes, and with so few Go collects garbage all the time";
-                warnings.add(warning(variable.path, problem).fix("write a unit such as MiB, and no divisor"));
+                let problem =
+                    "GOMEMLIMIT counts bytes, and with so few Go collects garbage all the time";
+                warnings.add(
+                    warning(variable.path, problem).fix("write a unit such as MiB, and no divisor"),
+                );
             }
         }
     }
@@ -163,7 +183,8 @@ fn check_volume(volume: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
 
 fn check_mode(mode: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
     if let Some(number @ (400 | 440 | 444 | 500)) = mode.value.as_i64() {
-        let problem = phrase!("{} is decimal, and means 0{}", number, plain(format_args!("{number:o}")));
+        let problem =
+            phrase!("{} is decimal, and means 0{}", number, plain(format_args!("{number:o}")));
         let fix = phrase!("did you mean {}?", value(phrase!("0{}", number)));
         warnings.add(field_warning(mode.path, problem).fix(fix));
     }
@@ -172,7 +193,8 @@ fn check_mode(mode: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
 fn check_schedules(view: &View<'_>, warnings: &mut WarningCollector) {
     for (field, text) in schedules(view) {
         if text.starts_with("* ") && text != "* * * * *" {
-            let draft = field_warning(field, phrase!("{} is due every minute of its hours", quote(text)));
+            let draft =
+                field_warning(field, phrase!("{} is due every minute of its hours", quote(text)));
             warnings.add(draft.fix("did you mean 0 as the minute?"));
         }
     }
@@ -184,9 +206,12 @@ fn check_ports(view: &View<'_>, warnings: &mut WarningCollector) {
     }
     for PodPort { field, number, .. } in etcd_ports(view) {
         if let Some(port @ 1..FIRST_UNPRIVILEGED_PORT) = number {
-            let draft = field_warning(field, "on many nodes only root can listen there").showing(port);
+            let draft =
+                field_warning(field, "on many nodes only root can listen there").showing(port);
             warnings.add(
-                draft.fix(phrase!("write {} or more", FIRST_UNPRIVILEGED_PORT)).reads(&["spec.runAsRoot"]),
+                draft
+                    .fix(phrase!("write {} or more", FIRST_UNPRIVILEGED_PORT))
+                    .reads(&["spec.runAsRoot"]),
             );
         }
     }

@@ -22,7 +22,9 @@ pub(super) fn users_overlap(view: &View<'_>, warnings: &mut WarningCollector) {
 
     for (index, user) in all.iter().enumerate() {
         for earlier in all.iter().take(index) {
-            let Some(prefix) = user.overlap(earlier).or_else(|| earlier.overlap(user)) else { continue };
+            let Some(prefix) = user.overlap(earlier).or_else(|| earlier.overlap(user)) else {
+                continue;
+            };
             let problem = phrase!(
                 "the users {} and {} both reach the keys under {}",
                 bare(&earlier.name),
@@ -45,6 +47,8 @@ pub(super) fn users_not_isolated(view: &View<'_>, warnings: &mut WarningCollecto
     let Some(release) = view.image().and_then(Release::of_image) else { return };
     let Some(fixed) = release.next_that_isolates_users() else { return };
 
-    let problem = phrase!("etcd {} lets a declared user reach keys outside of its prefixes", plain(release));
-    warnings.add(warning(IMAGE, problem).fix(phrase!("write an image of {} or newer", plain(fixed))));
+    let problem =
+        phrase!("etcd {} lets a declared user reach keys outside of its prefixes", plain(release));
+    warnings
+        .add(warning(IMAGE, problem).fix(phrase!("write an image of {} or newer", plain(fixed))));
 }

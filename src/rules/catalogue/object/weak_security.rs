@@ -27,7 +27,8 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     let has_passwords = has_block || (operator == Operator::Warden && view.has_authentication());
     if has_passwords && view.tls(Port::Clients).is_on == Some(false) {
         let field = if has_block { AUTHENTICATION } else { AUTH_SECRET };
-        let draft = warning(field, "without TLS for clients, passwords and tokens are sent as plain text");
+        let draft =
+            warning(field, "without TLS for clients, passwords and tokens are sent as plain text");
         add(draft.fix(phrase!("set {}", ISSUED)));
     }
 
@@ -48,7 +49,8 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 
     if has_one_issuer(view, security) {
-        let problem = "peers and clients have one issuer, so each client's certificate can act as a member";
+        let problem =
+            "peers and clients have one issuer, so each client's certificate can act as a member";
         let fix = phrase!("name another issuer for peers, or {}", removal("remove peerIssuerRef"));
         add(warning(Port::Peers.issuer_field(), problem).fix(fix));
     }
@@ -82,6 +84,7 @@ fn issuer_identity<'a>(issuer: &'a IssuerRef<'_>) -> [&'a str; 3] {
 pub(super) fn protection_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
     announce(Effect::ProtectionLowered, change, warnings);
     if is_protected(change.old, change.settings) && !is_protected(change.new, change.settings) {
-        warnings.announce(warning("metadata.annotations", "the Etcd loses its deletion protection"));
+        warnings
+            .announce(warning("metadata.annotations", "the Etcd loses its deletion protection"));
     }
 }

@@ -17,7 +17,8 @@ fn members<'a>(record: &'a Snapshot<'a>) -> impl Iterator<Item = &'a SourceMembe
     items(&record.members).map(|(_, member)| member)
 }
 
-/// Checks that the record of the joined cluster is neither changed nor removed, except when etcd-druid prunes the record.
+/// Checks that the record of the joined cluster is neither changed nor removed, except when
+/// etcd-druid prunes the record.
 pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Report) {
     let old = join_record(change.old);
     let new = join_record(change.new);
@@ -31,18 +32,21 @@ pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Repor
         Operator::Warden => " (only etcd-druid prunes it)",
     };
     let problem = phrase!(
-        "can't be {}{}: it records which cluster was joined, and deletion and hibernation depend on it",
+        "can't be {}{}: it records which cluster was joined, and deletion and hibernation depend \
+         on it",
         if new.is_absent() { "removed" } else { "changed" },
         exception
     );
 
     report.add(
-        forbidden("status.bootstrapWithExistingCluster").because(problem).fix("restore the stored value"),
+        forbidden("status.bootstrapWithExistingCluster")
+            .because(problem)
+            .fix("restore the stored value"),
     );
 }
 
-/// Whether the record only loses members that the spec no longer lists, or is removed with the last such member.
-/// etcd-druid 0.39 prunes the record after removing those members from the cluster.
+/// Whether the record only loses members that the spec no longer lists, or is removed with the last
+/// such member. etcd-druid 0.39 prunes the record after removing those members from the cluster.
 fn is_pruned(change: &Change<'_>) -> bool {
     let Some(old) = join_record(change.old).get() else { return false };
     let recorded = members(old).filter_map(|member| member.name.text());
@@ -54,8 +58,8 @@ fn is_pruned(change: &Change<'_>) -> bool {
         Field::Wrong(_) => false,
         Field::Set(new) => {
             let mut kept = members(new).peekable();
-            let is_subsequence =
-                members(old).all(|member| kept.next_if_eq(&member).is_some() || is_named_in(member, &left));
+            let is_subsequence = members(old)
+                .all(|member| kept.next_if_eq(&member).is_some() || is_named_in(member, &left));
             is_subsequence && kept.next().is_none() && new.joined_at == old.joined_at
         }
     }
@@ -79,8 +83,10 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
     }
 
     let Some(new) = change.new.status().filter(|status| has_join_condition(status)) else {
-        let problem =
-            phrase!("{} can't be removed while status.bootstrapWithExistingCluster is set", BOOTSTRAPPED);
+        let problem = phrase!(
+            "{} can't be removed while status.bootstrapWithExistingCluster is set",
+            BOOTSTRAPPED
+        );
         report.add(forbidden("status.conditions").because(problem).fix("keep the condition"));
         return;
     };
@@ -94,10 +100,13 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
         }
 
         let problem = phrase!(
-            "{} can't leave True while status.bootstrapWithExistingCluster is set: the members have joined",
+            "{} can't leave True while status.bootstrapWithExistingCluster is set: the members \
+             have joined",
             BOOTSTRAPPED
         );
         let fix = phrase!("write {}, and say what is wrong in another condition", string("True"));
-        report.add(forbidden(format_args!("status.conditions[{index}].status")).because(problem).fix(fix));
+        report.add(
+            forbidden(format_args!("status.conditions[{index}].status")).because(problem).fix(fix),
+        );
     }
 }

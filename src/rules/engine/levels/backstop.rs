@@ -1,6 +1,8 @@
-//! Says what else rejects the mistakes of a lowered rule. A level only changes the webhook's own answer.
+//! Says what else rejects the mistakes of a lowered rule. A level only changes the webhook's own
+//! answer.
 //!
-//! The scenarios in `tests/cluster/scenarios/levels.rs` compare the lists of the CRDs with a real API server.
+//! The scenarios in `tests/cluster/scenarios/levels.rs` compare the lists of the CRDs with a real
+//! API server.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +49,8 @@ const IN_DRUIDS_CRD: &[&str] = &[
     "volume-claim-template-immutable",
 ];
 
-/// The rules that the schema of etcd-warden's structural CRD enforces without CEL, at least in part.
+/// The rules that the schema of etcd-warden's structural CRD enforces without CEL, at least in
+/// part.
 const IN_OWN_SCHEMA: &[&str] = &[
     "advertise-peer-urls",
     "bootstrap-client-endpoint-unique",
@@ -79,9 +82,12 @@ const IN_RENDERED_OBJECTS: &[&str] = &[
     "volumes",
 ];
 
-/// Lists the other enforcers that reject at least some violations of a rule, in the order in which a request reaches
-/// each.
-pub(crate) fn list_enforcers(id: &str, settings: &Settings) -> impl Iterator<Item = &'static str> + use<> {
+/// Lists the other enforcers that reject at least some violations of a rule, in the order in which
+/// a request reaches each.
+pub(crate) fn list_enforcers(
+    id: &str,
+    settings: &Settings,
+) -> impl Iterator<Item = &'static str> + use<> {
     let is_ours = settings.operator() == Operator::Warden;
     let crd = Enforcement::of(id);
     let in_structural = IN_OWN_SCHEMA.contains(&id) || crd.structural;
@@ -94,13 +100,17 @@ pub(crate) fn list_enforcers(id: &str, settings: &Settings) -> impl Iterator<Ite
         ),
         ("etcd-druid's CRD", !is_ours && IN_DRUIDS_CRD.contains(&id)),
         ("the API server", IN_EVERY_OBJECT.contains(&id)),
-        ("the API server, for the Etcd's pods, Services or PVCs", IN_RENDERED_OBJECTS.contains(&id)),
+        (
+            "the API server, for the Etcd's pods, Services or PVCs",
+            IN_RENDERED_OBJECTS.contains(&id),
+        ),
     ]
     .into_iter()
     .filter_map(|(enforcer, enforces)| enforces.then_some(enforcer))
 }
 
-/// Returns the ids of the lowered rules, grouped by the enforcer that still rejects at least some of their violations.
+/// Returns the ids of the lowered rules, grouped by the enforcer that still rejects at least some
+/// of their violations.
 pub(crate) fn still_enforced(
     levels: &Levels,
     settings: &Settings,
@@ -110,7 +120,8 @@ pub(crate) fn still_enforced(
 
     let mut enforced = BTreeMap::<_, Vec<_>>::new();
     for id in RULES.iter().map(|rule| rule.id).filter(|id| lowered.contains(id)) {
-        list_enforcers(id, settings).for_each(|enforcer| enforced.entry(enforcer).or_default().push(id));
+        list_enforcers(id, settings)
+            .for_each(|enforcer| enforced.entry(enforcer).or_default().push(id));
     }
     enforced
 }

@@ -1,4 +1,5 @@
-//! The level of each rule and warning: reject, warn or off, everywhere or in a namespace. Only the administrator sets levels.
+//! The level of each rule and warning: reject, warn or off, everywhere or in a namespace. Only the
+//! administrator sets levels.
 
 mod backstop;
 mod setting;
@@ -37,7 +38,8 @@ impl Levels {
         }
 
         let named = settings.iter().filter_map(|setting| setting.namespace.as_deref());
-        let namespaces = named.map(|name| (name.to_owned(), resolve_levels(&settings, Some(name)))).collect();
+        let namespaces =
+            named.map(|name| (name.to_owned(), resolve_levels(&settings, Some(name)))).collect();
         Ok(Self { everywhere: resolve_levels(&settings, None), namespaces, settings })
     }
 
@@ -51,8 +53,8 @@ impl Levels {
         self.namespaces.get(namespace).unwrap_or(&self.everywhere)
     }
 
-    /// Lists the namespaces in which a rule or a warning rejects that doesn't reject elsewhere, each with the ids of
-    /// those rules and warnings.
+    /// Lists the namespaces in which a rule or a warning rejects that doesn't reject elsewhere,
+    /// each with the ids of those rules and warnings.
     pub(crate) fn stricter_namespaces(&self) -> impl Iterator<Item = (&str, Vec<&'static str>)> {
         self.namespaces
             .iter()
@@ -60,16 +62,20 @@ impl Levels {
             .filter(|(_, ids)| !ids.is_empty())
     }
 
-    /// Returns the ids that reject at `levels`, but not in namespaces without settings of their own.
+    /// Returns the ids that reject at `levels`, but not in namespaces without settings of their
+    /// own.
     fn raised_ids(&self, levels: &EffectiveLevels) -> Vec<&'static str> {
         let pairs = all_levels(levels).zip(all_levels(&self.everywhere));
         pairs
-            .filter(|((_, here), (_, elsewhere))| *here == Level::Reject && *elsewhere != Level::Reject)
+            .filter(|((_, here), (_, elsewhere))| {
+                *here == Level::Reject && *elsewhere != Level::Reject
+            })
             .map(|((id, _), _)| id)
             .collect()
     }
 
-    /// Lists each id with every level that the id has in some namespace. A pair may occur several times.
+    /// Lists each id with every level that the id has in some namespace. A pair may occur several
+    /// times.
     pub(crate) fn in_use(&self) -> impl Iterator<Item = (&'static str, Level)> {
         all_levels(&self.everywhere).chain(self.namespaces.values().flat_map(all_levels))
     }
@@ -80,7 +86,8 @@ fn all_levels(levels: &EffectiveLevels) -> impl Iterator<Item = (&'static str, L
     default_levels().map(|(id, default)| (id, levels.changed(id).unwrap_or(default)))
 }
 
-/// Returns the levels in a namespace, or for `None` in the namespaces that no setting names. A later setting wins.
+/// Returns the levels in a namespace, or for `None` in the namespaces that no setting names. A
+/// later setting wins.
 fn resolve_levels(settings: &[Setting], namespace: Option<&str>) -> EffectiveLevels {
     let applicable = settings
         .iter()
@@ -125,7 +132,8 @@ mod tests {
             let levels = levels(&entries.join(",")).unwrap();
             let describe_levels = |namespace: &str| {
                 let effective = levels.in_namespace(namespace);
-                let rules = ["ports", "labels", "name", "require-tls"].map(|id| effective.of_rule(id).word());
+                let rules = ["ports", "labels", "name", "require-tls"]
+                    .map(|id| effective.of_rule(id).word());
                 format!("{} {}", rules.join(" "), effective.of_warning("restart").word())
             };
 

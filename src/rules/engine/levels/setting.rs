@@ -1,4 +1,5 @@
-//! Parses the text that sets levels: `[NAMESPACE/]ID=LEVEL`, separated by commas or white space, with comments after `#`.
+//! Parses the text that sets levels: `[NAMESPACE/]ID=LEVEL`, separated by commas or white space,
+//! with comments after `#`.
 
 use std::fmt;
 
@@ -24,7 +25,8 @@ pub(crate) struct Setting {
 /// Why a text sets no levels.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SettingError {
-    #[error("{} sets no level: write ID=LEVEL or NAMESPACE/ID=LEVEL without spaces, such as shop/ports=warn", quoted(.0))]
+    #[error("{} sets no level: write ID=LEVEL or NAMESPACE/ID=LEVEL without spaces, such as \
+             shop/ports=warn", quoted(.0))]
     Form(String),
     #[error("{} sets no level: to give a file, write \"$(cat FILE)\"", quoted(.0))]
     File(String),
@@ -49,16 +51,18 @@ impl Setting {
     pub(crate) fn parse_all(text: &str) -> Result<Vec<Self>, SettingError> {
         let lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']);
         let lines = lines.map(|line| line.split_once('#').map_or(line, |(entries, _)| entries));
-        let entries = lines
-            .flat_map(|line| line.split(|character: char| character == ',' || character.is_whitespace()));
+        let entries = lines.flat_map(|line| {
+            line.split(|character: char| character == ',' || character.is_whitespace())
+        });
         entries.filter(|entry| !entry.is_empty()).map(Self::parse).collect()
     }
 
     fn parse(entry: &str) -> Result<Self, SettingError> {
         let no_level = if entry.contains('.') { SettingError::File } else { SettingError::Form };
         let (subject, level) = entry.split_once('=').ok_or_else(|| no_level(entry.to_owned()))?;
-        let (namespace, id) =
-            subject.split_once('/').map_or((None, subject), |(namespace, id)| (Some(namespace), id));
+        let (namespace, id) = subject
+            .split_once('/')
+            .map_or((None, subject), |(namespace, id)| (Some(namespace), id));
         if let Some(namespace) = namespace.filter(|namespace| !is_rfc1123_label(namespace)) {
             return Err(SettingError::Namespace(namespace.to_owned()));
         }
@@ -113,7 +117,8 @@ mod tests {
 
         for text in [
             "ports=warn shop/*=warn\tlabels=off",
-            "\u{feff}# levels, of course\r\nports=warn, # why=not\r\n\r\n  shop/*=warn\rlabels=off,\n",
+            "\u{feff}# levels, of course\r\nports=warn, # why=not\r\n\r\n  \
+             shop/*=warn\rlabels=off,\n",
         ] {
             assert_eq!(Setting::parse_all(text).unwrap(), expected, "{text:?}");
         }

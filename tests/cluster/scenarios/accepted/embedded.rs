@@ -1,4 +1,5 @@
-//! Kubernetes' own types in the spec: which of their fields have values, and the slips that people make in them.
+//! Kubernetes' own types in the spec: which of their fields have values, and the slips that people
+//! make in them.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +7,14 @@ use serde_json::{Value, json};
 
 use super::spec_values::{Sample, kubernetes_type};
 
-/// Fails unless the samples set each field of each type that they can contain, by the API server's `OpenAPI` schemas.
+/// Fails unless the samples set each field of each type that they can contain, by the API server's
+/// `OpenAPI` schemas.
 pub fn assert_each_field_has_values(schemas: &Value, samples: &[Sample]) {
     let (mut types, mut set) = (BTreeSet::new(), BTreeSet::new());
-    let mut open: Vec<(&str, &Value)> =
-        samples.iter().filter_map(|sample| Some((kubernetes_type(sample.field)?, &sample.value))).collect();
+    let mut open: Vec<(&str, &Value)> = samples
+        .iter()
+        .filter_map(|sample| Some((kubernetes_type(sample.field)?, &sample.value)))
+        .collect();
     while let Some((name, value)) = open.pop() {
         types.insert(name);
         open.extend(value.as_array().into_iter().flatten().map(|item| (name, item)));
@@ -27,9 +31,14 @@ pub fn assert_each_field_has_values(schemas: &Value, samples: &[Sample]) {
     // The template of a PVC may have labels and annotations only.
     types.remove("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
     let fields = |name| {
-        schemas[name]["properties"].as_object().into_iter().flatten().map(move |(field, _)| (name, field))
+        schemas[name]["properties"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(move |(field, _)| (name, field))
     };
-    let missing: Vec<_> = types.into_iter().flat_map(fields).filter(|field| !set.contains(field)).collect();
+    let missing: Vec<_> =
+        types.into_iter().flat_map(fields).filter(|field| !set.contains(field)).collect();
     assert!(missing.is_empty(), "tests/support/spec-values.yaml has no values for {missing:?}");
 }
 
@@ -42,7 +51,9 @@ pub fn slips(value: &Value) -> Vec<Value> {
         Value::String(_) => ["", "Not valid!", "/a", "../a"].map(Value::from).into(),
         Value::Array(items) => {
             let within = items.iter().enumerate().flat_map(|(at, item)| {
-                slips(item).into_iter().map(move |slip| [&items[..at], &[slip], &items[at + 1..]].concat())
+                slips(item)
+                    .into_iter()
+                    .map(move |slip| [&items[..at], &[slip], &items[at + 1..]].concat())
             });
             within.chain([Vec::new(), [&items[..], items].concat()]).map(Value::from).collect()
         }

@@ -49,7 +49,8 @@ impl Member {
         let address = format!("127.{high}.{low}.254");
         let _agent = TcpListener::bind((address.as_str(), endpoints.readiness_port)).unwrap();
         let release =
-            Release::of_binary(&Output::run(Command::new(&program).arg("--version"), "").ok()).unwrap();
+            Release::of_binary(&Output::run(Command::new(&program).arg("--version"), "").ok())
+                .unwrap();
         let paths = write_certificates(directory.path(), &address);
         let content = EtcdFile {
             config: &self.config,
@@ -69,8 +70,9 @@ impl Member {
         fs::write(&file, content.to_string()).unwrap();
         let mut command = Command::new(program);
         command.envs(self.variables.clone()).arg("--config-file").arg(file);
-        let mut server =
-            Server(command.stdout(Stdio::null()).stderr(fs::File::create(&log).unwrap()).spawn().unwrap());
+        let mut server = Server(
+            command.stdout(Stdio::null()).stderr(fs::File::create(&log).unwrap()).spawn().unwrap(),
+        );
 
         let mut put = Command::new(etcd("3.6").join("etcdctl"));
         put.arg(format!(

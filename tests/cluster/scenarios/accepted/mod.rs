@@ -1,4 +1,5 @@
-//! What admission accepts runs, for every field of the CRD. What runs is accepted, unless the rule's page says why not.
+//! What admission accepts runs, for every field of the CRD. What runs is accepted, unless the
+//! rule's page says why not.
 #![allow(
     clippy::unwrap_in_result,
     reason = "an error is a finding about the product, and a panic a fault of the test"
@@ -23,7 +24,12 @@ use crate::support::spec_values::{self, FILE, Sample, kubernetes_type, samples, 
 use runner::Runner;
 
 fn manifest(spec: &Value) -> Value {
-    json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "main"}, "spec": spec})
+    json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "Etcd",
+        "metadata": {"name": "main"},
+        "spec": spec
+    })
 }
 
 fn etcds_in(namespace: &str) -> String {
@@ -32,7 +38,8 @@ fn etcds_in(namespace: &str) -> String {
 
 /// Returns, by rule, parts of the messages with which it rejects on purpose what can run.
 fn stricter_rules() -> BTreeMap<String, Vec<String>> {
-    let read = |path: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap();
+    let read =
+        |path: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap();
     let all: BTreeMap<String, Vec<String>> =
         serde_saphyr::from_str(&read("tests/cluster/scenarios/accepted/stricter.yaml")).unwrap();
     for rule in all.keys() {
@@ -76,16 +83,22 @@ impl Trial {
             .map(|cause| format!("{}: {}", cause["field"], cause["message"].as_str().unwrap()))
             .any(|cause| {
                 self.stricter.iter().any(|(rule, parts)| {
-                    cause.ends_with(&format!("[{rule}]")) && parts.iter().any(|part| cause.contains(part))
+                    cause.ends_with(&format!("[{rule}]"))
+                        && parts.iter().any(|part| cause.contains(part))
                 })
             });
 
-        let values: Value = samples.iter().map(|sample| (sample.field, sample.value.clone())).collect();
-        self.failures.extend(match (answer.is_ok(), (!is_on_purpose).then(|| self.runner.run(&spec))) {
-            (true, Some(Err(why))) => Some(format!("accepted, and can't run: {values}: {why}")),
-            (false, Some(Ok(()))) => Some(format!("rejected, and runs: {values}: {}", answer.message())),
-            _ => None,
-        });
+        let values: Value =
+            samples.iter().map(|sample| (sample.field, sample.value.clone())).collect();
+        self.failures.extend(
+            match (answer.is_ok(), (!is_on_purpose).then(|| self.runner.run(&spec))) {
+                (true, Some(Err(why))) => Some(format!("accepted, and can't run: {values}: {why}")),
+                (false, Some(Ok(()))) => {
+                    Some(format!("rejected, and runs: {values}: {}", answer.message()))
+                }
+                _ => None,
+            },
+        );
         answer.is_ok()
     }
 
@@ -107,8 +120,9 @@ fn every_accepted_etcd_runs() {
     installed.apply_definition();
     let (bed, api) = (&installed.bed, installed.bed.api());
     let mut all = [samples(|group| &group.values), samples(|group| &group.edges)].concat().concat();
-    let crd =
-        api.get("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud").ok();
+    let crd = api
+        .get("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud")
+        .ok();
     spec_values::assert_each_field_has_values(
         &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"],
     );
@@ -116,7 +130,8 @@ fn every_accepted_etcd_runs() {
         &api.get("/openapi/v3/api/v1").ok()["components"]["schemas"],
         &all,
     );
-    let extremes = settings::known().flat_map(|(name, _, values)| values.map(|value| json!({name: value})));
+    let extremes =
+        settings::known().flat_map(|(name, _, values)| values.map(|value| json!({name: value})));
     all.extend(extremes.map(|value| FILE.groups[0].sample("etcd.settings", value)));
 
     let home = bed.namespace();
@@ -154,21 +169,30 @@ fn every_accepted_etcd_runs() {
     }
     for _ in 0..if is_long() { 500 } else { 40 } {
         let mixed: Vec<&Sample> = (0..6).map(|_| *dice.pick(&accepted).unwrap()).collect();
-        // Rules about several fields reject what fails only in a whole cluster, such as a join with the wrong scheme.
+        // Rules about several fields reject what fails only in a whole cluster, such as a join with
+        // the wrong scheme.
         if trial.review(&mixed).is_ok() && trial.check(&mixed) {
             trial.check_verification(&mixed);
         }
     }
 
     let Trial {
-        counts: [rejected, accepted], runner: Runner { members, objects, jobs, .. }, failures, ..
+        counts: [rejected, accepted],
+        runner: Runner { members, objects, jobs, .. },
+        failures,
+        ..
     } = trial;
     println!(
         "{accepted} accepted, {rejected} rejected, {} objects, {} runs of etcd, {jobs} CronJobs",
         objects.len(),
         members.len()
     );
-    assert!(failures.is_empty(), "{} fail:\n{}", failures.len(), Vec::from_iter(failures.clone()).join("\n"));
+    assert!(
+        failures.is_empty(),
+        "{} fail:\n{}",
+        failures.len(),
+        Vec::from_iter(failures.clone()).join("\n")
+    );
     assert!(accepted > 500);
     assert!(rejected > 500);
     assert!(members.len() > 50);

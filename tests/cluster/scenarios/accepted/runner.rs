@@ -1,4 +1,5 @@
-//! Finds out without admission whether a spec can run: a real API server validates its objects and pods, and real etcd starts.
+//! Finds out without admission whether a spec can run: a real API server validates its objects and
+//! pods, and real etcd starts.
 #![allow(deprecated, reason = "the released adapter renders without a cluster")]
 
 use std::collections::HashMap;
@@ -36,19 +37,25 @@ impl Runner {
     pub fn run(&mut self, spec: &Value) -> Outcome {
         self.create("v1", "pods", &without_empty_fields(pod_as_written(spec)))?;
         let answer = self.api.post(&format!("{}?dryRun=All", etcds_in(NAMESPACE)), &manifest(spec));
-        let mut stored = if answer.is_ok() { answer.body } else { return Err(answer.message().to_owned()) };
+        let mut stored =
+            if answer.is_ok() { answer.body } else { return Err(answer.message().to_owned()) };
         stored["metadata"]["uid"] = json!("5d1c");
         if let Some(highest) = spec.pointer("/autoscaling/storage/maxQuota") {
             stored["spec"]["etcd"]["quota"] = highest.clone();
         }
-        let etcd = Etcd::read(&serde_json::from_value(stored).unwrap()).map_err(|error| error.to_string())?;
-        let images =
-            Settings { etcd_image: Some("etcd:v3.6.4".to_owned()), agent_image: "etcd-warden:1".to_owned() };
-        let rendered = render(&etcd, &images, &RenderInputs::default()).map_err(|error| error.to_string())?;
+        let etcd = Etcd::read(&serde_json::from_value(stored).unwrap())
+            .map_err(|error| error.to_string())?;
+        let images = Settings {
+            etcd_image: Some("etcd:v3.6.4".to_owned()),
+            agent_image: "etcd-warden:1".to_owned(),
+        };
+        let rendered =
+            render(&etcd, &images, &RenderInputs::default()).map_err(|error| error.to_string())?;
         for Rendered { kind, object, .. } in &rendered {
             self.create(kind.api_version(), kind.resource().split('.').next().unwrap(), object)?;
         }
-        let of_kind = |wanted| &rendered.iter().find(|rendered| rendered.kind == wanted).unwrap().object;
+        let of_kind =
+            |wanted| &rendered.iter().find(|rendered| rendered.kind == wanted).unwrap().object;
         let set = &of_kind(Kind::StatefulSet)["spec"];
         self.create_pod_of(set)?;
         self.create_schedules(spec)?;
@@ -69,12 +76,18 @@ impl Runner {
             variables: variables.collect(),
             minor: minor.to_owned(),
         };
-        let key =
-            json!([member.config.endpoints, member.config.etcd, member.settings, member.variables, minor]);
+        let key = json!([
+            member.config.endpoints,
+            member.config.etcd,
+            member.settings,
+            member.variables,
+            minor
+        ]);
         self.members.entry(key.to_string()).or_insert_with(|| member.serve_client()).clone()
     }
 
-    /// Lets the running controller create the `CronJob` that verifies backups, and creates a pod of it.
+    /// Lets the running controller create the `CronJob` that verifies backups, and creates a pod of
+    /// it.
     pub fn run_verification(&mut self, spec: &Value) -> Outcome {
         let mut spec = spec.clone();
         if !["S3", "aws", "gcp"].map(Value::from).contains(&spec["backup"]["store"]["provider"]) {
@@ -92,7 +105,9 @@ impl Runner {
         self.api.post("/api/v1/namespaces", &json!({"metadata": {"name": namespace}})).ok();
         self.api.post(&etcds_in(&namespace), &manifest(&spec)).ok();
         let mut job = eventually(Duration::from_mins(1), &format!("the CronJob of {spec}"), || {
-            let job = self.api.get(&format!("/apis/batch/v1/namespaces/{namespace}/cronjobs/main-verify"));
+            let job = self
+                .api
+                .get(&format!("/apis/batch/v1/namespaces/{namespace}/cronjobs/main-verify"));
             job.is_ok().then_some(job.body)
         });
 
@@ -101,13 +116,17 @@ impl Runner {
         self.create("v1", "pods", &pod)
     }
 
-    /// The API server checks much of a pod and its claim only when the StatefulSet's controller creates them.
+    /// The API server checks much of a pod and its claim only when the StatefulSet's controller
+    /// creates them.
     fn create_pod_of(&mut self, set: &Value) -> Outcome {
-        let (mut pod, mut claim) = (set["template"].clone(), set["volumeClaimTemplates"][0].clone());
+        let (mut pod, mut claim) =
+            (set["template"].clone(), set["volumeClaimTemplates"][0].clone());
         let volume = claim["metadata"]["name"].take();
         claim["metadata"]["name"] = json!(format!("{}-main-0", volume.as_str().unwrap()));
-        let volume =
-            json!({"name": volume, "persistentVolumeClaim": {"claimName": claim["metadata"]["name"]}});
+        let volume = json!({
+            "name": volume,
+            "persistentVolumeClaim": {"claimName": claim["metadata"]["name"]}
+        });
         pod["spec"]["volumes"].as_array_mut().unwrap().push(volume);
         pod["metadata"]["name"] = json!("main-0");
         self.create("v1", "persistentvolumeclaims", &claim)?;
@@ -119,10 +138,15 @@ impl Runner {
         let blocks = spec.as_object().unwrap().values().filter_map(Value::as_object);
         for block in blocks {
             for (_, schedule) in block.iter().filter(|(name, _)| name.ends_with("chedule")) {
-                let pod = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]});
+                let pod =
+                    json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]});
                 let job = json!({"schedule": schedule.as_str().unwrap().replace("6,7", "6,0"), "timeZone": block.get("timeZone"),
                     "jobTemplate": {"spec": {"template": {"spec": pod}}}});
-                self.create("batch/v1", "cronjobs", &json!({"metadata": {"name": "a"}, "spec": job}))?;
+                self.create(
+                    "batch/v1",
+                    "cronjobs",
+                    &json!({"metadata": {"name": "a"}, "spec": job}),
+                )?;
             }
         }
 
@@ -145,10 +169,21 @@ impl Runner {
     }
 }
 
-/// Returns a pod with all further variables and volumes, also those that this controller leaves out.
+/// Returns a pod with all further variables and volumes, also those that this controller leaves
+/// out.
 fn pod_as_written(spec: &Value) -> Value {
-    let containers = ["etcd", "backup"].map(|name| json!({"name": name, "image": "a", "env": spec[name]["env"], "volumeMounts": spec[name]["volumeMounts"]}));
-    json!({"metadata": {"name": "main-0"}, "spec": {"serviceAccountName": "main", "containers": containers, "volumes": spec["volumes"]}})
+    let containers = ["etcd", "backup"].map(|name| {
+        json!({
+            "name": name,
+            "image": "a",
+            "env": spec[name]["env"],
+            "volumeMounts": spec[name]["volumeMounts"]
+        })
+    });
+    json!({
+        "metadata": {"name": "main-0"},
+        "spec": {"serviceAccountName": "main", "containers": containers, "volumes": spec["volumes"]}
+    })
 }
 
 /// The controller takes an empty string in these types for absent.

@@ -13,7 +13,10 @@ use crate::harness::{Dice, Output};
 const KINDS: [(&str, &[&str]); 8] = [
     ("persistentvolumes", &[VOLUMES]),
     ("pv,pvc", &[VOLUMES, CLAIMS]),
-    ("all", &["pods", "services", "deployments", "replicasets", "statefulsets", "jobs", "cronjobs"]),
+    (
+        "all",
+        &["pods", "services", "deployments", "replicasets", "statefulsets", "jobs", "cronjobs"],
+    ),
     ("replicasets,secrets", &["replicasets", "secrets"]),
     ("configmaps", &["configmaps"]),
     ("crd,wg", &[DEFINITIONS, "widgets"]),
@@ -45,8 +48,12 @@ impl Undo {
     /// Chooses the source, the moment and the options. That moment must not be compacted yet.
     fn choose(plane: &Plane, dice: &mut Dice, revisions: Revisions, mistake: &str) -> Self {
         let Revisions { start, built, before, after } = revisions;
-        let from = [before, before, start + dice.below(before - start), before + dice.below(after - before)]
-            [dice.below(4)];
+        let from = [
+            before,
+            before,
+            start + dice.below(before - start),
+            before + dice.below(after - before),
+        ][dice.below(4)];
         let (source, from) = match dice.below(6) {
             0 => ("built.db".to_owned(), built),
             1 => ("before.db".to_owned(), before),
@@ -54,8 +61,10 @@ impl Undo {
             _ => (format!("./store --from revision:{from}"), from),
         };
 
-        let options =
-            [("--last-values", 2), ("--changed --to now", if mistake.contains("changes") { 1 } else { 3 })];
+        let options = [
+            ("--last-values", 2),
+            ("--changed --to now", if mistake.contains("changes") { 1 } else { 3 }),
+        ];
         let options = options.map(|(option, odds)| if dice.one_in(odds) { option } else { "" });
         let line = format!("backup undo {source} {} --yes --output=json", options.join(" "));
         Self { line, keys: plane.keys(from), resources: None, is_in_namespace: false }
@@ -74,12 +83,18 @@ impl Undo {
         if dice.one_in(2) { undo.with_kinds(*dice.pick(&KINDS).unwrap()) } else { undo }
     }
 
-    pub(super) fn for_one(world: &World<'_>, dice: &mut Dice, revisions: Revisions, mistake: &str) -> Self {
+    pub(super) fn for_one(
+        world: &World<'_>,
+        dice: &mut Dice,
+        revisions: Revisions,
+        mistake: &str,
+    ) -> Self {
         let (name, prefix) = (&world.name, &world.plane.prefix);
-        let undo =
-            Self::choose(world.plane, dice, revisions, mistake).with(&format!("--save {name}.jsonl"), None);
-        let in_namespace =
-            |undo| Self { is_in_namespace: true, ..undo }.with(&format!("--in-namespace {name}"), None);
+        let undo = Self::choose(world.plane, dice, revisions, mistake)
+            .with(&format!("--save {name}.jsonl"), None);
+        let in_namespace = |undo| {
+            Self { is_in_namespace: true, ..undo }.with(&format!("--in-namespace {name}"), None)
+        };
 
         match dice.below(6) {
             1..4 if mistake.contains("persistentvolume") => {
@@ -93,9 +108,12 @@ impl Undo {
         }
     }
 
-    /// Runs it. If it asks for the control plane, it gets that as a person would add it. Returns also whether it has asked.
+    /// Runs it. If it asks for the control plane, it gets that as a person would add it. Returns
+    /// also whether it has asked.
     pub(super) fn run(&self, plane: &Plane, flags: &str) -> (Output, bool) {
-        let run = |more: &str| Output::run(&mut plane.warden(&format!("{} {flags} {more}", self.line)), "");
+        let run = |more: &str| {
+            Output::run(&mut plane.warden(&format!("{} {flags} {more}", self.line)), "")
+        };
         match run("") {
             first if first.stderr.contains("add --control-plane") => {
                 (run(&format!("--control-plane {}", plane.prefix)), true)
@@ -104,7 +122,8 @@ impl Undo {
         }
     }
 
-    /// Returns the deleted objects of a world that it selects, and that its result passes over. `live` has the keys just before it ran.
+    /// Returns the deleted objects of a world that it selects, and that its result passes over.
+    /// `live` has the keys just before it ran.
     pub(super) fn left_out(
         &self,
         world: &World<'_>,
@@ -122,7 +141,8 @@ impl Undo {
             let is_selected = self.resources.is_none_or(|resources| resources.contains(&resource))
                 && !(self.is_in_namespace && [VOLUMES, DEFINITIONS].contains(&resource));
             let may_be_skipped = DERIVED.contains(&resource) || name.starts_with("yearly-");
-            let item = result["keys"].as_array().into_iter().flatten().find(|item| item["key"] == **key);
+            let item =
+                result["keys"].as_array().into_iter().flatten().find(|item| item["key"] == **key);
             is_selected && item.is_none_or(|item| item["action"] == "skip" && !may_be_skipped)
         };
         let deleted = self.keys.keys().filter(|key| !live.contains_key(*key));

@@ -17,7 +17,8 @@ const OBJECTS: &str = "
   {apiVersion: example.com/v1, kind: Widget, metadata: {name: one, namespace: default}},
   {apiVersion: example.com/v1, kind: Widget, metadata: {name: two, namespace: kube-public}}]}";
 
-/// Lets Kubernetes delete only the old `ReplicaSet` of the stalled rollout. Without this, the order of deletions is random.
+/// Lets Kubernetes delete only the old `ReplicaSet` of the stalled rollout. Without this, the order
+/// of deletions is random.
 const OLD_PODS_FIRST: &str = "
 {apiVersion: v1, kind: List, items: [
   {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: order}, spec: {
@@ -83,8 +84,13 @@ fn namespace_and_crd_return_from_a_snapshot_file() {
         "all",
     ] {
         let listed: Value =
-            serde_json::from_str(&warden(&format!("backup get snapshot.db --kind {kind} -o json"))).unwrap();
-        let found = listed["keys"].as_array().unwrap().iter().map(|it| it["object"]["uid"].as_str().unwrap());
+            serde_json::from_str(&warden(&format!("backup get snapshot.db --kind {kind} -o json")))
+                .unwrap();
+        let found = listed["keys"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|it| it["object"]["uid"].as_str().unwrap());
         let expected = run(&format!("get {kind} -A -o jsonpath={{.items[*].metadata.uid}}"));
         assert_eq!(found.collect::<BTreeSet<_>>(), expected.split(' ').collect(), "{kind}");
     }

@@ -27,8 +27,9 @@ fn owners(object: &Value) -> impl Iterator<Item = &str> {
     items(&object["metadata"]["ownerReferences"]).map(|owner| text(&owner["uid"]))
 }
 
-/// Returns whether Kubernetes is deleting or recycling a PV. The recycler doesn't reopen a closed watch of its pod,
-/// and then leaves the PV released until the API server also ends its watch of events, after half an hour or more.
+/// Returns whether Kubernetes is deleting or recycling a PV. The recycler doesn't reopen a closed
+/// watch of its pod, and then leaves the PV released until the API server also ends its watch of
+/// events, after half an hour or more.
 fn is_being_reclaimed(volume: &Value) -> bool {
     if volume["status"]["phase"] != "Released" {
         return false;
@@ -36,7 +37,8 @@ fn is_being_reclaimed(volume: &Value) -> bool {
     match text(&volume["spec"]["persistentVolumeReclaimPolicy"]) {
         "Retain" => false,
         "Recycle" => {
-            let released: Timestamp = text(&volume["status"]["lastPhaseTransitionTime"]).parse().unwrap();
+            let released: Timestamp =
+                text(&volume["status"]["lastPhaseTransitionTime"]).parse().unwrap();
             Timestamp::now().duration_since(released) < SignedDuration::from_mins(1)
         }
         _ => true,
@@ -66,7 +68,12 @@ impl Node {
             let status = if pod["spec"]["restartPolicy"] == "Never" {
                 json!({"phase": "Succeeded"})
             } else {
-                json!({"phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "conditions": [{"type": "Ready", "status": "True"}]})
+                json!({
+                    "phase": "Running",
+                    "podIP": address,
+                    "podIPs": [{"ip": address}],
+                    "conditions": [{"type": "Ready", "status": "True"}]
+                })
             };
 
             if text(&pod["metadata"]["name"]).starts_with("recycler-for-") {
@@ -74,7 +81,10 @@ impl Node {
                 let _ = fs::remove_dir(text(&pod["spec"]["volumes"][0]["hostPath"]["path"]));
             }
 
-            let change = json!({"metadata": {"resourceVersion": pod["metadata"]["resourceVersion"]}, "status": status});
+            let change = json!({
+                "metadata": {"resourceVersion": pod["metadata"]["resourceVersion"]},
+                "status": status
+            });
             if plane.api.merge(&format!("{}/status", path("pods", &pod)), &change).is_ok() {
                 started.push((
                     text(&pod["metadata"]["namespace"]).to_owned(),
@@ -83,9 +93,13 @@ impl Node {
             }
         }
 
-        for held in plane.list("/api/v1/configmaps?fieldSelector=metadata.name=held&resourceVersion=0") {
+        for held in
+            plane.list("/api/v1/configmaps?fieldSelector=metadata.name=held&resourceVersion=0")
+        {
             if held["metadata"]["deletionTimestamp"].is_string() {
-                plane.api.merge(&path("configmaps", &held), &json!({"metadata": {"finalizers": null}}));
+                plane
+                    .api
+                    .merge(&path("configmaps", &held), &json!({"metadata": {"finalizers": null}}));
             }
         }
     }
@@ -127,25 +141,31 @@ impl Picture {
     }
 
     fn of(&self, wanted: &'static str) -> impl Iterator<Item = &Value> {
-        self.objects.iter().filter(move |((resource, _), _)| *resource == wanted).map(|(_, object)| object)
+        self.objects
+            .iter()
+            .filter(move |((resource, _), _)| *resource == wanted)
+            .map(|(_, object)| object)
     }
 
     fn by_uid(&self, uid: &str) -> Option<&Value> {
-        self.objects
-            .values()
-            .find(|it| it["metadata"]["uid"] == uid && it["metadata"]["deletionTimestamp"].is_null())
+        self.objects.values().find(|it| {
+            it["metadata"]["uid"] == uid && it["metadata"]["deletionTimestamp"].is_null()
+        })
     }
 
     /// Fails while the controllers are still deleting something.
     pub(super) fn at_rest(self) -> Result<Self, String> {
         let is_ending = |it: &Value| {
             is_being_reclaimed(it)
-                || owners(it).chain([text(&it["metadata"]["uid"])]).any(|uid| self.by_uid(uid).is_none())
+                || owners(it)
+                    .chain([text(&it["metadata"]["uid"])])
+                    .any(|uid| self.by_uid(uid).is_none())
         };
 
         // A PVC waits for as long as an orphaned pod uses it.
-        let is_held =
-            |it: &Value| it["metadata"]["deletionTimestamp"].is_string() && it["status"]["phase"] == "Bound";
+        let is_held = |it: &Value| {
+            it["metadata"]["deletionTimestamp"].is_string() && it["status"]["phase"] == "Bound"
+        };
         match self.objects.values().find(|it| is_ending(it) && !is_held(it)) {
             Some(object) => Err(object.to_string()),
             None => Ok(self),
@@ -167,7 +187,8 @@ impl Picture {
             match self.by_uid(text(&old["metadata"]["uid"])) {
                 None if !DERIVED.contains(&id.0) => harm.push(format!("{id:?} is gone")),
                 Some(new)
-                    if new["metadata"]["generation"].as_u64() < old["metadata"]["generation"].as_u64() =>
+                    if new["metadata"]["generation"].as_u64()
+                        < old["metadata"]["generation"].as_u64() =>
                 {
                     harm.push(format!("the generation of {id:?} has gone back"));
                 }
@@ -178,11 +199,18 @@ impl Picture {
         harm
     }
 
-    /// Checks a key that undo has reported as written. `known` has the objects from before the mistake.
-    pub(super) fn check_written(&self, world: &World<'_>, key: &str, known: &Self) -> Option<String> {
+    /// Checks a key that undo has reported as written. `known` has the objects from before the
+    /// mistake.
+    pub(super) fn check_written(
+        &self,
+        world: &World<'_>,
+        key: &str,
+        known: &Self,
+    ) -> Option<String> {
         let (plane, id) = (world.plane, world.identify(key)?);
         let resource = &id.0;
-        let Some(object) = self.objects.get(&id).filter(|it| it["metadata"]["deletionTimestamp"].is_null())
+        let Some(object) =
+            self.objects.get(&id).filter(|it| it["metadata"]["deletionTimestamp"].is_null())
         else {
             return Some(format!("{key} was restored, and is gone"));
         };
@@ -206,7 +234,9 @@ impl Picture {
                 > text(&known.objects[&id]["metadata"]["resourceVersion"]).parse().ok();
             is_restored
                 && *resource == "configmaps"
-                && plane.etcdctl(&format!("get {key} --rev={}", pair["create_revision"])).contains(uid)
+                && plane
+                    .etcdctl(&format!("get {key} --rev={}", pair["create_revision"]))
+                    .contains(uid)
         };
 
         (is_unadopted
@@ -225,12 +255,16 @@ impl Picture {
         let slices = self
             .of("endpointslices")
             .filter(|slice| owners(slice).any(|uid| service["metadata"]["uid"] == uid));
-        let reached: BTreeSet<&str> =
-            slices.flat_map(|it| items(&it["endpoints"])).map(|it| text(&it["addresses"][0])).collect();
-        (running != reached).then(|| format!("the Service reaches {reached:?}, and its pods are {running:?}"))
+        let reached: BTreeSet<&str> = slices
+            .flat_map(|it| items(&it["endpoints"]))
+            .map(|it| text(&it["addresses"][0]))
+            .collect();
+        (running != reached)
+            .then(|| format!("the Service reaches {reached:?}, and its pods are {running:?}"))
     }
 
-    /// Does what people do next: a pod is replaced, and one of two owners is deleted. Returns whether its dependent must stay.
+    /// Does what people do next: a pod is replaced, and one of two owners is deleted. Returns
+    /// whether its dependent must stay.
     pub(super) fn go_on(&self, world: &World<'_>) -> bool {
         for pod in self.of("pods").filter(|pod| pod["metadata"]["labels"]["app"] == "web") {
             world.delete("pods", text(&pod["metadata"]["name"]), "Background");

@@ -20,7 +20,8 @@ fn list(plane: &Plane, line: &str) -> Vec<Value> {
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn encrypted_control_planes_in_one_etcd_are_told_apart() {
-    let providers = json!([{"aescbc": {"keys": [{"name": KEY, "secret": "MDEyMzQ1Njc4OWFiY2RlZg=="}]}}]);
+    let providers =
+        json!([{"aescbc": {"keys": [{"name": KEY, "secret": "MDEyMzQ1Njc4OWFiY2RlZg=="}]}}]);
     let config = json!({
         "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
         "resources": [{"resources": ["*.*"], "providers": providers}],
@@ -37,25 +38,37 @@ fn encrypted_control_planes_in_one_etcd_are_told_apart() {
     }
     own.etcdctl("snapshot save snapshot.db");
 
-    for (plane, kind) in
-        planes.iter().flat_map(|plane| ["ns", "secrets", "svc", "priorityclasses"].map(|it| (plane, it)))
+    for (plane, kind) in planes
+        .iter()
+        .flat_map(|plane| ["ns", "secrets", "svc", "priorityclasses"].map(|it| (plane, it)))
     {
-        let found =
-            list(own, &format!("backup get snapshot.db --kind {kind} --control-plane {}", plane.prefix));
-        let found: BTreeSet<_> = found.iter().map(|it| it["object"]["name"].as_str().unwrap()).collect();
-        let expected = run(plane, &format!("get {kind} -A -o jsonpath={{.items[*].metadata.name}}"));
+        let found = list(
+            own,
+            &format!("backup get snapshot.db --kind {kind} --control-plane {}", plane.prefix),
+        );
+        let found: BTreeSet<_> =
+            found.iter().map(|it| it["object"]["name"].as_str().unwrap()).collect();
+        let expected =
+            run(plane, &format!("get {kind} -A -o jsonpath={{.items[*].metadata.name}}"));
         assert_eq!(found, expected.split(' ').collect(), "{kind}");
     }
     let rows = list(own, "top snapshot.db");
-    let secrets = rows.iter().filter(|it| it["kind"] == "Secret" && it["namespace"] == "namespaces");
-    assert!(secrets.map(|it| it["controlPlane"].as_str().unwrap()).eq(planes.iter().map(|it| &it.prefix)));
+    let secrets =
+        rows.iter().filter(|it| it["kind"] == "Secret" && it["namespace"] == "namespaces");
+    assert!(
+        secrets
+            .map(|it| it["controlPlane"].as_str().unwrap())
+            .eq(planes.iter().map(|it| &it.prefix))
+    );
 
     for plane in &planes {
         run(plane, "delete secret registry -n namespaces");
     }
     let undo = |flags: &str| {
         Output::run(
-            &mut own.warden(&format!("backup undo snapshot.db --in-namespace namespaces --yes {flags}")),
+            &mut own.warden(&format!(
+                "backup undo snapshot.db --in-namespace namespaces --yes {flags}"
+            )),
             "",
         )
     };
@@ -67,7 +80,8 @@ fn encrypted_control_planes_in_one_etcd_are_told_apart() {
     }
     let refused = undo("--control-plane registry/tenant.example");
     assert!(refused.stdout.contains(&format!("add --api-server-key {KEY}\n")), "{refused:?}");
-    let has_secret = |plane| !run(plane, "get secret registry -n namespaces --ignore-not-found").is_empty();
+    let has_secret =
+        |plane| !run(plane, "get secret registry -n namespaces --ignore-not-found").is_empty();
     undo(&format!("--control-plane /registry/tenant.example --api-server-key {KEY}")).ok();
     assert_eq!([own, other].map(has_secret), [true, false]);
     undo(&format!("--control-plane all --api-server-key {KEY}")).ok();

@@ -1,5 +1,6 @@
-//! Random mistakes are undone with random filters and moments. Each round has a new control plane, and several worlds with a mistake each.
-//! In a round with an even seed, a second API server keeps worlds of the same names in that etcd.
+//! Random mistakes are undone with random filters and moments. Each round has a new control plane,
+//! and several worlds with a mistake each. In a round with an even seed, a second API server keeps
+//! worlds of the same names in that etcd.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -51,13 +52,15 @@ impl Findings {
     }
 }
 
-/// Runs one undo for all worlds, or one for each. Returns each world's result, and whether it has asked for the control plane.
+/// Runs one undo for all worlds, or one for each. Returns each world's result, and whether it has
+/// asked for the control plane.
 fn run_all(plane: &Plane, undos: &[Undo], flags: &str) -> Vec<(Output, bool)> {
     if undos.iter().all(|undo| undo.line == undos[0].line) {
         return vec![undos[0].run(plane, flags); undos.len()];
     }
     std::thread::scope(|threads| {
-        let running: Vec<_> = undos.iter().map(|undo| threads.spawn(|| undo.run(plane, flags))).collect();
+        let running: Vec<_> =
+            undos.iter().map(|undo| threads.spawn(|| undo.run(plane, flags))).collect();
         running.into_iter().map(|thread| thread.join().unwrap()).collect()
     })
 }
@@ -69,8 +72,13 @@ fn keys_of(worlds: &[World<'_>]) -> BTreeMap<String, u64> {
     keys
 }
 
-/// Counts the actions for a world, and returns the keys that were written. Every refusal must have a reason, and status 1.
-fn read_result(world: &World<'_>, output: &Output, findings: &mut Findings) -> Result<Vec<String>, String> {
+/// Counts the actions for a world, and returns the keys that were written. Every refusal must have
+/// a reason, and status 1.
+fn read_result(
+    world: &World<'_>,
+    output: &Output,
+    findings: &mut Findings,
+) -> Result<Vec<String>, String> {
     let Ok(result) = serde_json::from_str::<Value>(&output.stdout) else {
         findings.count("mistakes, refused altogether");
         let has_reason = ["was already being deleted", "choose an earlier moment"]
@@ -144,7 +152,9 @@ fn play(
         plane.settle();
         worlds
             .iter()
-            .map(|world| eventually(SOON, "all is deleted", || Picture::take(world, node).at_rest()))
+            .map(|world| {
+                eventually(SOON, "all is deleted", || Picture::take(world, node).at_rest())
+            })
             .collect()
     };
     let save = |file: &str| {
@@ -161,7 +171,9 @@ fn play(
     for world in worlds {
         world.live(dice);
     }
-    eventually(SOON, "the Jobs have run", || worlds.iter().all(|world| node.count_runs(world) >= 2));
+    eventually(SOON, "the Jobs have run", || {
+        worlds.iter().all(|world| node.count_runs(world) >= 2)
+    });
     let (known, intact) = (pictures(), save("before.db"));
     let mistakes: Vec<String> = worlds.iter().map(|world| world.err(dice)).collect();
     neighbours.iter().for_each(World::tidy_up);
@@ -187,8 +199,10 @@ fn play(
     }
     eventually(SOON, "the store has the mistakes", || {
         Output::run(
-            &mut plane
-                .warden(&format!("backup export ./store none --dry-run --revision {}", revisions.after)),
+            &mut plane.warden(&format!(
+                "backup export ./store none --dry-run --revision {}",
+                revisions.after
+            )),
             "",
         )
         .attempt()
@@ -198,9 +212,9 @@ fn play(
     let results = run_all(plane, &undos, if restarts { "--controllers-restarted" } else { "" });
     let written_next_door =
         keys_of(neighbours).into_iter().filter(|(key, it)| next_door.get(key) != Some(it));
-    findings
-        .harm
-        .extend(written_next_door.map(|(key, _)| format!("{key} was written in the other control plane")));
+    findings.harm.extend(
+        written_next_door.map(|(key, _)| format!("{key} was written in the other control plane")),
+    );
     plane.settle();
     let deadline = Instant::now() + PATIENCE;
     let mut outcomes = Vec::new();
@@ -215,7 +229,10 @@ fn play(
         let written = read_result(world, output, findings);
         let harm = lasting(deadline, || {
             let now = Picture::take(world, node);
-            let lost = written.iter().flatten().filter_map(|key| now.check_written(world, key, &known[at]));
+            let lost = written
+                .iter()
+                .flatten()
+                .filter_map(|key| now.check_written(world, key, &known[at]));
             lost.chain(now.losses_since(&before[at])).chain(now.check_service()).collect()
         });
 
@@ -236,9 +253,9 @@ fn play(
         });
 
         let harm = [harm, later].concat();
-        findings
-            .harm
-            .extend((!harm.is_empty()).then(|| format!("{}; {}: {harm:?}", mistakes[at], undos[at].line)));
+        findings.harm.extend(
+            (!harm.is_empty()).then(|| format!("{}; {}: {harm:?}", mistakes[at], undos[at].line)),
+        );
     }
     drop(controllers);
 }
@@ -247,7 +264,8 @@ fn choose_prefix(dice: &mut Dice) -> String {
     (0..=dice.below(3)).flat_map(|_| ["/", dice.pick(&SEGMENTS).unwrap()]).collect()
 }
 
-/// Starts the control plane, and in a shared etcd another one. Its prefix lies beside the first, below it, or above it.
+/// Starts the control plane, and in a shared etcd another one. Its prefix lies beside the first,
+/// below it, or above it.
 fn start_planes(minor: &str, is_shared: bool, dice: &mut Dice) -> Vec<Plane> {
     let prefix = choose_prefix(dice);
     if !is_shared {
@@ -269,8 +287,10 @@ fn round(minor: &str, count: usize, seed: u64, findings: &mut Findings) {
 
     let (plane, node) = (&planes[0], &Node::default());
     fs::create_dir(plane.folder().join("store")).unwrap();
-    let mut backup =
-        plane.warden(&format!("backup run ./store --data-dir data --period 1s --endpoint {}", plane.url));
+    let mut backup = plane.warden(&format!(
+        "backup run ./store --data-dir data --period 1s --endpoint {}",
+        plane.url
+    ));
     let _backup = Follow::program(backup.stderr(Stdio::null()));
     plane.api.post("/api/v1/nodes", &json!({"metadata": {"name": "node"}})).ok();
 

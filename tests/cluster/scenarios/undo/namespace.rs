@@ -15,8 +15,10 @@ use crate::scenarios::backups::{backed_up, without_proxy};
 use crate::scenarios::production::{ApiServer, as_store};
 
 const SOON: Duration = Duration::from_mins(2);
-const ENCRYPTION: &str = "---\n{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets], \
-    providers: [{aesgcm: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}, {identity: {}}]}]}";
+const ENCRYPTION: &str = "---\n{apiVersion: apiserver.config.k8s.io/v1, kind: \
+                          EncryptionConfiguration, resources: [{resources: [secrets], providers: \
+                          [{aesgcm: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}, \
+                          {identity: {}}]}]}";
 
 /// Returns the UID of each object that is to return.
 fn uids(folder: &Path) -> BTreeMap<String, Value> {
@@ -32,15 +34,24 @@ fn uids(folder: &Path) -> BTreeMap<String, Value> {
     let items = items.filter(|item| item["metadata"]["deletionTimestamp"].is_null());
     items
         .map(|item| {
-            (format!("{}/{}", item["kind"], item["metadata"]["name"]), item["metadata"]["uid"].clone())
+            (
+                format!("{}/{}", item["kind"], item["metadata"]["name"]),
+                item["metadata"]["uid"].clone(),
+            )
         })
         .collect()
 }
 
-/// Lists each cluster IP with the Service for which it is reserved. The API server takes a restored `IPAddress` for leaked if it is
-/// older than a minute, and its Service isn't there yet. It then creates another one within three minutes, so the UID may change.
+/// Lists each cluster IP with the Service for which it is reserved. The API server takes a restored
+/// `IPAddress` for leaked if it is older than a minute, and its Service isn't there yet. It then
+/// creates another one within three minutes, so the UID may change.
 fn reservations(folder: &Path) -> String {
-    kubectl(folder, "get ipaddresses -o custom-columns=IP:.metadata.name,OF:.spec.parentRef.name", "").ok()
+    kubectl(
+        folder,
+        "get ipaddresses -o custom-columns=IP:.metadata.name,OF:.spec.parentRef.name",
+        "",
+    )
+    .ok()
 }
 
 fn assert_objects_stay(folder: &Path, expected: &BTreeMap<String, Value>) {
@@ -103,9 +114,10 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
             kubectl("get services,secrets,widgets,deployments -n store -o name").ok().is_empty()
         });
         let index = eventually(SOON, "the log has the deletion", || {
-            let log =
-                backup(&format!("log main --around {mistake} --within 10s --key /registry/namespaces/store"))
-                    .attempt()?;
+            let log = backup(&format!(
+                "log main --around {mistake} --within 10s --key /registry/namespaces/store"
+            ))
+            .attempt()?;
             let puts = log.lines().filter(|line| line.contains("put /registry/namespaces/store"));
             let since = mistake.strftime("%Y-%m-%d %H:%M:%S").to_string();
             let mut puts = puts
@@ -113,8 +125,9 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
                 .filter(|(_, rest)| rest.trim_start() >= since.as_str());
             puts.next().map(|(index, _)| index.parse::<u64>().unwrap()).ok_or(log)
         });
-        let undo =
-            |index: u64| backup(&format!("undo main --from before:{index} --in-namespace store --yes"));
+        let undo = |index: u64| {
+            backup(&format!("undo main --from before:{index} --in-namespace store --yes"))
+        };
         let early = undo(index);
         assert!(early.stdout.contains("is being deleted: run this again"), "{early:?}");
         assert!(early.stdout.contains("0 keys to write"), "{early:?}");
@@ -133,7 +146,8 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
             "{late:?}"
         );
         let diff =
-            backup(&format!("diff main --from before:{index} --in-namespace store --kind secret")).ok();
+            backup(&format!("diff main --from before:{index} --in-namespace store --kind secret"))
+                .ok();
         assert!(diff.contains("deleted  Secret  /registry/secrets/store/password\n"), "{diff}");
         assert!(diff.contains("1 deleted, 0 changed"), "{diff}");
 

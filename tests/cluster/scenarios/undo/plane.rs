@@ -15,22 +15,29 @@ use crate::harness::{Follow, Output, eventually, part};
 use crate::scenarios::production::ApiServer;
 
 pub(super) const SOON: Duration = Duration::from_mins(3);
-/// After this time without a write, the controllers have settled. It is longer than the period of the PV controller.
+/// After this time without a write, the controllers have settled. It is longer than the period of
+/// the PV controller.
 const QUIET: Duration = Duration::from_secs(3);
 
 pub(super) fn kubectl(folder: &Path, line: &str, input: &str) -> Output {
     let mut command = Command::new(part("kubernetes-1.36").join("kubectl"));
     Output::run(
-        command.env_clear().current_dir(folder).arg("--kubeconfig=kubeconfig").args(line.split(' ')),
+        command
+            .env_clear()
+            .current_dir(folder)
+            .arg("--kubeconfig=kubeconfig")
+            .args(line.split(' ')),
         input,
     )
 }
 
 pub(super) fn start_controllers(folder: &Path, minor: &str) -> Follow {
-    let flags = "--kubeconfig=kubeconfig --leader-elect=false --secure-port=0 --service-account-private-key-file=accounts.key \
-                 --root-ca-file=apiserver.crt --pvclaimbinder-sync-period=2s --kube-api-qps=200 \
+    let flags = "--kubeconfig=kubeconfig --leader-elect=false --secure-port=0 \
+                 --service-account-private-key-file=accounts.key --root-ca-file=apiserver.crt \
+                 --pvclaimbinder-sync-period=2s --kube-api-qps=200 \
                  --controllers=*,-certificatesigningrequest-signing-controller,-node-lifecycle-controller";
-    let mut command = Command::new(part(&format!("kubernetes-{minor}")).join("kube-controller-manager"));
+    let mut command =
+        Command::new(part(&format!("kubernetes-{minor}")).join("kube-controller-manager"));
     command.env_clear().current_dir(folder).args(flags.split(' '));
     Follow::program(command.stderr(File::create(folder.join("controllers.log")).unwrap()))
 }
@@ -53,23 +60,31 @@ impl Plane {
     }
 
     /// Starts an API server for each prefix, all with one etcd. That belongs to the first.
-    pub(super) fn start_all<const N: usize>(minor: &str, prefixes: [&str; N], more: &str) -> [Self; N] {
+    pub(super) fn start_all<const N: usize>(
+        minor: &str,
+        prefixes: [&str; N],
+        more: &str,
+    ) -> [Self; N] {
         // The controller manager deletes host paths only below /tmp.
         let folders = prefixes.map(|prefix| (prefix, tempfile::tempdir_in("/tmp").unwrap()));
         let host = format!("http://127.78.{}.{}", fastrand::u8(..), fastrand::u8(1..255));
         let (url, tools) = (&format!("{host}:2379"), part("etcd-3.6"));
         let flags = format!(
-            "--data-dir=data --unsafe-no-fsync --log-level=panic --listen-client-urls={url} --advertise-client-urls={url} \
-             --listen-peer-urls={host}:2380"
+            "--data-dir=data --unsafe-no-fsync --log-level=panic --listen-client-urls={url} \
+             --advertise-client-urls={url} --listen-peer-urls={host}:2380"
         );
 
         let mut etcd = Some(Follow::program(
-            Command::new(tools.join("etcd")).env_clear().current_dir(&folders[0].1).args(flags.split(' ')),
+            Command::new(tools.join("etcd"))
+                .env_clear()
+                .current_dir(&folders[0].1)
+                .args(flags.split(' ')),
         ));
         std::thread::scope(|threads| {
             let starting = folders.map(|(prefix, folder)| {
                 let flags = format!(
-                    "--etcd-servers={url} --etcd-compaction-interval=0 --etcd-prefix={prefix} {more}"
+                    "--etcd-servers={url} --etcd-compaction-interval=0 --etcd-prefix={prefix} \
+                     {more}"
                 );
                 threads.spawn(move || {
                     (ApiServer::start_minor(folder.path(), flags.trim_end(), minor), prefix, folder)
@@ -120,11 +135,13 @@ impl Plane {
         serde_json::from_str(&self.etcdctl(&format!("get {key} --write-out=json"))).unwrap()
     }
 
-    /// Returns the keys with its prefix at a revision, or now for 0. Each has the revision of its last write.
+    /// Returns the keys with its prefix at a revision, or now for 0. Each has the revision of its
+    /// last write.
     pub(super) fn keys(&self, revision: usize) -> BTreeMap<String, u64> {
         let answer = self.read(&format!("{}/ --prefix --keys-only --rev={revision}", self.prefix));
-        let key =
-            |it: &Value| String::from_utf8(BASE64_STANDARD.decode(it["key"].as_str().unwrap()).unwrap());
+        let key = |it: &Value| {
+            String::from_utf8(BASE64_STANDARD.decode(it["key"].as_str().unwrap()).unwrap())
+        };
         let pairs = answer["kvs"].as_array().unwrap().iter();
         pairs.map(|it| (key(it).unwrap(), it["mod_revision"].as_u64().unwrap())).collect()
     }

@@ -11,7 +11,8 @@ pub(super) const DEFINITIONS: &str = "customresourcedefinitions";
 pub(super) const VOLUMES: &str = "persistentvolumes";
 pub(super) const CLAIMS: &str = "persistentvolumeclaims";
 
-/// The resources of a world: plural, kind and API version. That of widgets has the world's name in place of `WORLD`.
+/// The resources of a world: plural, kind and API version. That of widgets has the world's name in
+/// place of `WORLD`.
 pub(super) const RESOURCES: [(&str, &str, &str); 18] = [
     ("namespaces", "Namespace", "v1"),
     (DEFINITIONS, "CustomResourceDefinition", "apiextensions.k8s.io/v1"),
@@ -57,7 +58,14 @@ fn template(app: &str, restart: &str) -> Value {
 }
 
 fn owned_by(owners: &[&Value]) -> Value {
-    let reference = |it: &&Value| json!({"apiVersion": it["apiVersion"], "kind": it["kind"], "name": it["metadata"]["name"], "uid": it["metadata"]["uid"]});
+    let reference = |it: &&Value| {
+        json!({
+            "apiVersion": it["apiVersion"],
+            "kind": it["kind"],
+            "name": it["metadata"]["name"],
+            "uid": it["metadata"]["uid"]
+        })
+    };
     json!({"ownerReferences": owners.iter().map(reference).collect::<Value>()})
 }
 
@@ -89,7 +97,9 @@ impl World<'_> {
         let (directory, name) = path.rsplit_once('/')?;
         let (resource, ..) = RESOURCES.iter().find(|(resource, ..)| match *resource {
             "namespaces" => path == format!("/namespaces/{world}"),
-            DEFINITIONS => path == format!("/apiextensions.k8s.io/{DEFINITIONS}/{}", self.definition()),
+            DEFINITIONS => {
+                path == format!("/apiextensions.k8s.io/{DEFINITIONS}/{}", self.definition())
+            }
             VOLUMES => path.starts_with(&format!("/{VOLUMES}/{world}-")),
             "services" => directory == format!("/services/specs/{world}"),
             "endpoints" => directory == format!("/services/endpoints/{world}"),
@@ -114,7 +124,9 @@ impl World<'_> {
         json_patch::merge(&mut object, &types);
         json_patch::merge(
             &mut object,
-            &json!({"metadata": {"name": self.rename(resource, name), "labels": {"world": self.name}}}),
+            &json!({
+                "metadata": {"name": self.rename(resource, name), "labels": {"world": self.name}}
+            }),
         );
 
         eventually(SOON, "it is created", || {
@@ -143,13 +155,19 @@ impl World<'_> {
     }
 
     fn storage(&self, class: &str) -> Value {
-        json!({"accessModes": ["ReadWriteOnce"], "storageClassName": format!("{}-{class}", self.name), "resources": {"requests": {"storage": "1Mi"}}})
+        json!({
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": format!("{}-{class}", self.name),
+            "resources": {"requests": {"storage": "1Mi"}}
+        })
     }
 
-    /// The garbage collector looks for new CRDs only twice a minute, so this comes before the controllers start.
+    /// The garbage collector looks for new CRDs only twice a minute, so this comes before the
+    /// controllers start.
     pub(super) fn define(&self) {
-        let schema =
-            json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+        let schema = json!({
+            "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}
+        });
         self.create(
             DEFINITIONS,
             &self.definition(),
@@ -163,13 +181,17 @@ impl World<'_> {
     }
 
     pub(super) fn build(&self, dice: &mut Dice) {
-        let [a, b] = ["a", "b"].map(|name| self.create("configmaps", name, json!({"data": {"it": "first"}})));
+        let [a, b] = ["a", "b"]
+            .map(|name| self.create("configmaps", name, json!({"data": {"it": "first"}})));
         let of_shared = if dice.one_in(2) { owned_by(&[&a, &b]) } else { owned_by(&[&b]) };
         self.create("configmaps", "shared", json!({"metadata": of_shared}));
         let widget = self.create(
             "widgets",
             "main",
-            json!({"metadata": owned_by(&[&a][..usize::from(dice.one_in(4))]), "spec": {"size": 1}}),
+            json!({
+                "metadata": owned_by(&[&a][..usize::from(dice.one_in(4))]),
+                "spec": {"size": 1}
+            }),
         );
         for number in 0..dice.below(4) {
             self.create("widgets", &format!("more-{number}"), json!({}));
@@ -190,22 +212,51 @@ impl World<'_> {
             let name = format!("{}-{name}", self.name);
             let disk = self.plane.folder().join("disks").join(&name);
             fs::create_dir_all(&disk).unwrap();
-            self.create(VOLUMES, &name, json!({"spec": {
-                "accessModes": ["ReadWriteOnce"], "storageClassName": self.storage(class)["storageClassName"], "capacity": {"storage": "1Mi"},
-                "hostPath": {"path": disk}, "persistentVolumeReclaimPolicy": dice.pick(&["Delete", "Delete", "Retain", "Retain", "Recycle"]),
-            }}));
+            self.create(
+                VOLUMES,
+                &name,
+                json!({"spec": {
+                    "accessModes": ["ReadWriteOnce"],
+                    "storageClassName": self.storage(class)["storageClassName"],
+                    "capacity": {"storage": "1Mi"},
+                    "hostPath": {"path": disk},
+                    "persistentVolumeReclaimPolicy": dice.pick(&[
+                        "Delete", "Delete", "Retain", "Retain", "Recycle"
+                    ]),
+                }}),
+            );
         }
         self.create(CLAIMS, "lone", json!({"spec": self.storage("lone")}));
-        let workload = |app: &str| json!({"replicas": 1, "selector": {"matchLabels": {"app": app}}, "template": template(app, "Always")});
+        let workload = |app: &str| {
+            json!({
+                "replicas": 1,
+                "selector": {"matchLabels": {"app": app}},
+                "template": template(app, "Always")
+            })
+        };
         self.create("deployments", "web", json!({"metadata": of_web, "spec": workload("web")}));
         let mut policy = || if dice.one_in(3) { "Delete" } else { "Retain" };
         let mut set = json!({
-            "serviceName": "db", "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": self.storage("db")}],
-            "persistentVolumeClaimRetentionPolicy": {"whenDeleted": policy(), "whenScaled": policy()},
+            "serviceName": "db",
+            "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": self.storage("db")}],
+            "persistentVolumeClaimRetentionPolicy": {
+                "whenDeleted": policy(),
+                "whenScaled": policy()
+            },
         });
         json_patch::merge(&mut set, &workload("db"));
         self.create("statefulsets", "db", json!({"metadata": of_db, "spec": set}));
-        self.create("services", "web", json!({"spec": {"selector": {"app": "web"}, "ports": [{"port": 80}], "type": dice.pick(&["ClusterIP", "NodePort"])}}));
+        self.create(
+            "services",
+            "web",
+            json!({
+                "spec": {
+                    "selector": {"app": "web"},
+                    "ports": [{"port": 80}],
+                    "type": dice.pick(&["ClusterIP", "NodePort"])
+                }
+            }),
+        );
         self.create("services", "manual", json!({"spec": {"ports": [{"port": 80}]}}));
         self.create(
             "endpoints",
@@ -217,7 +268,16 @@ impl World<'_> {
             "migrate",
             json!({"spec": {"suspend": dice.one_in(2), "template": template("migrate", "Never")}}),
         );
-        self.create("cronjobs", "yearly", json!({"spec": {"schedule": "@yearly", "jobTemplate": {"spec": {"template": template("yearly", "Never")}}}}));
+        self.create(
+            "cronjobs",
+            "yearly",
+            json!({
+                "spec": {
+                    "schedule": "@yearly",
+                    "jobTemplate": {"spec": {"template": template("yearly", "Never")}}
+                }
+            }),
+        );
     }
 
     /// Makes changes that are no mistakes.
@@ -241,7 +301,9 @@ impl World<'_> {
         self.change(
             "deployments",
             "web",
-            &json!({"spec": {"template": {"spec": {"containers": [{"name": "it", "image": image}]}}}}),
+            &json!({
+                "spec": {"template": {"spec": {"containers": [{"name": "it", "image": image}]}}}
+            }),
         );
     }
 

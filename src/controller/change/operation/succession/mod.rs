@@ -1,11 +1,14 @@
-//! The stages that `restore`, `recover` and `revert` share. A new cluster succeeds the present cluster, in the same pods and volumes.
+//! The stages that `restore`, `recover` and `revert` share. A new cluster succeeds the present
+//! cluster, in the same pods and volumes.
 //!
-//! One member prepares the new cluster's data while the present cluster still runs. Then all pods stop, the record of the cluster is
-//! replaced, and the pods return. The new cluster has another id, so that no former member can disturb it. The new cluster can't
-//! begin twice, since only one volume has its data.
+//! One member prepares the new cluster's data while the present cluster still runs. Then all pods
+//! stop, the record of the cluster is replaced, and the pods return. The new cluster has another
+//! id, so that no former member can disturb it. The new cluster can't begin twice, since only one
+//! volume has its data.
 //!
-//! A former cluster never runs again, not even for `revert`, and etcd's `--force-new-cluster` isn't used. With the same id,
-//! two old members could be a quorum of their own, and revisions would go back.
+//! A former cluster never runs again, not even for `revert`, and etcd's `--force-new-cluster` isn't
+//! used. With the same id, two old members could be a quorum of their own, and revisions would go
+//! back.
 //!
 //! | stage | what happens |
 //! |---|---|
@@ -31,16 +34,19 @@ use prepare::prepare;
 use switch::{start, switch};
 
 /// What would become of the members of others.
-const SPLIT_WARNING: &str = "which would go on as a second cluster: `etcd-warden explain docs/restore-snapshot.md#a-shared-cluster` says what to do";
+const SPLIT_WARNING: &str = "which would go on as a second cluster: `etcd-warden explain \
+                             docs/restore-snapshot.md#a-shared-cluster` says what to do";
 pub(super) const NO_DATA: &str = "ERR_NO_DATA";
 
-/// How long a member that may have data has to answer. An agent whose etcd keeps crashing checks for requests once a minute.
+/// How long a member that may have data has to answer. An agent whose etcd keeps crashing checks
+/// for requests once a minute.
 const ANSWER_TIMEOUT: SignedDuration = SignedDuration::from_secs(90);
 
 /// Where the keys of the new cluster come from.
 pub(super) enum DataOrigin {
     Backup(RestoreRequest),
-    /// The data of `cluster` on the members' volumes. Unless a member is named, `needed` volumes must have such data.
+    /// The data of `cluster` on the members' volumes. Unless a member is named, `needed` volumes
+    /// must have such data.
     Volumes {
         cluster: ClusterId,
         needed: usize,
@@ -58,14 +64,16 @@ pub(super) trait Successor {
     /// Checks that the operation is possible.
     fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault>;
 
-    /// Returns the origin of the new cluster's keys, or why the present cluster must not be stopped.
+    /// Returns the origin of the new cluster's keys, or why the present cluster must not be
+    /// stopped.
     fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, Fault>;
 }
 
 impl<S: Successor> OperationKind for S {
     fn describe(&self) -> String {
         format!(
-            "a new cluster is prepared from {}. Then all members stop, set their data aside, and start as that cluster",
+            "a new cluster is prepared from {}. Then all members stop, set their data aside, and \
+             start as that cluster",
             self.begins_with()
         )
     }
@@ -89,7 +97,9 @@ impl<S: Successor> OperationKind for S {
     fn committed(&self, operation: &Operation) -> Option<String> {
         let has_stopped = operation.is_at(&[Stage::Stop, Stage::Switch, Stage::Start, Stage::Join]);
         has_stopped.then(|| {
-            "the members were stopped already. etcd-warden revert returns to their data afterwards".to_owned()
+            "the members were stopped already. etcd-warden revert returns to their data \
+             afterwards"
+                .to_owned()
         })
     }
 
@@ -110,11 +120,15 @@ impl<S: Successor> OperationKind for S {
         } else {
             "the cluster wasn't replaced"
         };
-        Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline; {state}: {wait}"))
+        Fault::new(
+            "ERR_DEADLINE_EXCEEDED",
+            format!("no progress until its deadline; {state}: {wait}"),
+        )
     }
 }
 
-/// Returns the number of pods that must keep running because a PVC was deleted after the decision to stop them.
+/// Returns the number of pods that must keep running because a PVC was deleted after the decision
+/// to stop them.
 pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
     if !observed.succession()?.is_stopped() || observed.check_copies(Loss::Cluster).is_ok() {
         return None;

@@ -1,4 +1,5 @@
-//! The stages while the present cluster still runs: a member is chosen, and prepares the new cluster.
+//! The stages while the present cluster still runs: a member is chosen, and prepares the new
+//! cluster.
 #![allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
 
 use jiff::Timestamp;
@@ -46,13 +47,18 @@ pub(super) fn prepare(
         let stage = if inspects {
             StageEntry::new(Stage::Inspect, None, INSPECTION_MESSAGE.to_owned())
         } else {
-            StageEntry::new(Stage::Prepare, None, "a member is chosen to prepare the new cluster".to_owned())
+            StageEntry::new(
+                Stage::Prepare,
+                None,
+                "a member is chosen to prepare the new cluster".to_owned(),
+            )
         };
         return Ok(Next::Enter(StageEntry { replicas: Some(replicas), ..stage }, None));
     }
     if let Some(result) = operation.results_of(Stage::Prepare).next() {
         if result.failed {
-            let message = format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
+            let message =
+                format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
             return Err(Next::Failed(Fault::new(MEMBER_FAILED, message)));
         }
 
@@ -64,7 +70,9 @@ pub(super) fn prepare(
         }
 
         for pod in &observed.pods {
-            observed.check_deletion(&pod.name).map_err(|why| Next::Stalled(format!("waits: {why}")))?;
+            observed
+                .check_deletion(&pod.name)
+                .map_err(|why| Next::Stalled(format!("waits: {why}")))?;
         }
 
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
@@ -92,16 +100,20 @@ pub(super) fn prepare(
 
 /// Whether an operation is a succession whose new cluster has yet to start.
 fn is_unstarted_succession(operation: &Operation) -> bool {
-    operation.is_active() && operation.replicas.is_some() && !operation.is_at(&[Stage::Start, Stage::Join])
+    operation.is_active()
+        && operation.replicas.is_some()
+        && !operation.is_at(&[Stage::Start, Stage::Join])
 }
 
-/// Checks that the chosen member hasn't lost its node or its disk. The member's replacement would wait for this operation.
+/// Checks that the chosen member hasn't lost its node or its disk. The member's replacement would
+/// wait for this operation.
 fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Fault> {
     let has_prepared = operation.results_of(Stage::Prepare).map(|result| &result.member).next();
     let pod = operation.member.as_ref().or(has_prepared).and_then(|member| observed.pod_of(member));
     let Some(pod) = pod else { return Ok(()) };
 
-    let is_old = pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER_TIMEOUT);
+    let is_old =
+        pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER_TIMEOUT);
     let has_lost_node = observed.is_stranded(pod) && is_old;
     if pod.has_failing_disk() || has_lost_node {
         let why = pod.waits_for().unwrap_or_default();
@@ -110,7 +122,8 @@ fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Faul
     Ok(())
 }
 
-/// Checks that the volumes outlast their pods. The volumes hold both the prepared data and the present data.
+/// Checks that the volumes outlast their pods. The volumes hold both the prepared data and the
+/// present data.
 pub(super) fn check_claims(observed: &Observed) -> Result<(), Fault> {
     let Err(why) = observed.check_copies(Loss::Cluster) else { return Ok(()) };
     Err(Fault::new(NOT_READY, format!("the cluster wasn't replaced, since {why}")))
@@ -131,12 +144,14 @@ fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
         Some(Err(why)) => {
             Err(Fault::new(NOT_READY, format!("the record of its cluster can't be read: {why}")))
         }
-        None if let Some(advice) = advise_size(observed) => {
-            Err(Fault::new(NOT_READY, format!("{} has no cluster yet. {}", etcd.name, advice.sentence())))
-        }
+        None if let Some(advice) = advise_size(observed) => Err(Fault::new(
+            NOT_READY,
+            format!("{} has no cluster yet. {}", etcd.name, advice.sentence()),
+        )),
         None => {
             let message = format!(
-                "{} has no cluster yet: to begin with a backup, annotate it with etcd-warden.dev/restore",
+                "{} has no cluster yet: to begin with a backup, annotate it with \
+                 etcd-warden.dev/restore",
                 etcd.name
             );
             Err(Fault::new(NOT_READY, message))
@@ -148,7 +163,8 @@ fn can_work(pod: &Pod) -> bool {
     !pod.is_terminating && pod.report().is_some()
 }
 
-/// A backup is restored on a member's volume. Only a person may give up the last volumes with the present data.
+/// A backup is restored on a member's volume. Only a person may give up the last volumes with the
+/// present data.
 fn why_none_can_restore(observed: &Observed) -> Next {
     let is_lost = |pod: &Pod| observed.is_stranded(pod) || pod.has_failing_disk();
     match observed.pods.first() {
@@ -163,7 +179,8 @@ fn why_none_can_restore(observed: &Observed) -> Next {
 
 /// Returns the pod that the present cluster can best do without.
 fn least_needed(observed: &Observed) -> Option<&Pod> {
-    let usable = observed.pods.iter().filter(|pod| can_restore_backup(pod) && !observed.is_to_leave(pod));
+    let usable =
+        observed.pods.iter().filter(|pod| can_restore_backup(pod) && !observed.is_to_leave(pod));
     usable.min_by_key(|pod| {
         (pod.has_unusable_volume(), pod.is_ready, pod.role() == Some(Role::Leader), pod.ordinal)
     })
@@ -172,7 +189,8 @@ fn least_needed(observed: &Observed) -> Option<&Pod> {
 fn can_restore_backup(pod: &Pod) -> bool {
     // A pod that isn't ready and reports no reason may be on a lost node.
     let answers = pod.is_ready || pod.wait_reason().is_some();
-    let is_readable = pod.report().is_some_and(|report| !matches!(report.volume, Volume::Unreadable(_)));
+    let is_readable =
+        pod.report().is_some_and(|report| !matches!(report.volume, Volume::Unreadable(_)));
     can_work(pod) && answers && is_readable
 }
 
@@ -185,7 +203,8 @@ fn find_newest_pod<'a>(
 ) -> Result<&'a Pod, Next> {
     let occasion = format!("{}, {}", operation.occasion(), Stage::Inspect);
     let etcd = &observed.etcd;
-    if let Some(note @ Next::Note(_)) = follow_task(observed, operation, Stage::Inspect, &occasion) {
+    if let Some(note @ Next::Note(_)) = follow_task(observed, operation, Stage::Inspect, &occasion)
+    {
         return Err(note);
     }
 
@@ -193,7 +212,8 @@ fn find_newest_pod<'a>(
     let mut silent = observed.pods.iter().filter(|pod| can_work(pod) && !has_answered(pod.ordinal));
     if let Some(pod) = silent.find(|pod| pod.task_requested.as_ref() != Some(&occasion)) {
         let stage = StageEntry::new(Stage::Inspect, None, INSPECTION_MESSAGE.to_owned());
-        // An agent of an earlier release doesn't know the task, and no rollout replaces that agent without a quorum.
+        // An agent of an earlier release doesn't know the task, and no rollout replaces that agent
+        // without a quorum.
         let task = Write::task(pod, occasion, Action::Inspect { cluster });
         return Err(propose_task(observed, operation, pod, stage, task, !pod.proves_quorum()));
     }
@@ -221,20 +241,26 @@ fn find_inspection<'o>(
 }
 
 /// Compares the members' answers, of which `needed` must show data.
-fn member_with_newest_log(operation: &Operation, cluster: ClusterId, needed: usize) -> Result<&str, Fault> {
+fn member_with_newest_log(
+    operation: &Operation,
+    cluster: ClusterId,
+    needed: usize,
+) -> Result<&str, Fault> {
     let logs = operation
         .results_of(Stage::Inspect)
         .filter_map(|result| Some((last_entry_in_result(result)?, &result.member)));
     let logs: Vec<(LastEntry, &String)> = logs.collect();
-    let Some(&(_, member)) = logs.iter().min_by_key(|(last, member)| (std::cmp::Reverse(*last), *member))
+    let Some(&(_, member)) =
+        logs.iter().min_by_key(|(last, member)| (std::cmp::Reverse(*last), *member))
     else {
-        let message = format!("no member that answers has data of cluster {cluster}: restore a backup");
+        let message =
+            format!("no member that answers has data of cluster {cluster}: restore a backup");
         return Err(Fault::new(NO_DATA, message));
     };
     if logs.len() < needed {
         let message = format!(
-            "only {} of the {needed} members that a quorum needs have data of cluster {cluster}, so writes may be missing. \
-             To accept that, repeat it with --from {member}",
+            "only {} of the {needed} members that a quorum needs have data of cluster {cluster}, \
+             so writes may be missing. To accept that, repeat it with --from {member}",
             logs.len()
         );
         return Err(Fault::new(NO_DATA, message));
@@ -244,7 +270,11 @@ fn member_with_newest_log(operation: &Operation, cluster: ClusterId, needed: usi
 }
 
 /// Checks that no member with data has returned since the members were compared.
-fn check_complete(observed: &Observed, operation: &Operation, origin: &DataOrigin) -> Result<(), Fault> {
+fn check_complete(
+    observed: &Observed,
+    operation: &Operation,
+    origin: &DataOrigin,
+) -> Result<(), Fault> {
     let DataOrigin::Volumes { cluster, .. } = origin else { return Ok(()) };
     let were_compared = operation.results_of(Stage::Inspect).next().is_some();
     if !were_compared {
@@ -254,7 +284,10 @@ fn check_complete(observed: &Observed, operation: &Operation, origin: &DataOrigi
     let mut missed = observed.pods.iter().filter(|pod| was_missed(observed, operation, pod));
     let Some(pod) = missed.find(|pod| has_data_of(pod, *cluster)) else { return Ok(()) };
 
-    Err(Fault::new(NOT_READY, format!("{} has returned with data: the cluster wasn't replaced", pod.name)))
+    Err(Fault::new(
+        NOT_READY,
+        format!("{} has returned with data: the cluster wasn't replaced", pod.name),
+    ))
 }
 
 /// Whether the inspection has got no usable answer from a pod.
@@ -295,15 +328,19 @@ fn ask_to_prepare(
         initial_cluster: config.initial_entries(pod.ordinal),
         restore,
     };
-    let stage =
-        StageEntry::new(Stage::Prepare, Some(member), format!("{} prepares the new cluster", pod.name));
+    let stage = StageEntry::new(
+        Stage::Prepare,
+        Some(member),
+        format!("{} prepares the new cluster", pod.name),
+    );
     let stage = StageEntry { prepares: permit.cluster(), ..stage }.within(PREPARE_SECONDS);
     let action = Action::Prepare(Box::new(Preparation { permit, from }));
     let task = Write::task(pod, operation.occasion(), action);
     Ok(propose_task(observed, operation, pod, stage, task, /* needs_template */ true))
 }
 
-/// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the present template has access to the backup.
+/// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the present
+/// template has access to the backup.
 fn propose_task(
     observed: &Observed,
     operation: &Operation,
@@ -339,14 +376,18 @@ fn propose_task(
     Next::Propose(stage, Proposal { excused, ..Proposal::new(restart, cost, Priority::Succession) })
 }
 
-/// Keeps serving members running while no pod has started from the present template, and one such pod can't start.
+/// Keeps serving members running while no pod has started from the present template, and one such
+/// pod can't start.
 fn failing_template(observed: &Observed) -> Option<Next> {
     let current = || observed.pods.iter().filter(|pod| observed.is_current(pod));
     if current().any(|pod| pod.report().is_some()) {
         return None;
     }
-    let why = current().find(|pod| pod.trouble.is_some() && !observed.is_stranded(pod))?.waits_for()?;
-    Some(Next::Stalled(format!("waits: no serving member stops while a new pod can't start: {why}")))
+    let why =
+        current().find(|pod| pod.trouble.is_some() && !observed.is_stranded(pod))?.waits_for()?;
+    Some(Next::Stalled(format!(
+        "waits: no serving member stops while a new pod can't start: {why}"
+    )))
 }
 
 /// Whether the members have had their time to answer.

@@ -1,4 +1,5 @@
-//! The stages from the stop of the former cluster's pods until all members have joined the new cluster.
+//! The stages from the stop of the former cluster's pods until all members have joined the new
+//! cluster.
 
 use jiff::SignedDuration;
 
@@ -23,7 +24,8 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
         return Next::Failed(fault);
     }
 
-    let is_off = |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
+    let is_off =
+        |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
     if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
         let stage = if observed.is_new {
             StageEntry::new(Stage::Start, None, format!("cluster {cluster} starts"))
@@ -46,9 +48,15 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     if operation.is_at(&[Stage::Start]) {
         let first = operation.results_of(Stage::Prepare).next().map_or("", |result| &result.member);
         if !votes(first) {
-            return Next::Waits(format!("cluster {cluster} starts: {}", progress_of(observed, first)));
+            return Next::Waits(format!(
+                "cluster {cluster} starts: {}",
+                progress_of(observed, first)
+            ));
         }
-        return Next::Enter(StageEntry::new(Stage::Join, None, format!("cluster {cluster} serves")), None);
+        return Next::Enter(
+            StageEntry::new(Stage::Join, None, format!("cluster {cluster} serves")),
+            None,
+        );
     }
 
     let absent: Vec<String> = (0..observed.target.members)
@@ -62,11 +70,16 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     let needs_person = |pod: &Pod| needs_person(observed, pod);
     if absent.iter().all(|member| observed.pod_of(member).is_some_and(needs_person)) {
         let why = why_no_voter(observed, first);
-        return Next::Succeeded(format!("cluster {cluster} serves without {}: {why}", absent.join(", ")));
+        return Next::Succeeded(format!(
+            "cluster {cluster} serves without {}: {why}",
+            absent.join(", ")
+        ));
     }
 
-    let message =
-        format!("cluster {cluster} serves, and the others join it: {}", progress_of(observed, first));
+    let message = format!(
+        "cluster {cluster} serves, and the others join it: {}",
+        progress_of(observed, first)
+    );
     Next::Enter(StageEntry::new(Stage::Join, Some(first.clone()), message), None)
 }
 
@@ -76,13 +89,18 @@ fn votes_in(observed: &Observed, member: &str, cluster: &str) -> bool {
     pod.proves_quorum() && reported.is_some_and(|reported| reported.to_string() == cluster)
 }
 
-/// A member without a node or a usable volume needs a person, who would otherwise wait for this operation.
+/// A member without a node or a usable volume needs a person, who would otherwise wait for this
+/// operation.
 fn needs_person(observed: &Observed, pod: &Pod) -> bool {
     let is_stuck = observed.is_broken(pod) || pod.placement == Placement::Unschedulable;
-    is_stuck && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
+    is_stuck
+        && pod
+            .created
+            .is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
 }
 
-/// Whether a pod waits only for what every start waits for. Until the new cluster answers, an empty volume looks lost.
+/// Whether a pod waits only for what every start waits for. Until the new cluster answers, an empty
+/// volume looks lost.
 fn is_starting_normally(pod: &Pod) -> bool {
     pod.trouble.is_none()
         && matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp | WaitReason::DataLost))

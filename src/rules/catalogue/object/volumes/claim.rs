@@ -14,7 +14,10 @@ pub(super) fn check(ephemeral: &JsonNode<'_, '_>, report: &mut Report) {
     let metadata = template.field("metadata");
     if metadata.set_fields().any(|name| !["labels", "annotations"].contains(&name)) {
         report.add(
-            metadata.forbidden().because("a template has only labels and annotations").fix("remove the rest"),
+            metadata
+                .forbidden()
+                .because("a template has only labels and annotations")
+                .fix("remove the rest"),
         );
     }
     check_labels(&metadata.field("labels"), report);
@@ -33,7 +36,12 @@ fn check_access_modes(spec: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(spec.require("accessModes"));
     let modes = spec.field("accessModes");
     for mode in modes.items() {
-        report.add(mode.check_word(&["ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany", READ_WRITE_ONCE_POD]));
+        report.add(mode.check_word(&[
+            "ReadWriteOnce",
+            "ReadOnlyMany",
+            "ReadWriteMany",
+            READ_WRITE_ONCE_POD,
+        ]));
     }
 
     let for_one_pod = modes.items().filter(|mode| mode.text() == READ_WRITE_ONCE_POD).count();
@@ -64,7 +72,9 @@ fn check_data_sources(spec: &JsonNode<'_, '_>, report: &mut Report) {
 
     if source.is_set() && reference.is_set() && source.value != reference.value {
         let draft = source.forbidden().because("differs from dataSourceRef");
-        report.add(draft.fix(removal("remove one of the two")).reads(&["./**", "../dataSourceRef.**"]));
+        report.add(
+            draft.fix(removal("remove one of the two")).reads(&["./**", "../dataSourceRef.**"]),
+        );
     }
 }
 

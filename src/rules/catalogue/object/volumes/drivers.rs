@@ -82,7 +82,10 @@ const DEMANDS: &[(&str, &str, Demand)] = &[
     (
         "quobyte",
         "registry",
-        Text(|all| all.split(',').all(|one| one.contains(':')), "write HOST:PORT, or several with commas"),
+        Text(
+            |all| all.split(',').all(|one| one.contains(':')),
+            "write HOST:PORT, or several with commas",
+        ),
     ),
     ("scaleIO", "volumeName", Required),
     ("storageos", "volumeName", Name),

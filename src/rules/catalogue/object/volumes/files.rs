@@ -40,7 +40,9 @@ fn check_downward(file: &JsonNode<'_, '_>, report: &mut Report) {
     let resource = file.field("resourceFieldRef");
     if file.field("fieldRef").is_set() == resource.is_set() {
         report.add(
-            file.forbidden().because("needs exactly one source").fix("write fieldRef or resourceFieldRef"),
+            file.forbidden()
+                .because("needs exactly one source")
+                .fix("write fieldRef or resourceFieldRef"),
         );
     }
 
@@ -49,7 +51,8 @@ fn check_downward(file: &JsonNode<'_, '_>, report: &mut Report) {
 }
 
 fn check_file_name(path: &JsonNode<'_, '_>) -> Option<Finding> {
-    if !path.fails(|path| !path.starts_with('/') && !path.starts_with("..") && has_no_parent(path)) {
+    if !path.fails(|path| !path.starts_with('/') && !path.starts_with("..") && has_no_parent(path))
+    {
         return None;
     }
     let fix = phrase!("write one such as {}, and the directory as the mountPath", string("ca.crt"));
@@ -60,7 +63,8 @@ fn check_mode(mode: &JsonNode<'_, '_>) -> Option<Finding> {
     let draft = mode.outside(&(0..=MODE_MAX.into()))?;
     let as_octal = u16::from_str_radix(&mode.value.to_string(), 8).ok();
     let meant = as_octal.filter(|meant| *meant <= MODE_MAX).unwrap_or(0o644);
-    let fix = phrase!("write {} in YAML, or {}", value(plain(format_args!("0{meant:o}"))), value(meant));
+    let fix =
+        phrase!("write {} in YAML, or {}", value(plain(format_args!("0{meant:o}"))), value(meant));
     Some(draft.because("is read as a decimal number, and a file mode is 0 to 511").fix(fix))
 }
 
@@ -69,7 +73,12 @@ fn check_projected(projected: &JsonNode<'_, '_>, report: &mut Report) {
     let mut paths = BTreeSet::new();
     for source in projected.field("sources").items() {
         if source.set_fields().count() > 1 {
-            report.add(source.forbidden().because("an entry has one source").fix("write an entry for each"));
+            report.add(
+                source
+                    .forbidden()
+                    .because("an entry has one source")
+                    .fix("write an entry for each"),
+            );
         }
 
         for kind in FILE_SOURCES {
@@ -88,9 +97,15 @@ fn check_projected(projected: &JsonNode<'_, '_>, report: &mut Report) {
         }
 
         report.add(token.field("expirationSeconds").check_range(600..=1 << 32));
-        if bundle.value.is_object() && bundle.given("name").is_set() == bundle.given("signerName").is_set() {
-            report
-                .add(bundle.forbidden().because("needs either name or signerName").fix("write exactly one"));
+        if bundle.value.is_object()
+            && bundle.given("name").is_set() == bundle.given("signerName").is_set()
+        {
+            report.add(
+                bundle
+                    .forbidden()
+                    .because("needs either name or signerName")
+                    .fix("write exactly one"),
+            );
         }
     }
 }
@@ -99,6 +114,7 @@ fn check_unique<'v>(path: &JsonNode<'_, 'v>, paths: &mut BTreeSet<&'v str>) -> O
     if !path.value.is_string() || paths.insert(path.text()) {
         return None;
     }
-    let draft = duplicate(path.path, path.text()).because("another file of the volume has this path");
+    let draft =
+        duplicate(path.path, path.text()).because("another file of the volume has this path");
     Some(draft.fix("change one of the two"))
 }

@@ -1,4 +1,5 @@
-//! The sources of further volumes. The API server checks most of their rules only when a pod is created, and by then the old pod is gone.
+//! The sources of further volumes. The API server checks most of their rules only when a pod is
+//! created, and by then the old pod is gone.
 
 mod claim;
 mod drivers;
@@ -25,7 +26,12 @@ pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report)
 
         let sources = volume.entries().filter(|(_, source)| source.value.is_object()).count();
         if sources > 1 {
-            report.add(volume.forbidden().because("a volume has one source").fix("write a volume for each"));
+            report.add(
+                volume
+                    .forbidden()
+                    .because("a volume has one source")
+                    .fix("write a volume for each"),
+            );
         }
         if let Some(draft) = volume.field("secret").lacks("secretName") {
             report.add(draft.fix("write the name of the Secret"));
