@@ -100,7 +100,7 @@ impl<M: Medium> LineAppender<M> {
         match self.torn {
             TornTail::Nothing => {}
             TornTail::Bytes(bytes) if self.medium.take_back(bytes)? => {
-                self.torn = TornTail::Nothing
+                self.torn = TornTail::Nothing;
             }
             TornTail::Bytes(_) => self.torn = TornTail::Line,
             TornTail::Line => {

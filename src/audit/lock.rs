@@ -34,7 +34,7 @@ impl Lock {
             Ok(held) => self.0.push(held),
             Err(TryLockError::WouldBlock) => return Err(TryLockError::WouldBlock),
             Err(TryLockError::Error(error)) => {
-                tracing::debug!(%error, "audit log has no further lock")
+                tracing::debug!(%error, "audit log has no further lock");
             }
         }
         Ok(())

@@ -41,7 +41,7 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
         match word.to_str()? {
             flag if GLOBAL.contains(&flag) => flags.extend([word, rest.next()?]),
             flag if flag.starts_with("-n") || GLOBAL.contains(&flag.split('=').next()?) => {
-                flags.push(word)
+                flags.push(word);
             }
             flag if flag.starts_with('-') => return None,
             name => {

@@ -219,7 +219,7 @@ impl Follower {
             cursor.offset = reader.stream_position().map_err(unreadable)?;
             match record.r#type {
                 ENTRY => {
-                    self.add_entry(Entry::decode(record.data.as_slice()).unwrap_or_default())?
+                    self.add_entry(Entry::decode(record.data.as_slice()).unwrap_or_default())?;
                 }
                 STATE => {
                     let state = HardState::decode(record.data.as_slice()).unwrap_or_default();

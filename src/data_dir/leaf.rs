@@ -83,7 +83,7 @@ impl<'a> Fields<'a> {
             let number = decode_varint(&mut rest).ok()?;
             match (field, kind) {
                 (1, WireType::LengthDelimited) => {
-                    fields.key = rest.split_off(..number.try_into().ok()?)?
+                    fields.key = rest.split_off(..number.try_into().ok()?)?;
                 }
                 (2, WireType::Varint) => fields.created = number,
                 (3, WireType::Varint) => fields.written = number,

@@ -108,7 +108,7 @@ pub fn end(data: &Path) -> Result<Option<End>, WalError> {
             // An entry replaces the one with the same index, and all entries after that.
             ENTRY => end.last = Entry::decode(data).map_or(end.last, |entry| entry.index),
             STATE => {
-                end.committed = HardState::decode(data).map_or(end.committed, |state| state.commit)
+                end.committed = HardState::decode(data).map_or(end.committed, |state| state.commit);
             }
             // A received snapshot replaces entries that never were in this WAL.
             SNAPSHOT => {

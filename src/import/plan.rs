@@ -423,7 +423,7 @@ mod tests {
             ),
             (
                 |survey, _| {
-                    survey.alarms.push(Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) })
+                    survey.alarms.push(Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) });
                 },
                 "defragment",
             ),

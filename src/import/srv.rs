@@ -49,7 +49,7 @@ pub(crate) async fn discover_endpoints(
         for (service, scheme) in [("etcd-client-ssl", "https"), ("etcd-client", "http")] {
             match look_up(&servers, &format!("_{service}{suffix}._tcp.{domain}")).await {
                 Ok(found) => {
-                    urls.extend(found.iter().map(|address| format!("{scheme}://{address}")))
+                    urls.extend(found.iter().map(|address| format!("{scheme}://{address}")));
                 }
                 Err(error) => last_error = Some(error),
             }

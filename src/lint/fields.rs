@@ -58,7 +58,7 @@ pub(super) fn find_unknown(etcd: Part<'_>) -> Vec<UnknownField> {
             ("metadata", _) => check_metadata(part, &mut found),
             // SOPS needs this field to decrypt the file, and then removes the field.
             ("sops", _) => {
-                found.push(own::variable(part.location().at_key().span, &own::encrypted()).into())
+                found.push(own::variable(part.location().at_key().span, &own::encrypted()).into());
             }
             (_, Some(known)) => check_value(part, known, name, &mut found),
             (_, None) => found.push(explain_unknown(part, name, "", &ETCD_FIELDS)),

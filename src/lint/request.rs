@@ -195,7 +195,7 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
                 });
             }
             Subject::Foreign { part, why } => {
-                why_none = unreadable(source, own::foreign_etcd(part, &why))
+                why_none = unreadable(source, own::foreign_etcd(part, &why));
             }
             Subject::Wrapped { part, within } => {
                 why_none = unreadable(source, own::wrapped_etcd(part, within));

@@ -129,7 +129,7 @@ pub fn read(text: &str) -> File {
         match build::build(text, chunk.span, &mut budget) {
             // A conflict marker that is alone between two `---` is valid YAML: a string.
             Ok(built) if built.is_scalar() && conflict().is_some() => {
-                file.errors.extend(conflict())
+                file.errors.extend(conflict());
             }
             Ok(built) => {
                 file.documents.extend(built.document);

@@ -99,7 +99,7 @@ impl Rejected {
             let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
             match next {
                 Ok(Ok(recorded)) => {
-                    pairs.add(recorded).iter().for_each(|recorded| self.add(recorded))
+                    pairs.add(recorded).iter().for_each(|recorded| self.add(recorded));
                 }
                 Ok(Err(_)) => self.lock().skipped += 1,
                 Err(_) => {}

@@ -72,7 +72,7 @@ impl Replica {
         let served = Arc::new(Mutex::new(Vec::new()));
         let serve = Arc::clone(&served);
         let leaves = Leaves::new(access.clone(), Arc::clone(&status), move |leaf| {
-            serve.lock().unwrap().push(leaf)
+            serve.lock().unwrap().push(leaf);
         });
         let token = stop.clone();
 

@@ -179,45 +179,44 @@ fn spelled_twice() -> impl Strategy<Value = [Value; 2]> {
     (manifest(), manifest()).prop_map(|(one, two)| [one, two])
 }
 
+/// Generates a field's JSON pointer and value, or nothing.
+type OptionalField = BoxedStrategy<Option<(&'static str, Value)>>;
+
 /// Leaves a field out, or sets it to one of a few values.
-fn perhaps(
-    path: &'static str,
-    values: &[Value],
-) -> impl Strategy<Value = Option<(&'static str, Value)>> + use<> {
+fn perhaps(path: &'static str, values: &[Value]) -> OptionalField {
     let values = values.to_vec();
     prop_oneof![Just(None), prop::sample::select(values).prop_map(move |value| Some((path, value)))]
+        .boxed()
 }
 
-/// Generates a manifest for etcd-druid that breaks no rule. Each field is missing or has a valid
-/// value.
-fn druid_manifest() -> impl Strategy<Value = Value> {
-    let tls = json!({
+fn tls_secrets() -> Value {
+    json!({
         "tlsCASecretRef": {"name": "ca", "dataKey": "bundle.crt"},
         "serverTLSSecretRef": {"name": "server"},
         "clientTLSSecretRef": {"name": "client"},
-    });
-    let fields: Vec<BoxedStrategy<Option<(&'static str, Value)>>> = vec![
-        perhaps("/spec/replicas", &[json!(0), json!(1), json!(3), json!(5), json!(2.0)]).boxed(),
-        perhaps("/spec/annotations", &[json!({}), json!({"a.b/c": "any \u{e4}\n"}), Value::Null])
-            .boxed(),
-        perhaps("/spec/selector", &[Value::Null, json!({"matchLabels": {"a": "b"}})]).boxed(),
-        perhaps("/spec/memberNamePrefix", &[json!("p"), json!("0-a")]).boxed(),
-        perhaps("/spec/storageClass", &[json!(""), json!("fast")]).boxed(),
+    })
+}
+
+fn druid_spec_fields() -> Vec<OptionalField> {
+    vec![
+        perhaps("/spec/replicas", &[json!(0), json!(1), json!(3), json!(5), json!(2.0)]),
+        perhaps("/spec/annotations", &[json!({}), json!({"a.b/c": "any \u{e4}\n"}), Value::Null]),
+        perhaps("/spec/selector", &[Value::Null, json!({"matchLabels": {"a": "b"}})]),
+        perhaps("/spec/memberNamePrefix", &[json!("p"), json!("0-a")]),
+        perhaps("/spec/storageClass", &[json!(""), json!("fast")]),
         perhaps(
             "/spec/storageCapacity",
             &[json!("25Gi"), json!(21_474_836_480_i64), json!("5e10")],
-        )
-        .boxed(),
-        perhaps("/spec/volumeClaimTemplate", &[json!("main-etcd")]).boxed(),
-        perhaps("/spec/priorityClassName", &[json!("high")]).boxed(),
-        perhaps("/spec/runAsRoot", &[json!(true)]).boxed(),
+        ),
+        perhaps("/spec/volumeClaimTemplate", &[json!("main-etcd")]),
+        perhaps("/spec/priorityClassName", &[json!("high")]),
+        perhaps("/spec/runAsRoot", &[json!(true)]),
         perhaps(
             "/spec/schedulingConstraints",
             &[json!({
                 "affinity": {"nodeAffinity": {}}
             })],
-        )
-        .boxed(),
+        ),
         perhaps(
             "/spec/sharedConfig",
             &[
@@ -229,45 +228,45 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
                 json!({"autoCompactionMode": "revision", "autoCompactionRetention": "1000"}),
                 json!({"autoCompactionMode": "periodic", "autoCompactionRetention": "24"}),
             ],
-        )
-        .boxed(),
-        perhaps("/spec/etcd/quota", &[json!("8Gi"), json!("500M"), json!(1_000_000)]).boxed(),
-        perhaps("/spec/etcd/snapshotCount", &[json!(1), json!(75_000)]).boxed(),
-        perhaps("/spec/etcd/enableGRPCGateway", &[json!(true)]).boxed(),
+        ),
+    ]
+}
+
+fn druid_etcd_fields() -> Vec<OptionalField> {
+    vec![
+        perhaps("/spec/etcd/quota", &[json!("8Gi"), json!("500M"), json!(1_000_000)]),
+        perhaps("/spec/etcd/snapshotCount", &[json!(1), json!(75_000)]),
+        perhaps("/spec/etcd/enableGRPCGateway", &[json!(true)]),
         perhaps(
             "/spec/etcd/defragmentationSchedule",
             &[json!("0 */24 * * *"), json!("*/57 23 30/31 6-12 2/7")],
-        )
-        .boxed(),
-        perhaps("/spec/etcd/serverPort", &[json!(2380), json!(12_380), json!(2380.0)]).boxed(),
-        perhaps("/spec/etcd/clientPort", &[json!(2379), json!(65_535)]).boxed(),
-        perhaps("/spec/etcd/wrapperPort", &[json!(9095), json!(1)]).boxed(),
+        ),
+        perhaps("/spec/etcd/serverPort", &[json!(2380), json!(12_380), json!(2380.0)]),
+        perhaps("/spec/etcd/clientPort", &[json!(2379), json!(65_535)]),
+        perhaps("/spec/etcd/wrapperPort", &[json!(9095), json!(1)]),
         perhaps(
             "/spec/etcd/image",
             &[json!("europe-docker.example/etcd-wrapper:v0.6.2"), json!("etcd@sha256:abc")],
-        )
-        .boxed(),
-        perhaps("/spec/etcd/metrics", &[json!("basic"), json!("extensive")]).boxed(),
-        perhaps("/spec/etcd/resources", &[json!({"requests": {"cpu": "50m"}})]).boxed(),
-        perhaps("/spec/etcd/clientUrlTls", std::slice::from_ref(&tls)).boxed(),
+        ),
+        perhaps("/spec/etcd/metrics", &[json!("basic"), json!("extensive")]),
+        perhaps("/spec/etcd/resources", &[json!({"requests": {"cpu": "50m"}})]),
+        perhaps("/spec/etcd/clientUrlTls", &[tls_secrets()]),
         perhaps(
             "/spec/etcd/peerUrlTls",
             &[
-                tls.clone(),
+                tls_secrets(),
                 json!({
                     "tlsCASecretRef": {"name": "ca", "namespace": "test"},
                     "serverTLSSecretRef": {"name": "server", "namespace": ""},
                     "skipClientSANVerification": true,
                 }),
             ],
-        )
-        .boxed(),
+        ),
         perhaps(
             "/spec/etcd/etcdDefragTimeout",
             &[json!("10h5m6m"), json!("1.5h"), json!("1\u{b5}s")],
-        )
-        .boxed(),
-        perhaps("/spec/etcd/heartbeatDuration", &[json!("10s")]).boxed(),
+        ),
+        perhaps("/spec/etcd/heartbeatDuration", &[json!("10s")]),
         perhaps(
             "/spec/etcd/clientService",
             &[
@@ -278,11 +277,15 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
                     "trafficDistribution": "PreferClose"
                 }),
             ],
-        )
-        .boxed(),
-        perhaps("/spec/etcd/backendBboltFreelistType", &[json!("array"), json!("map")]).boxed(),
-        perhaps("/spec/backup/port", &[json!(8080), json!(18_080)]).boxed(),
-        perhaps("/spec/backup/tls", &[tls]).boxed(),
+        ),
+        perhaps("/spec/etcd/backendBboltFreelistType", &[json!("array"), json!("map")]),
+    ]
+}
+
+fn druid_backup_fields() -> Vec<OptionalField> {
+    vec![
+        perhaps("/spec/backup/port", &[json!(8080), json!(18_080)]),
+        perhaps("/spec/backup/tls", &[tls_secrets()]),
         perhaps(
             "/spec/backup/store",
             &[
@@ -299,47 +302,46 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
                     "endpointOverride": "http://minio:9000/base"
                 }),
             ],
-        )
-        .boxed(),
+        ),
         perhaps(
             "/spec/backup/snapshotCompaction",
             &[json!({
                 "eventsThreshold": 1,
                 "triggerFullSnapshotThreshold": 3_000_000
             })],
-        )
-        .boxed(),
+        ),
         perhaps(
             "/spec/backup/fullSnapshotSchedule",
             &[json!("* * * * 7"), json!("59-1 5-3 25-12 3-1 3-1")],
-        )
-        .boxed(),
+        ),
         perhaps(
             "/spec/backup/garbageCollectionPolicy",
             &[json!("Exponential"), json!("LimitBased")],
-        )
-        .boxed(),
-        perhaps("/spec/backup/maxBackupsLimitBasedGC", &[json!(1)]).boxed(),
-        perhaps("/spec/backup/garbageCollectionPeriod", &[json!("12h"), json!("0s")]).boxed(),
-        perhaps("/spec/backup/deltaSnapshotPeriod", &[json!("300s"), json!("0h0m")]).boxed(),
-        perhaps("/spec/backup/deltaSnapshotRetentionPeriod", &[json!("0s"), json!("24h")]).boxed(),
-        perhaps("/spec/backup/deltaSnapshotMemoryLimit", &[json!("100Mi")]).boxed(),
-        perhaps("/spec/backup/etcdSnapshotTimeout", &[json!("8m")]).boxed(),
+        ),
+        perhaps("/spec/backup/maxBackupsLimitBasedGC", &[json!(1)]),
+        perhaps("/spec/backup/garbageCollectionPeriod", &[json!("12h"), json!("0s")]),
+        perhaps("/spec/backup/deltaSnapshotPeriod", &[json!("300s"), json!("0h0m")]),
+        perhaps("/spec/backup/deltaSnapshotRetentionPeriod", &[json!("0s"), json!("24h")]),
+        perhaps("/spec/backup/deltaSnapshotMemoryLimit", &[json!("100Mi")]),
+        perhaps("/spec/backup/etcdSnapshotTimeout", &[json!("8m")]),
         perhaps(
             "/spec/backup/compression",
             &[json!({"enabled": false}), json!({"policy": "zlib"})],
-        )
-        .boxed(),
+        ),
         perhaps(
             "/spec/backup/leaderElection",
             &[json!({
                 "reelectionPeriod": "5s",
                 "etcdConnectionTimeout": "5s"
             })],
-        )
-        .boxed(),
-    ];
+        ),
+    ]
+}
 
+/// Generates a manifest for etcd-druid that breaks no rule. Each field is missing or has a valid
+/// value.
+fn druid_manifest() -> impl Strategy<Value = Value> {
+    let fields = [druid_spec_fields(), druid_etcd_fields(), druid_backup_fields()].concat();
     fields.prop_map(|fields| {
         let mut object = etcd();
         for (path, value) in fields.into_iter().flatten() {
@@ -351,11 +353,11 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    #![
-        proptest_config(ProptestConfig {
-            cases: by_depth(32, 512, 512), failure_persistence: None, ..ProptestConfig::default()
-        })
-    ]
+    #![proptest_config(ProptestConfig {
+        cases: by_depth(32, 512, 512),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     /// Arbitrary bytes cause no panic, and are never allowed.
     #[test]

@@ -334,12 +334,11 @@ fn assert_forget_is_safe(facts: &Facts) {
 }
 
 proptest! {
-    #![
-        proptest_config(ProptestConfig {
-            cases: by_depth(1000, 20_000, 20_000), failure_persistence: None,
-            ..ProptestConfig::default()
-        })
-    ]
+    #![proptest_config(ProptestConfig {
+        cases: by_depth(1000, 20_000, 20_000),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn decide_takes_no_harmful_step(facts in facts()) {

@@ -141,7 +141,7 @@ impl Agent {
                 return Some(Blocked::new(WaitReason::Configuration, message));
             }
             Err(TryLockError::Error(error)) => {
-                tracing::debug!(%error, "the volume can't be locked")
+                tracing::debug!(%error, "the volume can't be locked");
             }
             Ok(lock) => self.lock = Some(lock),
         }

@@ -261,10 +261,10 @@ mod tests {
                         _ = self.roles.get_mut(&role).unwrap().insert(prefix.to_owned());
                     }
                     UserChange::PutUser(user, _) => {
-                        _ = self.users.entry(user.to_owned()).or_default()
+                        _ = self.users.entry(user.to_owned()).or_default();
                     }
                     UserChange::Grant { user, role } => {
-                        _ = self.users.get_mut(user).unwrap().insert(role)
+                        _ = self.users.get_mut(user).unwrap().insert(role);
                     }
                     UserChange::DeleteUser(user) => _ = self.users.remove(user).unwrap(),
                     UserChange::DeleteRole(role) => self.delete_role(&role),

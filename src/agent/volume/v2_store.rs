@@ -96,7 +96,7 @@ impl Watched {
         match read {
             Ok(Ok(holds)) => self.last = Some(WalScan { at: now, snapshot, holds }),
             Ok(Err(error)) => {
-                tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log")
+                tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log");
             }
             Err(error) => tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log"),
         }

@@ -78,7 +78,7 @@ impl RecordExtractor {
         self.number = number;
         let mut parts = mem::take(&mut self.long_line);
         parts.add(chunk, LINE_MAX, &mut |part| {
-            self.search_part(part, Why::TooLong(LINE_MAX as u64))
+            self.search_part(part, Why::TooLong(LINE_MAX as u64));
         });
         self.long_line = parts;
     }

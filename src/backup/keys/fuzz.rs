@@ -81,7 +81,7 @@ fn damage(content: &mut Vec<u8>, random: &mut Rng) {
             content.copy_within(from + 8..from + PAGE, to + 8);
         }
         3..10 => {
-            content[in_table] = [0, 1, 0xff, random.u8(..16), random.u8(..)][random.usize(..5)]
+            content[in_table] = [0, 1, 0xff, random.u8(..16), random.u8(..)][random.usize(..5)];
         }
         _ => content[anywhere] = random.u8(..),
     }

@@ -121,7 +121,7 @@ impl Observer {
     pub(super) fn watch(&mut self, endpoint: &Endpoint) {
         match &self.task {
             Some((endpoints, task)) if !task.is_finished() => {
-                drop(endpoints.send_replace(endpoint.clone()))
+                drop(endpoints.send_replace(endpoint.clone()));
             }
             _ => {
                 let (endpoints, current) = watch::channel(endpoint.clone());

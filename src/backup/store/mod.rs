@@ -461,7 +461,7 @@ impl Store {
     ) -> Result<Vec<Listed>, StoreError> {
         let mut found = Vec::new();
         let add = |name: &str, size| {
-            found.extend(Object::parse(name).map(|object| Listed { object, size }))
+            found.extend(Object::parse(name).map(|object| Listed { object, size }));
         };
         self.visit(directory, after, add).await?;
         Ok(found)

@@ -66,7 +66,7 @@ impl Store {
                     match within(SILENCE, self.objects.head(&path)).await {
                         Ok(_) => return Ok(false),
                         Err(Error::NotFound { .. }) if conflicts < CONFLICT_RETRIES => {
-                            conflicts += 1
+                            conflicts += 1;
                         }
                         Err(_) => break error,
                     }

@@ -47,7 +47,7 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
     let store = args.store.open().await?;
 
     let id = backup::import::import(&file, &store, &|done, all| {
-        show_bytes("uploading the snapshot", done, all)
+        show_bytes("uploading the snapshot", done, all);
     })
     .await;
     end_progress();

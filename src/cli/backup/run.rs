@@ -209,7 +209,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     let reports = async {
         match pod {
             Some(pod) => {
-                report::report_changes(pod, state.subscribe(), |_| fault_is_notice.get()).await
+                report::report_changes(pod, state.subscribe(), |_| fault_is_notice.get()).await;
             }
             None => std::future::pending().await,
         }

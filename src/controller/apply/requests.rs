@@ -23,7 +23,8 @@ use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
 use crate::kubernetes::{CallError, Target};
 use crate::member::format::encode;
 use crate::member::{
-    BOOTSTRAP_PERMIT, Config, EVICTION_REQUEST, REMOVAL_REQUEST, SNAPSHOT_REQUEST, TASK_REQUEST,
+    BOOTSTRAP_PERMIT, Config, EVICTION_REQUEST, REMOVAL_REQUEST, RemovalRequest, SNAPSHOT_REQUEST,
+    TASK_REQUEST,
 };
 use crate::util::renamed::former_annotation;
 
@@ -64,16 +65,7 @@ impl Namespaced<'_> {
                 let patch = json!({"metadata": {"annotations": {ALLOW_QUORUM_LOSS: null}}});
                 self.merge(Resource::Etcd, &etcd.into(), patch).await
             }
-            Write::Delete { kind, name, uid } => {
-                // A StatefulSet stays until its pods are gone, and so do the objects that the pods
-                // need.
-                let params = if *kind == Kind::StatefulSet {
-                    DeleteParams::foreground()
-                } else {
-                    DeleteParams::background()
-                };
-                self.delete(Resource::Object(*kind), &any_version(name, uid), params).await
-            }
+            Write::Delete { kind, name, uid } => self.delete_object(*kind, name, uid).await,
             Write::DeleteJob(uid) => {
                 let job = any_version(&verification_name(&etcd.name), uid);
                 self.delete(Resource::Job, &job, DeleteParams::background()).await
@@ -107,14 +99,7 @@ impl Namespaced<'_> {
                 self.merge(Resource::Claim, claim, patch).await
             }
             Write::DeleteClaim { claim, pod, by_force } => {
-                self.delete(Resource::Claim, claim, DeleteParams::default()).await?;
-                // Kubernetes keeps a PVC while its pod exists.
-                let Some(pod) = pod else { return Ok(None) };
-                let params = DeleteParams {
-                    grace_period_seconds: by_force.then_some(0),
-                    ..DeleteParams::default()
-                };
-                self.delete(Resource::Pod, pod, params).await
+                self.delete_claim(claim, pod.as_ref(), *by_force).await
             }
             Write::OrphanPods { uid, successor } => {
                 self.orphan_pods(etcd, uid, successor.as_ref()).await
@@ -125,15 +110,7 @@ impl Namespaced<'_> {
             Write::RevokeBootstrap(pod) => {
                 self.annotate_pod(pod, removal_patch(&[BOOTSTRAP_PERMIT])).await
             }
-            Write::RequestRemoval(pod, request) => {
-                let former = former_annotation(REMOVAL_REQUEST)
-                    .map(|name| (name, json!(request).to_string()));
-                self.annotate_pod(
-                    pod,
-                    former.into_iter().chain([(REMOVAL_REQUEST, encode(request))]).collect(),
-                )
-                .await
-            }
+            Write::RequestRemoval(pod, request) => self.request_removal(pod, request).await,
             Write::RequestEviction(pod, request) => {
                 self.annotate_pod(pod, json!({EVICTION_REQUEST: encode(request)})).await
             }
@@ -160,6 +137,46 @@ impl Namespaced<'_> {
             Write::PutSecret(secret) => self.put_secret(etcd, secret).await,
         }
         .map(|()| None)
+    }
+
+    async fn delete_object(self, kind: Kind, name: &str, uid: &str) -> Result<(), CallError> {
+        // A StatefulSet stays until its pods are gone, and so do the objects that the pods
+        // need.
+        let params = if kind == Kind::StatefulSet {
+            DeleteParams::foreground()
+        } else {
+            DeleteParams::background()
+        };
+        self.delete(Resource::Object(kind), &any_version(name, uid), params).await
+    }
+
+    async fn delete_claim(
+        self,
+        claim: &VersionedRef,
+        pod: Option<&VersionedRef>,
+        by_force: bool,
+    ) -> Result<(), CallError> {
+        self.delete(Resource::Claim, claim, DeleteParams::default()).await?;
+
+        // Kubernetes keeps a PVC while its pod exists.
+        let Some(pod) = pod else { return Ok(()) };
+        let params =
+            DeleteParams { grace_period_seconds: by_force.then_some(0), ..DeleteParams::default() };
+        self.delete(Resource::Pod, pod, params).await
+    }
+
+    async fn request_removal(
+        self,
+        pod: &VersionedRef,
+        request: &RemovalRequest,
+    ) -> Result<(), CallError> {
+        let former =
+            former_annotation(REMOVAL_REQUEST).map(|name| (name, json!(request).to_string()));
+        self.annotate_pod(
+            pod,
+            former.into_iter().chain([(REMOVAL_REQUEST, encode(request))]).collect(),
+        )
+        .await
     }
 
     async fn annotate_pod(self, pod: &VersionedRef, annotations: Value) -> Result<(), CallError> {

@@ -182,7 +182,7 @@ pub(super) fn apply(
     for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
         match observed.object(wanted.kind, &wanted.name) {
             Some(live) if !observed.owns(live) => {
-                problems.push(explain_foreign_object(observed, live))
+                problems.push(explain_foreign_object(observed, live));
             }
             // The PodDisruptionBudget keeps its hold on evictions, which only the gate changes.
             Some(live) if wanted.kind == Kind::PodDisruptionBudget => {

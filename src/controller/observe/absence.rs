@@ -120,7 +120,7 @@ pub(super) fn requested_members(
             |other: &&Pod| other.report().is_some_and(|report| report.id == Some(id));
         match pods.iter().filter(|other| other.ordinal < wanted).find(has_evicted_id) {
             Some(other) => {
-                note(etcd.member(other.ordinal), format!("{} is being replaced", other.name))
+                note(etcd.member(other.ordinal), format!("{} is being replaced", other.name));
             }
             None if pod.has_evicted(id) => {}
             None => note(String::new(), format!("{} is removing member {id}", pod.name)),

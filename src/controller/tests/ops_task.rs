@@ -274,7 +274,7 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
             world.failures = vec![Problem::new(ProblemCode::CreateOpsTask, "forbidden")];
         }),
         ("the cluster has no quorum", |world| {
-            world.pods.iter_mut().for_each(|pod| pod.is_ready = false)
+            world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
         }),
         ("the store doesn't answer", |world| {
             let fault = Some("no answer".to_owned());

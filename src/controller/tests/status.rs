@@ -55,7 +55,7 @@ fn join_completes_only_with_proof() {
             world.pods[1] = pod(1, Report { waiting: waits(WaitReason::Unreachable), ..report(1) });
         }),
         ("main-1 is being joined", |world| {
-            report_mut(&mut world.pods[1]).role = Some(Role::Learner)
+            report_mut(&mut world.pods[1]).role = Some(Role::Learner);
         }),
         ("main-1 is being joined", |world| world.pods[1].is_ready = false),
         ("main-1 has no pod yet", |world| drop(world.pods.remove(1))),

@@ -229,9 +229,9 @@ impl DetachedSearch<'_> {
                     && copies.iter().all(|copy| copy.hash == *hash)
                     && copies.iter().any(|copy| self.is_in_place(copy.leaf));
                 if is_trusted {
-                    add_to_runs(&mut runs, copies)
+                    add_to_runs(&mut runs, copies);
                 } else {
-                    found.holes.push(*revision..due)
+                    found.holes.push(*revision..due);
                 }
             }
 

@@ -220,7 +220,7 @@ impl<'a> TreeWalker<'a> {
     fn walk(&mut self, (tree, extent): &BucketStart, visitor: &mut impl LeafVisitor) {
         match tree {
             BucketRoot::Page(number) => {
-                self.descend(*number, KeyBounds::default(), DEPTH_MAX, visitor)
+                self.descend(*number, KeyBounds::default(), DEPTH_MAX, visitor);
             }
             BucketRoot::Inline(page) => {
                 let entries = page::entries(page).filter(|entries| {

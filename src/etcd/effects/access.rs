@@ -196,7 +196,7 @@ fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
         settings.map(|all| Some(all.get(CIPHERS)?.as_str()?.split(',').collect::<BTreeSet<_>>()));
     match (needs_1_3, suites) {
         ([false, true], _) => {
-            effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out")
+            effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out");
         }
         ([true, false], _) => effects.add(ProtectionLowered, SETTINGS, "TLS 1.2 is accepted again"),
         (_, [old, Some(new)]) if old.as_ref().is_none_or(|old| !old.is_subset(&new)) => {

@@ -96,7 +96,7 @@ impl Shape {
                 for (name, field) in given.iter().filter(|(_, field)| !field.is_null()) {
                     match fields.iter().find(|(known, _)| known == name) {
                         Some((name, shape)) => {
-                            shape.find_misfits(field, &Path::Field(path, name), visit)
+                            shape.find_misfits(field, &Path::Field(path, name), visit);
                         }
                         None => visit(path, Misfit::Unknown(name, fields)),
                     }

@@ -135,7 +135,7 @@ impl<'v> PlaceholderSearch<'v> {
 
                     match placeholder::find(key) {
                         Some(placeholder) => {
-                            self.add(placeholder, None, compare_counterpart(field, other))
+                            self.add(placeholder, None, compare_counterpart(field, other));
                         }
                         None => self.visit(field, other),
                     }

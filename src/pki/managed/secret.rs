@@ -322,7 +322,7 @@ mod tests {
                 data.insert("ca.key".into(), other);
             }),
             ("profile is nothing that etcd-warden wrote", |data| {
-                data.retain(|field, _| field == "profile")
+                data.retain(|field, _| field == "profile");
             }),
         ];
 

@@ -74,7 +74,7 @@ fn without_indices(field: &str) -> String {
         out.push_str(before);
         match after.split_once(']') {
             Some((index, behind)) if index.bytes().all(|byte| byte.is_ascii_digit()) => {
-                rest = behind
+                rest = behind;
             }
             _ => return out + "[" + after,
         }

@@ -69,7 +69,9 @@ impl Credentials {
                 }
             }
             Tree::List(items) => {
-                items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark))
+                for item in items {
+                    self.remove(place.child(""), item, mark);
+                }
             }
             Tree::Text(text) => self.remove_from_text(place, text, mark),
             Tree::Scalar(Value::Number(number)) if place.is_literal() => {

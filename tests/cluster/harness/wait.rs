@@ -52,7 +52,7 @@ pub fn eventually<L: Look>(
         match check().found() {
             Ok(found) => return found,
             Err(seen) => {
-                assert!(Instant::now() < end, "not within {deadline:?}: {what}; seen last: {seen}")
+                assert!(Instant::now() < end, "not within {deadline:?}: {what}; seen last: {seen}");
             }
         }
         std::thread::sleep(STEP.max(began.elapsed() * PAUSE_FACTOR));

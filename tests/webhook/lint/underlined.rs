@@ -116,12 +116,10 @@ fn check(violation: &Violation, written: &Written) {
 }
 
 proptest! {
-    #![
-        proptest_config(ProptestConfig {
-            failure_persistence: None,
-            ..ProptestConfig::with_cases(by_depth(40, 600, 600))
-        })
-    ]
+    #![proptest_config(ProptestConfig {
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(by_depth(40, 600, 600))
+    })]
 
     #[test]
     fn the_underlined_text_is_the_value_in_yaml(

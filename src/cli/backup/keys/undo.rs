@@ -348,7 +348,7 @@ impl Args {
         if read.later.is_none() {
             match running.follow(&mut read.trail, reader, live.revision).await {
                 Err(KeysError::NoWatch(_)) if !self.last_values => {
-                    read.trail.skip_to(live.revision)
+                    read.trail.skip_to(live.revision);
                 }
                 followed => followed.map_err(failed)?,
             }

@@ -261,10 +261,10 @@ mod tests {
             } else if self.woken.remove(etcd) {
                 match self.answers.ask(etcd, &question) {
                     (_, Some(answer)) => {
-                        drop(self.seen.insert(etcd.clone(), answer.version.clone()))
+                        drop(self.seen.insert(etcd.clone(), answer.version.clone()));
                     }
                     (ticket, None) => {
-                        drop(self.requests.insert(etcd.clone(), (ticket, self.stored.clone())))
+                        drop(self.requests.insert(etcd.clone(), (ticket, self.stored.clone())));
                     }
                 }
             }

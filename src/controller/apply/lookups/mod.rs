@@ -233,7 +233,7 @@ impl Lookups {
                 self.wake(state.answers.observe(resource, name_of(&object), version));
             }
             Event::Delete(object) => {
-                self.wake(state.answers.observe(resource, name_of(&object), None))
+                self.wake(state.answers.observe(resource, name_of(&object), None));
             }
             Event::InitDone => {
                 state.watches.insert((resource, extent.clone()), Trust::Watched);

@@ -77,7 +77,7 @@ fn failed_check_changes_nothing() {
         (
             |_, all| {
                 all.pods[2]["metadata"]["annotations"] =
-                    json!({"etcd-warden.dev/member-report": "{}"})
+                    json!({"etcd-warden.dev/member-report": "{}"});
             },
             "main-2 has an agent or",
         ),
@@ -95,7 +95,7 @@ fn failed_check_changes_nothing() {
         (
             |etcd, _| {
                 etcd.spec.backup.store =
-                    serde_json::from_value(json!({"provider": "openstack"})).ok()
+                    serde_json::from_value(json!({"provider": "openstack"})).ok();
             },
             "no backups to openstack",
         ),
@@ -112,7 +112,7 @@ fn failed_check_changes_nothing() {
 #[test]
 fn etcd_of_druid_loses_the_finalizer_of_an_earlier_release() {
     let next = decide(|etcd, _| {
-        (etcd.annotations, etcd.finalizers) = ([].into(), vec![LEAVE_FINALIZER.into()])
+        (etcd.annotations, etcd.finalizers) = ([].into(), vec![LEAVE_FINALIZER.into()]);
     })
     .unwrap();
     assert_eq!(next.state, State::ManagedByDruid, "{next:?}");

@@ -145,11 +145,11 @@ impl Cluster {
             Write::PutSecret(secret) => issuers::store(&mut self.world, secret),
             Write::ApplyCertificate(certificate) => issuers::issue(&mut self.world, certificate),
             Write::OrphanPods { successor, .. } => {
-                self.apply(Kind::StatefulSet, "main", successor.unwrap())
+                self.apply(Kind::StatefulSet, "main", successor.unwrap());
             }
             Write::DeleteClaim { .. } => self.has_lost_volumes = true,
             Write::ApplyJob(job, _) => {
-                self.world.verification.insert(job)["metadata"]["uid"] = "job".into()
+                self.world.verification.insert(job)["metadata"]["uid"] = "job".into();
             }
             Write::DeleteJob(_) => self.world.verification = None,
             Write::RequestTask(pod, request) => self.answer(&pod.name, request),
@@ -160,7 +160,7 @@ impl Cluster {
                 self.world.tasks = Some(tasks);
             }
             Write::RevokeRequests(pod) | Write::RevokeTask(pod) => {
-                self.pod(&pod.name).set_task(None)
+                self.pod(&pod.name).set_task(None);
             }
             // Pods follow their template at once here, so these would have another cause.
             Write::ReplacePod { .. }

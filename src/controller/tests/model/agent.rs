@@ -907,7 +907,7 @@ impl Agent {
                         Some(blocked) => self.report_wait(Some(&blocked)).await,
                     },
                     Err(unseen) => {
-                        self.report_wait(Some(&Blocked::new(unseen.why, unseen.message))).await
+                        self.report_wait(Some(&Blocked::new(unseen.why, unseen.message))).await;
                     }
                 }
                 continue;

@@ -326,12 +326,12 @@ impl Change {
             }),
             Self::GrowVolumes => {
                 site.change(|etcd| {
-                    etcd.spec.storage_capacity = from(json!(format!("{}Gi", 16 + number)))
+                    etcd.spec.storage_capacity = from(json!(format!("{}Gi", 16 + number)));
                 });
             }
             Self::Busy => site.usage.memory_bytes = 400 << 20,
             Self::Swell => {
-                (site.usage.database_bytes, site.usage.in_use_bytes) = (6 << 30, 6 << 30)
+                (site.usage.database_bytes, site.usage.in_use_bytes) = (6 << 30, 6 << 30);
             }
             Self::RenewCa => site.change(|etcd| {
                 etcd.spec
@@ -362,7 +362,7 @@ impl Change {
                 *schedule = schedule.is_none().then(|| "0 3 * * *".to_owned());
             }),
             Self::HandBack => {
-                drop(site.etcd.annotations.insert(HAND_BACK.to_owned(), "true".to_owned()))
+                drop(site.etcd.annotations.insert(HAND_BACK.to_owned(), "true".to_owned()));
             }
             Self::Lasting(obstacle) => obstacle.begin(world),
             Self::Nothing => {}

@@ -197,7 +197,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 );
             }
             Safeguard::RecallStatus => {
-                find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed")
+                find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed");
             }
             Safeguard::KeepDeletedClaims
             | Safeguard::KeepLastingVoters

@@ -88,7 +88,7 @@ impl Obstacle {
             Self::Rejected(_) | Self::NoTaskDefinition => {}
             Self::ServiceLabels => {
                 site.change(|etcd| {
-                    etcd.spec.etcd.client_service = from(json!({"labels": {"team": "a"}}))
+                    etcd.spec.etcd.client_service = from(json!({"labels": {"team": "a"}}));
                 });
             }
             Self::WrongImage => site.change(|etcd| {
@@ -106,9 +106,9 @@ impl Obstacle {
                     site.used_memory().max(pod * u64::from(site.etcd.spec.replicas)) + (64 << 20),
                 );
                 if self == Self::OverQuota {
-                    request(site, "700Mi")
+                    request(site, "700Mi");
                 } else {
-                    Change::Busy.happen(world, 0)
+                    Change::Busy.happen(world, 0);
                 }
             }
             Self::WrongCertificate | Self::BrokenPeers => {

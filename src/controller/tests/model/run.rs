@@ -477,7 +477,7 @@ impl Run {
             match fault {
                 Fault::Double => self.doubled = until,
                 Fault::Replace => {
-                    self.tasks.retain(|actor, _| !matches!(actor, Actor::Controller(_, false)))
+                    self.tasks.retain(|actor, _| !matches!(actor, Actor::Controller(_, false)));
                 }
                 _ => self.delayed.extend(
                     (0..world.sites.len()).map(|site| (Actor::Controller(site, false), until)),

@@ -66,7 +66,7 @@ impl World {
                     !clusters.into_iter().any(|cluster| self.leader(cluster).is_some());
             }
             Write::ClearQuorumLossPermission => {
-                drop(site.etcd.annotations.remove(ALLOW_QUORUM_LOSS))
+                drop(site.etcd.annotations.remove(ALLOW_QUORUM_LOSS));
             }
             Write::Apply { kind, name, uid, object } => {
                 site.apply(*kind, name, uid.as_deref(), object.clone()).then_some(())?;
@@ -75,14 +75,11 @@ impl World {
                 site.apply(Kind::StatefulSet, name, Some(uid), object.clone()).then_some(())?;
             }
             Write::Delete { kind, uid, .. } => site.delete(*kind, uid),
-            Write::RecordCluster(cluster) => site
-                .apply(
-                    Kind::ConfigMap,
-                    &ClusterRecord::name(&etcd.name),
-                    None,
-                    record_object(etcd, *cluster),
-                )
-                .then_some(())?,
+            Write::RecordCluster(cluster) => {
+                let name = ClusterRecord::name(&etcd.name);
+                site.apply(Kind::ConfigMap, &name, None, record_object(etcd, *cluster))
+                    .then_some(())?;
+            }
             Write::RecordStatus { uid, text } => {
                 let map =
                     Rc::make_mut(&mut site.objects).iter_mut().find(|live| live.uid == *uid)?;
@@ -99,14 +96,12 @@ impl World {
                 self.check_alone(at, ordinal, "is resized");
             }
             Write::MarkRevision(pod, revision) => {
-                self.patch(at, pod)?.revision.clone_from(revision)
+                self.patch(at, pod)?.revision.clone_from(revision);
             }
             Write::GrowVolume { claim, size, .. } => {
                 site.volumes.get_mut(&claim.uid)?.requested.clone_from(size);
             }
-            Write::DeleteClaim { claim, .. } => {
-                site.claims.retain(|_, volume| *volume != claim.uid)
-            }
+            Write::DeleteClaim { claim, .. } => site.claims.retain(|_, uid| *uid != claim.uid),
             Write::OrphanPods { uid, .. } => {
                 Rc::make_mut(&mut site.objects).retain(|object| object.uid != *uid);
             }
@@ -138,16 +133,12 @@ impl World {
                 site.tasks.push(task(name, &json!(full_snapshot(etcd, name))["spec"], now));
             }
             Write::StopSource(_, patch) => {
-                self.scale_source(patch.patch["spec"]["replicas"].as_u64()?)
+                self.scale_source(patch.patch["spec"]["replicas"].as_u64()?);
             }
             Write::HandOver(patch) => site.hand_over(patch)?,
             Write::Adopt(kind, patch) => {
-                let is_it =
-                    |live: &&mut LiveObject| live.kind == *kind && live.name == patch.object.name;
-                json_patch::merge(
-                    &mut Rc::make_mut(&mut site.objects).iter_mut().find(is_it)?.object,
-                    &patch.patch,
-                );
+                let object = find_object(&mut site.objects, *kind, &patch.object.name)?;
+                json_patch::merge(object, &patch.patch);
             }
             Write::PutSecret(secret) => {
                 site.write_secret(secret).then_some(())?;
@@ -160,12 +151,7 @@ impl World {
             Write::DeleteJob(_) => site.job = None,
         }
 
-        self.event(match write {
-            Write::Apply { kind, name, .. } => {
-                format!("controller: applies {} {name}", kind.name())
-            }
-            write => format!("controller of {}: {:.200}", etcd.name, format!("{write:?}")),
-        });
+        self.event(describe_write(etcd, write));
         Some(())
     }
 
@@ -272,4 +258,22 @@ impl World {
             self.violation(format!("{:.200}, although {fault}", format!("{write:?}")));
         }
     }
+}
+
+fn describe_write(etcd: &Etcd, write: &Write) -> String {
+    match write {
+        Write::Apply { kind, name, .. } => {
+            format!("controller: applies {} {name}", kind.name())
+        }
+        write => format!("controller of {}: {:.200}", etcd.name, format!("{write:?}")),
+    }
+}
+
+fn find_object<'o>(
+    objects: &'o mut Rc<Vec<LiveObject>>,
+    kind: Kind,
+    name: &str,
+) -> Option<&'o mut serde_json::Value> {
+    let mut all = Rc::make_mut(objects).iter_mut();
+    Some(&mut all.find(|live| live.kind == kind && live.name == name)?.object)
 }
