@@ -1,64 +1,14 @@
 //! Takes apart the messages in audit records, where the stored format has no field for a part.
-//!
-//! Records of 0.3.0 and earlier have a violation only as one message. The records of every release
-//! have a warning only as text, and a violation's value only within the text of the problem.
 
-use super::query::{Entry, Explained, Found};
-use crate::diagnostics::{Sentence, is_about_its_key};
-use crate::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, shortened};
+use crate::diagnostics::Sentence;
 
-/// Number of violations whose fields are compared with the warnings: as many as the server records.
-const COMPARED_VIOLATIONS_MAX: usize = 1000;
-
-/// Splits the message of a violation from a record of 0.3.0 or earlier into the problem and the
-/// fix.
-pub(super) fn split_message(found: &Found) -> Explained<'_> {
-    let sentence = Sentence::read(&found.message, &found.rule);
-    Explained { found, is_at_key: is_about_its_key(&found.field, &sentence.what), sentence }
+/// Splits the message of a violation into the problem and the fix. Records of 0.3.0 and earlier
+/// have no fields for these parts.
+pub(super) fn split_message(message: &str, rule: &str) -> Sentence {
+    Sentence::read(message, rule)
 }
 
 /// Returns the id in brackets at the end of a warning.
 pub(super) fn warning_id(warning: &str) -> Option<&str> {
     warning.strip_suffix(']')?.rsplit_once('[').map(|(_, id)| id)
-}
-
-/// Returns a record's warnings, except the warning that repeats each violation of a request that
-/// wasn't rejected.
-pub(super) fn warnings_without_violations(entry: &Entry) -> Vec<&String> {
-    let violations = entry.violations.iter().take(COMPARED_VIOLATIONS_MAX);
-    let patterns: Vec<_> = violations.map(WarningPattern::from_violation).collect();
-
-    let mut warnings = Vec::new();
-    for warning in &entry.warnings {
-        let mut prefixes = [WOULD_BE_REJECTED, ONLY_A_WARNING].into_iter();
-        let text = prefixes.find_map(|prefix| warning.strip_prefix(prefix)).unwrap_or(warning);
-        if !patterns.iter().any(|pattern| pattern.matches(text)) {
-            warnings.push(warning);
-        }
-    }
-    warnings
-}
-
-/// How the warning that repeats a violation begins and ends.
-struct WarningPattern {
-    start: String,
-    end: String,
-}
-
-impl WarningPattern {
-    fn from_violation(violation: &Found) -> Self {
-        Self { start: format!("{}: ", violation.field), end: format!(" [{}]", violation.rule) }
-    }
-
-    fn matches(&self, warning: &str) -> bool {
-        warning.starts_with(&self.start) && warning.ends_with(&self.end)
-    }
-}
-
-/// Shortens the quoted value in a problem to `length_max` characters, and keeps the whole
-/// explanation after the value.
-pub(super) fn shorten_quoted_value(problem: &str, length_max: usize) -> String {
-    let Some((cause, rest)) = problem.split_once(": \"") else { return problem.to_owned() };
-    let Some((value, why)) = rest.split_once("\": ") else { return problem.to_owned() };
-    format!("{cause}: \"{}\": {why}", shortened(value, length_max))
 }

@@ -1,6 +1,7 @@
-//! Reads the two facts that released formats store only as a sentence. The words are part of those
+//! The two facts that released formats store only as a sentence. The words are part of those
 //! formats, and never change.
 
+use std::fmt;
 use std::str::FromStr;
 
 use crate::member::succession::LastEntry;
@@ -10,12 +11,18 @@ pub(super) const OVERSHADOWS: &str =
     "this cluster began empty, and the store has the backups of cluster ";
 
 /// The words before the index in the result of the task `inspect`.
-pub(super) const BEFORE_INDEX: &str = "its log ends with entry ";
+const BEFORE_INDEX: &str = "its log ends with entry ";
 /// The words between the index and the term.
-pub(super) const BEFORE_TERM: &str = " of term ";
+const BEFORE_TERM: &str = " of term ";
 
 pub(super) fn is_backup_notice(fault: &str) -> bool {
     fault.starts_with(OVERSHADOWS)
+}
+
+impl fmt::Display for LastEntry {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{BEFORE_INDEX}{}{BEFORE_TERM}{}", self.index, self.term)
+    }
 }
 
 impl FromStr for LastEntry {

@@ -2,9 +2,7 @@
 //! cluster.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
-use crate::member::compat::{BEFORE_INDEX, BEFORE_TERM};
 use crate::member::id::ClusterId;
 
 /// Key in the cluster's record, with the ids of the clusters that the recorded cluster has
@@ -30,10 +28,4 @@ pub struct LastEntry {
     pub term: u64,
     /// The entry's index.
     pub index: u64,
-}
-
-impl fmt::Display for LastEntry {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{BEFORE_INDEX}{}{BEFORE_TERM}{}", self.index, self.term)
-    }
 }

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use super::entry::Found;
 use super::item::Recorded;
 use crate::audit::compat;
-use crate::diagnostics::Sentence;
+use crate::diagnostics::{Sentence, is_about_its_key};
 
 /// A violation with the parts of its message.
 pub(crate) struct Explained<'r> {
@@ -41,6 +41,11 @@ impl Recorded {
 }
 
 fn explain(found: &Found, MessageParts { problem, fix, at_key }: MessageParts) -> Explained<'_> {
-    let Some(what) = problem else { return compat::split_message(found) };
+    let Some(what) = problem else {
+        let sentence = compat::split_message(&found.message, &found.rule);
+        let is_at_key = is_about_its_key(&found.field, &sentence.what);
+        return Explained { found, sentence, is_at_key };
+    };
+
     Explained { found, sentence: Sentence { what, help: fix }, is_at_key: at_key }
 }

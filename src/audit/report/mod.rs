@@ -7,6 +7,7 @@
 //! The live page of `ui` makes its list with `repeats`, `records`, `page.css` and `list.js`, too.
 
 mod chart;
+mod compat;
 mod evidence;
 mod html;
 mod page;

@@ -1,7 +1,7 @@
 //! Writes a record's violations and warnings. Each rule is named once, and each fix has its own
 //! line.
 
-use crate::audit::compat;
+use super::compat;
 use crate::audit::query::{Entry, Explained};
 use crate::diagnostics::Sentence;
 use crate::text::shortened;
