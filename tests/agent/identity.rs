@@ -139,6 +139,10 @@ async fn recreated_source_is_not_mistaken_for_the_old_cluster() {
     at_the_address_of_a_source(Traits::default()).await;
 }
 
+fn count_members(shop: &Shop, url: &str) -> usize {
+    shop.etcdctl(url, &["member", "list"]).lines().count()
+}
+
 async fn at_the_address_of_a_source(traits: Traits) {
     let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
@@ -170,13 +174,27 @@ async fn at_the_address_of_a_source(traits: Traits) {
     assert_eq!(after.cluster, cluster);
     assert_ne!(after.id, before);
 
-    let list = |url: &str| shop.etcdctl(url, &["member", "list"]).lines().count();
     assert_eq!(
-        [0, 2].map(|ordinal| list(&shop.client_url(ordinal))),
+        [0, 2].map(|ordinal| count_members(&shop, &shop.client_url(ordinal))),
         [3, 3],
         "it is with the others"
     );
-    assert_eq!(list(&shop.source_url(1)), 1, "it is alone");
+    assert_eq!(count_members(&shop, &shop.source_url(1)), 1, "it is alone");
+
+    // While no member is ready, only the other cluster answers.
+    shop.former_endpoints = shop.config.source.take().unwrap().client_endpoints;
+    shop.render();
+    (0..3).for_each(|ordinal| shop.end(ordinal, Signal::KILL));
+    shop.empty_volume(2);
+    shop.start(2);
+    shop.until(2, "waited", |report| report.role.is_none() && report.waiting.is_some()).await;
+    (0..2).for_each(|ordinal| shop.start(ordinal));
+
+    for ordinal in 0..3 {
+        shop.until_voter(ordinal).await;
+    }
+    assert_eq!(count_members(&shop, &shop.client_url(2)), 3, "it is with the others again");
+    assert_eq!(count_members(&shop, &shop.source_url(1)), 1, "it is still alone");
 }
 
 /// Both objects are created again with intact volumes, for example from Git or a backup. Neither

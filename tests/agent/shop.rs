@@ -42,6 +42,8 @@ pub struct Shop {
     pub program: PathBuf,
     /// Further flags of the agents.
     pub flags: Vec<&'static str>,
+    /// The endpoints of a source that the spec no longer lists. Pods keep them.
+    pub former_endpoints: Vec<String>,
     /// The user as which agents run, or `None` for root.
     pub user: Option<u32>,
     /// The Secret that `spec.etcd.authSecretRef` names. With one, the pods also have a key for
@@ -101,6 +103,7 @@ impl Shop {
                 .unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into())
                 .into(),
             flags: Vec::new(),
+            former_endpoints: Vec::new(),
             user: None,
             password_secret: None,
             more_hosts: String::new(),
@@ -317,6 +320,7 @@ impl Shop {
         let mut endpoints = vec![format!("{scheme}://{name}-client.{namespace}.svc:2379")];
         endpoints
             .extend(self.config.source.iter().flat_map(|source| source.client_endpoints.clone()));
+        endpoints.extend(self.former_endpoints.clone());
 
         let mut command = self.command_of(node);
         command.args(["unshare", "--mount", "--pid", "--fork", "--kill-child"]);

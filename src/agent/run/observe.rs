@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{ControllerView, Data, Facts};
+use crate::agent::decide::find_stranger;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::source::with_port_hint;
 use crate::agent::membership::reach;
@@ -14,6 +15,8 @@ use crate::agent::report::reporter::Reporter;
 use crate::agent::state::{Agent, Observation};
 use crate::agent::volume::access::Denied;
 use crate::agent::volume::record::RecordState;
+use crate::data_dir::database::has_removed;
+use crate::member::MemberId;
 use crate::member::{Config, Scheme, Starts, WaitReason};
 
 impl Agent {
@@ -60,7 +63,7 @@ impl Agent {
             controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
         // If the volume is empty, the first observation doesn't know yet which endpoints still lead
         // to the member's cluster.
-        let seen = if self.observer.belongs_to(formed) && seen.is_err() {
+        let mut seen = if self.observer.belongs_to(formed) && seen.is_err() {
             self.observer.observe().await
         } else {
             seen
@@ -101,6 +104,13 @@ impl Agent {
             unanswered_for: self.unanswered_since.map_or(Duration::ZERO, |since| since.elapsed()),
             patience: self.context.patience,
         };
+
+        let database = self.context.volume.database();
+        let is_removed = |id: MemberId| has_removed(&database, id.0).unwrap_or(false);
+        if let Some(unseen) = find_stranger(&facts, is_removed) {
+            facts.cluster = Err(unseen.clone());
+            seen = Err(unseen);
+        }
 
         self.choose_peer_scheme(&mut facts);
         if self.context.mounted.modes.clients.is_plain {
