@@ -70,6 +70,7 @@ impl SkippedList {
 }
 
 /// Returns what follows a string. `json` begins after the opening quote.
+#[inline]
 fn skip_string(mut json: &[u8]) -> Option<&[u8]> {
     loop {
         json = match skip_plain_bytes(json) {
@@ -81,6 +82,7 @@ fn skip_string(mut json: &[u8]) -> Option<&[u8]> {
 }
 
 /// Skips the bytes before the next quote, backslash or control character.
+#[inline]
 pub(super) fn skip_plain_bytes(mut json: &[u8]) -> &[u8] {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
 

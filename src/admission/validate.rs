@@ -122,7 +122,7 @@ fn check_write(
     stored: Option<&dyn Stored>,
 ) -> Findings {
     let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
-    let more_warnings = overlap.into_iter().chain(bare_keys(context.parsed_text)).collect();
+    let more_warnings = overlap.into_iter().chain(bare_keys(context.body)).collect();
     validate_write(&new, old, &context.user.name, settings, more_warnings)
 }
 

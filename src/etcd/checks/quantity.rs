@@ -39,8 +39,7 @@ impl Quantity {
     /// exponent.
     pub fn read(text: &str) -> Option<Self> {
         let (negative, unsigned) = split_sign(text);
-        let end =
-            unsigned.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(unsigned.len());
+        let end = unsigned.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'.')).count();
         let (number, suffix) = unsigned.split_at(end);
         let (base, exponent) = parse_suffix(suffix)?;
         let magnitude = magnitude(number, base, exponent)?;
@@ -133,12 +132,14 @@ fn parse_suffix(suffix: &str) -> Option<(u32, i32)> {
 
 /// Returns `number × base^exponent` in billionths, rounded up as in Kubernetes.
 fn magnitude(number: &str, base: u32, exponent: i32) -> Option<i128> {
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
+    let mut parts = number.as_bytes().split(|byte| *byte == b'.');
+    let whole = parts.next().unwrap_or_default();
+    let fraction = parts.next().unwrap_or_default();
+    if (whole.is_empty() && fraction.is_empty()) || parts.next().is_some() {
         return None;
     }
 
-    let digits = whole.bytes().chain(fraction.bytes()).map(|digit| i128::from(digit - b'0'));
+    let digits = whole.iter().chain(fraction).map(|digit| i128::from(digit - b'0'));
     let mut value =
         digits.fold(0_i128, |value, digit| value.saturating_mul(10).saturating_add(digit));
     if value == 0 {

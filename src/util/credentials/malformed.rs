@@ -60,13 +60,21 @@ fn is_empty_or_mark(word: &str) -> bool {
 }
 
 fn is_suspect(word: &str, is_url_field: bool) -> bool {
+    // Both marks begin with a parenthesis, which few words have.
+    if !word.contains('(') {
+        return is_suspect_without_marks(word, is_url_field);
+    }
+
     let word = word.replace(REMOVED_OLD, REMOVED);
     let user = format!("{REMOVED}@");
     if word.split_once(&user).is_some_and(|(_, rest)| !has_domain_or_port(rest)) {
         return true;
     }
 
-    let word = word.replace(&user, "").replace(REMOVED, "");
+    is_suspect_without_marks(&word.replace(&user, "").replace(REMOVED, ""), is_url_field)
+}
+
+fn is_suspect_without_marks(word: &str, is_url_field: bool) -> bool {
     let lower_case = word.to_ascii_lowercase();
     if ["password=", "passwd=", "pass=", "pwd=", "%3a%2f%2f"]
         .iter()
@@ -76,11 +84,11 @@ fn is_suspect(word: &str, is_url_field: bool) -> bool {
     }
     let Some((scheme, rest)) = word.split_once("://") else {
         let is_flag = ["-u", "--user", "-p", "--pass"].iter().any(|flag| word.starts_with(flag));
-        let is_labelled = names_credential(&word) && (word.contains('=') || word.ends_with(':'));
+        let is_labelled = names_credential(word) && (word.contains('=') || word.ends_with(':'));
         return is_flag
             || is_labelled
-            || has_odd_colon(&word)
-            || (is_url_field && has_odd_sign(&word));
+            || has_odd_colon(word)
+            || (is_url_field && has_odd_sign(word));
     };
 
     // The path of a link can have any character.
