@@ -14,6 +14,11 @@ pub(crate) fn find_stranger(
     is_removed: impl Fn(MemberId) -> bool,
 ) -> Option<Unseen> {
     let live = facts.live()?;
+    // A cluster with members of this Etcd may have succeeded the volume's cluster in a recovery.
+    if live.members.iter().any(|member| facts.config.ordinal_of(&member.name).is_some()) {
+        return None;
+    }
+
     let is_stranger = match ids_in_log(facts) {
         // etcd derives ids from URLs and a token, so a source that was created again has this
         // cluster's id. A cluster never lists a member again that it has removed.
@@ -50,7 +55,8 @@ fn lacks_all_siblings(facts: &Facts, live: &Live) -> bool {
 mod tests {
     use super::*;
     use crate::agent::decide::facts::Data;
-    use crate::agent::testing::{facts, live, others};
+    use crate::agent::testing::{facts, live, others, voter};
+    use crate::member::ClusterId;
 
     fn unlisted_member() -> Facts {
         let live = live(vec![others(1)]);
@@ -61,6 +67,15 @@ mod tests {
     #[test]
     fn list_with_a_removed_member_is_ignored() {
         assert!(find_stranger(&unlisted_member(), |id| id == others(1).id).is_some());
+    }
+
+    #[test]
+    fn successor_counts_without_the_api_server() {
+        let successor = Live { cluster: ClusterId(2), ..live(vec![voter(8, "main-1", &[])]) };
+        let controller_view = Err("away".to_owned());
+        let facts = Facts { cluster: Ok(successor), controller_view, ..unlisted_member() };
+
+        assert!(find_stranger(&facts, |_| false).is_none());
     }
 
     #[test]
