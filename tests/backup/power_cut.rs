@@ -220,12 +220,14 @@ impl Damage {
             }
             // A hole that includes the last record can look like a WAL that ends earlier.
             Self::HoledWal => {
-                wal.write_all_at(&[0; 512], dice.below(used / 512) as u64 * 512).unwrap()
+                wal.write_all_at(&[0; 512], dice.below(used / 512) as u64 * 512).unwrap();
             }
             Self::CutWal => wal.set_len(dice.below(used) as u64 / 8 * 8).unwrap(),
             Self::EmptyWal => wal.set_len(0).unwrap(),
             Self::MissingSnap => {
-                files(member, "snap").iter().for_each(|file| fs::remove_file(file).unwrap())
+                for file in files(member, "snap") {
+                    fs::remove_file(file).unwrap();
+                }
             }
         }
     }

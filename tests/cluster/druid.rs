@@ -170,7 +170,7 @@ fn differ(druid: &Value, here: &Value, path: &str, differences: &mut Vec<(String
             }
             "items" => differ(&druid[key], &here[key], &format!("{path}[]"), differences),
             "additionalProperties" => {
-                differ(&druid[key], &here[key], &format!("{path}{{}}"), differences)
+                differ(&druid[key], &here[key], &format!("{path}{{}}"), differences);
             }
             "pattern" if path.contains(".resources.") => {
                 assert!(one.is_some(), "{path}: a quantity without a pattern");

@@ -31,7 +31,7 @@ impl Site {
     /// Starts the source with its data. It changes the network, so it needs a namespace of its own.
     pub async fn new(draw: Draw) -> Self {
         let ip = |words: &str| {
-            assert!(Command::new("ip").args(words.split(' ')).status().unwrap().success())
+            assert!(Command::new("ip").args(words.split(' ')).status().unwrap().success());
         };
         ip("link set lo up");
         let mut shop = Shop::open(draw.replicas, &etcd("3.6")).await;

@@ -145,7 +145,7 @@ impl World {
         let (has_peers, tenths) = (self.cluster.count() > 1, 15 + self.dice.below(45));
         let (name, fault): (&str, fn(&mut Self, usize)) = match self.dice.below(16) {
             0 => ("pause", |_, tenths| {
-                std::thread::sleep(Duration::from_millis(tenths as u64 * 100))
+                std::thread::sleep(Duration::from_millis(tenths as u64 * 100));
             }),
             1 | 2 => ("burst", |world, _| world.record.burst()),
             3 => ("store down", |world, tenths| world.fail_store(Mode::Down, tenths)),

@@ -104,7 +104,7 @@ impl Record {
         let sent = Timestamp::now();
         match self.client.ask(path, body) {
             Ok(answer) => {
-                self.push((sent, Timestamp::now()), &answer, |state| change(state, &answer))
+                self.push((sent, Timestamp::now()), &answer, |state| change(state, &answer));
             }
             Err(_) => self.resolve(sent),
         }
@@ -157,7 +157,7 @@ impl Record {
                 });
             }
             (12..14, _) => self.write("/v3/kv/deleterange", &json!({"key": key}), |state, _| {
-                drop(state.keys.remove(&key))
+                drop(state.keys.remove(&key));
             }),
             (14, _) => {
                 let range =
@@ -170,12 +170,12 @@ impl Record {
                 self.write("/v3/lease/revoke", &json!({"ID": lease}), |state, _| {
                     state.leases.remove(&lease);
                     state.keys.retain(|_, found| found.1 != lease);
-                })
+                });
             }
             (15..18, _) => {
                 self.write("/v3/lease/grant", &json!({"ID": id, "TTL": 3600}), |state, _| {
                     state.leases.insert(id);
-                })
+                });
             }
             (18, _) => self.add_user(&format!("user-{id}")),
             _ => {
@@ -239,7 +239,7 @@ impl Record {
         written.sort_by_key(|(_, answer, ..)| revision(answer));
         for (times, answer, key, value) in written {
             self.push(times, &answer, |state| {
-                drop(state.keys.insert(key, (value, 0, revision(&answer))))
+                drop(state.keys.insert(key, (value, 0, revision(&answer))));
             });
         }
     }

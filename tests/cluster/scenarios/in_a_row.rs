@@ -27,7 +27,7 @@ fn clusters_are_formed_and_joined_in_a_row() {
         let formed = in_lanes("formed", given("FORMINGS", formings), lanes, |number| {
             let shop = installed.namespace();
             [timed(|| {
-                Etcd::create(&shop, &format!("main-{number}"), &spec(3, IMAGE_3_6)).until_ready()
+                Etcd::create(&shop, &format!("main-{number}"), &spec(3, IMAGE_3_6)).until_ready();
             })]
         });
         report("formed", formed.into_iter().map(|[formed]| formed));

@@ -186,7 +186,7 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
     // Kubernetes does this after five minutes.
     starved.shop.kubectl(&["delete", "pod", "main-2", "--wait=false"]).ok();
     let limit = |memory: &str| {
-        starved.change(&json!({"etcd": {"resources": {"limits": {"memory": memory}}}}))
+        starved.change(&json!({"etcd": {"resources": {"limits": {"memory": memory}}}}));
     };
     limit("48Mi");
     eventually(SOON, "the template has the limit", || {

@@ -71,7 +71,7 @@ fn operations_in_random_order_outlive_kills_and_lose_nothing() {
             // Each of them kills the controllers, too.
             let respite = [15_000, 45_000].map(|milliseconds| milliseconds * clusters.min(2));
             threads.spawn(move || {
-                operate_at_random(installed, count / clusters, seed + number as u64, respite)
+                operate_at_random(installed, count / clusters, seed + number as u64, respite);
             });
         }
     });

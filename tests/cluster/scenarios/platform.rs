@@ -11,36 +11,7 @@ use crate::harness::{Etcd, IMAGE_3_6, Installed, Volume, eventually, secure};
 
 const SOON: Duration = Duration::from_mins(3);
 
-#[test]
-#[ignore = "needs a test bed: tests/run scenarios"]
-fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
-    let installed = Installed::start_with_controller();
-    let settings =
-        ["ETCD_WARDEN_MEMBER_USER=assigned", "ETCD_WARDEN_SERVICE_ACCOUNTS=*/main,other"];
-    installed
-        .kubectl(&[&["set", "env", "deployment/etcd-warden-controller"], &settings[..]].concat())
-        .ok();
-    installed.kubectl(&["rollout", "status", "deployment/etcd-warden-controller"]).ok();
-    installed.set(&settings[1..]);
-    let (outside, shop) = (installed.namespace(), installed.namespace());
-    let endpoint = format!("--from-literal=endpoint={}", store(&outside));
-    shop.apply(include_str!("../manifests/platform.yaml"));
-    for command in [
-        &["label", "namespace", &shop.name, "pod-security.kubernetes.io/enforce=restricted"][..],
-        &["taint", "node", "node-1", "dedicated=etcd:NoSchedule"],
-        &["label", "node", "node-1", "dedicated=etcd"],
-        &[
-            "create",
-            "secret",
-            "generic",
-            "backups",
-            "--from-literal=region=eu-central-1",
-            &endpoint,
-        ],
-        &["create", "secret", "generic", "keys", "--from-literal=secret=hidden-key"],
-    ] {
-        shop.kubectl(command).ok();
-    }
+fn restricted_spec() -> serde_json::Value {
     let resources = json!({
         "requests": {"cpu": "1m", "memory": "16Mi"},
         "limits": {"cpu": "1", "memory": "1Gi"}
@@ -85,6 +56,41 @@ fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
         },
     });
     json_patch::merge(&mut wanted, &further);
+    wanted
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
+    let installed = Installed::start_with_controller();
+    let settings =
+        ["ETCD_WARDEN_MEMBER_USER=assigned", "ETCD_WARDEN_SERVICE_ACCOUNTS=*/main,other"];
+    installed
+        .kubectl(&[&["set", "env", "deployment/etcd-warden-controller"], &settings[..]].concat())
+        .ok();
+    installed.kubectl(&["rollout", "status", "deployment/etcd-warden-controller"]).ok();
+    installed.set(&settings[1..]);
+    let (outside, shop) = (installed.namespace(), installed.namespace());
+    let endpoint = format!("--from-literal=endpoint={}", store(&outside));
+    shop.apply(include_str!("../manifests/platform.yaml"));
+    for command in [
+        &["label", "namespace", &shop.name, "pod-security.kubernetes.io/enforce=restricted"][..],
+        &["taint", "node", "node-1", "dedicated=etcd:NoSchedule"],
+        &["label", "node", "node-1", "dedicated=etcd"],
+        &[
+            "create",
+            "secret",
+            "generic",
+            "backups",
+            "--from-literal=region=eu-central-1",
+            &endpoint,
+        ],
+        &["create", "secret", "generic", "keys", "--from-literal=secret=hidden-key"],
+    ] {
+        shop.kubectl(command).ok();
+    }
+
+    let wanted = restricted_spec();
     let main = Etcd::create(&shop, "main", &wanted);
     eventually(SOON, "the missing account is named", || {
         main.object()["status"].to_string().contains("ServiceAccount main doesn't exist")

@@ -147,9 +147,8 @@ impl<'a> Druid<'a> {
         })
     }
 
-    /// Writes each object as a whole, and waits for the rollout.
-    fn reconcile(&self) {
-        let common = json!({MANAGED_BY: "etcd-druid", "app.kubernetes.io/part-of": "main"});
+    /// Returns etcd-druid's objects, each with its API version, kind and name.
+    fn objects(&self, common: &Value) -> [(&'static str, &'static str, &'static str, Value); 8] {
         let mut pods = common.clone();
         pods["app.kubernetes.io/component"] = "etcd-statefulset".into();
         let ports = json!([
@@ -161,7 +160,7 @@ impl<'a> Druid<'a> {
             "resources": {"requests": {"storage": "64Mi"}}
         });
         let rbac = "rbac.authorization.k8s.io/v1";
-        let objects = [
+        [
             ("v1", "ServiceAccount", "main", json!({"automountServiceAccountToken": true})),
             (
                 rbac,
@@ -224,8 +223,12 @@ impl<'a> Druid<'a> {
                     "volumeClaimTemplates": [{"metadata": {"name": "main"}, "spec": claim}],
                 }}),
             ),
-        ];
+        ]
+    }
 
+    /// Writes each object as a whole, and waits for the rollout.
+    fn reconcile(&self) {
+        let common = json!({MANAGED_BY: "etcd-druid", "app.kubernetes.io/part-of": "main"});
         let uid = Etcd::named(self.shop, "main").object()["metadata"]["uid"].take();
         let owner = json!({
             "apiVersion": "druid.gardener.cloud/v1alpha1",
@@ -234,7 +237,7 @@ impl<'a> Druid<'a> {
             "uid": uid,
             "controller": true
         });
-        for (version, kind, name, mut object) in objects {
+        for (version, kind, name, mut object) in self.objects(&common) {
             let owners = if uid.is_null() { json!([]) } else { json!([owner]) };
             (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
             object["metadata"] = json!({"name": name, "labels": common, "ownerReferences": owners});

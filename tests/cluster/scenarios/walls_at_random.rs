@@ -79,13 +79,13 @@ impl Pool {
                     1 if !items.is_empty() => drop(items.remove(at)),
                     2 => items.reverse(),
                     _ if !items.is_empty() => {
-                        self.change(&format!("{place}[]"), &mut items[at], dice)
+                        self.change(&format!("{place}[]"), &mut items[at], dice);
                     }
                     _ => {}
                 }
             }
             Value::String(text) if text.contains("://") && dice.one_in(2) => {
-                *text = respelled(text, dice)
+                *text = respelled(text, dice);
             }
             other => *other = self.value(place, dice).unwrap_or(Value::Null),
         }

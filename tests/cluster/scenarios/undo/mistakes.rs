@@ -183,11 +183,8 @@ fn play(
     let undos: Vec<Undo> = if dice.one_in(6) {
         vec![Undo::for_all(plane, dice, revisions); worlds.len()]
     } else {
-        worlds
-            .iter()
-            .zip(&mistakes)
-            .map(|(world, mistake)| Undo::for_one(world, dice, revisions, mistake))
-            .collect()
+        let pairs = worlds.iter().zip(&mistakes);
+        pairs.map(|(world, mistake)| Undo::for_one(world, dice, revisions, mistake)).collect()
     };
     if dice.one_in(3) {
         plane.etcdctl(&format!("compact {}", revisions.after));
@@ -198,14 +195,8 @@ fn play(
         controllers = start_working(plane, minor);
     }
     eventually(SOON, "the store has the mistakes", || {
-        Output::run(
-            &mut plane.warden(&format!(
-                "backup export ./store none --dry-run --revision {}",
-                revisions.after
-            )),
-            "",
-        )
-        .attempt()
+        let export = format!("backup export ./store none --dry-run --revision {}", revisions.after);
+        Output::run(&mut plane.warden(&export), "").attempt()
     });
 
     let (before, live, next_door) = (pictures(), keys_of(worlds), keys_of(neighbours));
