@@ -160,6 +160,15 @@ async fn at_the_address_of_a_source(traits: Traits) {
     until("let the source go", || {
         shop.try_etcdctl(&shop.client_url(0), &["member", "remove", &id]).status.success()
     });
+    // Until then, a leader can replicate to a new source with the same ids, which would then
+    // apply its own removal.
+    until("all members have applied the removal", || {
+        (0..3).all(|ordinal| {
+            let list = shop.try_etcdctl(&shop.client_url(ordinal), &["member", "list"]);
+            list.status.success() && !String::from_utf8_lossy(&list.stdout).contains(&id)
+        })
+    });
+
     shop.stop_source(1);
     fs::remove_dir_all(shop.directory().join(Shop::source_name(1))).unwrap();
     shop.start_source(1, 1, &binary, traits);
