@@ -6,12 +6,12 @@
 
 use std::borrow::Cow;
 use std::fmt;
-use std::ops::Range;
 
 use super::shape::shape;
 use crate::etcd::fields::{Walk, read};
 use crate::etcd::{Decode, Etcd, Field, StringMap, Text};
 use crate::text::phrase::{Mistake, phrase, plain};
+use crate::text::replace_ranges;
 
 /// `apiVersion` of accepted reviews and of responses.
 pub(super) const API_VERSION: &str = "admission.k8s.io/v1";
@@ -221,25 +221,8 @@ impl<'a> Body<'a> {
             return Err(NoReview::Crowded);
         }
 
-        Ok(Self { text, without_managed_fields: without_ranges(text, &shape.managed_fields) })
+        Ok(Self { text, without_managed_fields: replace_ranges(text, &shape.managed_fields, "") })
     }
-}
-
-/// Removes ranges from a text. The ranges are sorted, and don't overlap.
-fn without_ranges<'a>(text: &'a str, ranges: &[Range<usize>]) -> Cow<'a, str> {
-    if ranges.is_empty() {
-        return Cow::Borrowed(text);
-    }
-
-    let removed_bytes: usize = ranges.iter().map(Range::len).sum();
-    let mut kept = String::with_capacity(text.len() - removed_bytes);
-    let mut from = 0;
-    for range in ranges {
-        kept.extend(text.get(from..range.start));
-        from = range.end;
-    }
-    kept.extend(text.get(from..));
-    Cow::Owned(kept)
 }
 
 impl<'a> Request<'a> {

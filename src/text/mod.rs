@@ -4,8 +4,10 @@ pub(crate) mod known_fields;
 pub(crate) mod phrase;
 pub(crate) mod typos;
 
+use std::borrow::Cow;
 use std::error::Error;
 use std::fmt::{Display, Write as _};
+use std::ops::Range;
 
 use aws_lc_rs::digest::{SHA256, digest};
 
@@ -168,6 +170,29 @@ pub(crate) fn in_shell(text: &str) -> String {
     } else {
         format!("'{}'", text.replace('\'', "'\\''"))
     }
+}
+
+/// Replaces ranges of a text, which must be sorted and must not overlap. Borrows the text if there
+/// is no range.
+pub(crate) fn replace_ranges<'t>(
+    text: &'t str,
+    ranges: &[Range<usize>],
+    with: &str,
+) -> Cow<'t, str> {
+    if ranges.is_empty() {
+        return Cow::Borrowed(text);
+    }
+
+    let removed_bytes: usize = ranges.iter().map(Range::len).sum();
+    let kept_bytes = text.len().saturating_sub(removed_bytes);
+    let mut replaced = String::with_capacity(kept_bytes + ranges.len() * with.len());
+    let mut from = 0;
+    for range in ranges {
+        replaced.extend([text.get(from..range.start).unwrap_or_default(), with]);
+        from = range.end;
+    }
+    replaced.extend(text.get(from..));
+    Cow::Owned(replaced)
 }
 
 #[cfg(test)]

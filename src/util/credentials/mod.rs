@@ -15,6 +15,7 @@ use jsonptr::Pointer;
 use serde_json::Value;
 
 use crate::text::phrase::{bare, quote};
+use crate::text::replace_ranges;
 use crate::util::tree::Tree;
 use malformed::find_suspect_end;
 pub(crate) use older::SecretWords;
@@ -90,11 +91,7 @@ impl Credentials {
         }
 
         let secrets = urls::find_in_value(text);
-        let mut clean = if secrets.is_empty() {
-            Cow::from(&**text)
-        } else {
-            urls::replaced(text, &secrets, mark).into()
-        };
+        let mut clean = replace_ranges(text, &secrets, mark);
         if let Some(start) = find_suspect_end(&clean, place == Place::Url) {
             let suspect = clean.to_mut().split_off(start);
             self.suspects.push(suspect.replace(mark, ""));

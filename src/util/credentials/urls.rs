@@ -4,16 +4,14 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use super::{REMOVED, is_mark};
+use crate::text::replace_ranges;
 
 /// Removes the credentials from each URL in a text.
 pub(crate) fn without_credentials(text: &str) -> Cow<'_, str> {
     if !may_have_credentials(text) {
         return Cow::Borrowed(text);
     }
-    match find_in_text(text).as_slice() {
-        [] => Cow::Borrowed(text),
-        secrets => Cow::Owned(replaced(text, secrets, REMOVED)),
-    }
+    replace_ranges(text, &find_in_text(text), REMOVED)
 }
 
 /// Finds the credentials in a value of a manifest. A value that is one URL may be malformed:
@@ -89,17 +87,6 @@ fn is_digest(rest: &str) -> bool {
     rest.starts_with("sha256:") || rest.starts_with("sha512:")
 }
 
-/// Replaces parts of a text by a mark. The parts must be sorted.
-pub(super) fn replaced(text: &str, parts: &[Range<usize>], mark: &str) -> String {
-    let mut clean = String::new();
-    let mut from = 0;
-    for part in parts {
-        clean.extend([text.get(from..part.start).unwrap_or_default(), mark]);
-        from = part.end;
-    }
-    clean + text.get(from..).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,7 +98,7 @@ mod tests {
             "https://KEPT:1?a=\"PLANTED\"",
             r#"{"a":"s3://h?PLANTED","b":"KEPT"}"#,
         ] {
-            let text = replaced(value, &find_in_value(value), REMOVED);
+            let text = replace_ranges(value, &find_in_value(value), REMOVED).into_owned();
             assert!(!text.contains("PLANTED"), "{text}");
             assert!(text.contains("KEPT"), "{text}");
         }
