@@ -21,7 +21,6 @@ pub use crate::agent::state::{Agent, Context};
 use crate::agent::state::{Decision, FirstStart, Next, Observation, SHORTEST_INTERVAL, pace};
 use crate::agent::volume::record::MembershipState;
 use crate::agent::volume::succession::{cluster_in_volume, next_move};
-use crate::data_dir::database::has_removed;
 use crate::member::{MemberId, WaitReason};
 
 /// Longest time between two observations while a member waits. Each observation sends requests to
@@ -133,10 +132,7 @@ impl Agent {
             return Ok(next);
         }
 
-        let database = self.context.volume.database();
-        if let Some(record) =
-            note_of_removal(facts, |id| has_removed(&database, id.0).unwrap_or(false))
-        {
+        if let Some(record) = note_of_removal(facts, |id| self.context.volume.has_removed(id)) {
             self.context.volume.record().write(&record)?;
             return Ok(Next::Now);
         }

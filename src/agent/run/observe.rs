@@ -15,8 +15,6 @@ use crate::agent::report::reporter::Reporter;
 use crate::agent::state::{Agent, Observation};
 use crate::agent::volume::access::Denied;
 use crate::agent::volume::record::RecordState;
-use crate::data_dir::database::has_removed;
-use crate::member::MemberId;
 use crate::member::{Config, Scheme, Starts, WaitReason};
 
 impl Agent {
@@ -105,9 +103,7 @@ impl Agent {
             patience: self.context.patience,
         };
 
-        let database = self.context.volume.database();
-        let is_removed = |id: MemberId| has_removed(&database, id.0).unwrap_or(false);
-        if let Some(unseen) = find_stranger(&facts, is_removed) {
+        if let Some(unseen) = find_stranger(&facts, |id| self.context.volume.has_removed(id)) {
             facts.cluster = Err(unseen.clone());
             seen = Err(unseen);
         }

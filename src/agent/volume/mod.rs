@@ -11,8 +11,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::data_dir::wal;
-use crate::member::{BootstrapPermit, format};
+use crate::data_dir::{database, wal};
+use crate::member::{BootstrapPermit, MemberId, format};
 use crate::text::sha256;
 
 use crate::agent::decide::facts::Data;
@@ -44,6 +44,11 @@ impl Volume {
     /// Returns etcd's data directory.
     pub fn data(&self) -> PathBuf {
         self.root.join(DATA_DIRECTORY)
+    }
+
+    /// Whether etcd's database can be read, and records the removal of a member.
+    pub(in crate::agent) fn has_removed(&self, member: MemberId) -> bool {
+        database::has_removed(&self.database(), member.0).unwrap_or(false)
     }
 
     /// Returns the file of etcd's database.
