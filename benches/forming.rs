@@ -1,5 +1,5 @@
-//! A cluster of three is formed: by an Etcd, and beside it by a plain StatefulSet with a static
-//! configuration.
+//! Bootstraps two clusters of three: one with an Etcd, and one with a plain StatefulSet and a
+//! static configuration.
 //!
 //! `cargo bench --bench forming` prints for both, counted from the moment when all pods are there,
 //! when their etcd containers ran and when every member said that it is healthy, and the ratio of

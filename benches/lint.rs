@@ -2,7 +2,7 @@
 //! and validated.
 //!
 //! `cargo bench --bench lint` prints how long all of them take, and how many that is per second, on
-//! one core; beside it the parser alone, whose events are counted and nothing else.
+//! one core. For comparison, it also times the parser alone, and only counts the parser's events.
 #![allow(missing_docs, clippy::indexing_slicing, clippy::print_stdout, reason = "a benchmark")]
 
 use etcd_warden::diagnostics::Source;

@@ -90,7 +90,8 @@ mod tests {
 
     #[test]
     fn applied_index_counts_once_it_is_written() {
-        let (mut applied, start) = (AppliedIndex::default(), Instant::now());
+        let mut applied = AppliedIndex::default();
+        let start = Instant::now();
         assert_eq!(applied.note(5, start), None);
         assert_eq!(applied.note(900, start + SYNCED_WITHIN / 2), None);
         assert_eq!(applied.note(950, start + SYNCED_WITHIN), Some(5));

@@ -169,10 +169,8 @@ mod tests {
             assert_eq!(list(url, (&ca, &key), &ca.pem()).await, None, "{url}");
         }
 
-        let (leaf, leaf_key) = (
-            CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(),
-            KeyPair::generate().unwrap(),
-        );
+        let leaf = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+        let leaf_key = KeyPair::generate().unwrap();
         let signed = leaf.signed_by(&leaf_key, &Issuer::new(params, key)).unwrap();
         assert_eq!(list("s3://b", (&signed, &leaf_key), &ca.pem()).await, None);
     }

@@ -184,9 +184,8 @@ mod tests {
 
     #[test]
     fn periods_and_snapshots_are_listed() {
-        let (id, at) = (ClusterId(0xcdf8), |second: i64| {
-            Timestamp::from_second(1_766_224_000 + second).unwrap()
-        });
+        let id = ClusterId(0xcdf8);
+        let at = |second: i64| Timestamp::from_second(1_766_224_000 + second).unwrap();
         let full = |index, second| Full {
             at_least: index,
             at_most: index,

@@ -33,7 +33,7 @@ pub(in crate::controller) fn is_named(path: &str) -> bool {
 }
 
 /// Lists the fields that a spec asks for and the controller doesn't act on, each with the reason.
-/// The CRD's defaults don't count: nobody asked for the defaults.
+/// The CRD's defaults don't count: the user didn't set them.
 pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
     let written =
