@@ -185,9 +185,17 @@ impl Summary {
         let disaster = DISASTERS
             .iter()
             .find(|(kind, _)| self.recommendations.iter().any(|advice| advice.kind == *kind));
-        match disaster {
-            Some((_, page)) => Some((*page).to_owned()),
-            None => steps_for(&outage.reason),
+        if let Some((_, page)) = disaster {
+            return Some((*page).to_owned());
+        }
+
+        let bad_certificate = self
+            .conditions
+            .iter()
+            .find(|condition| condition.kind == "TLSReady" && condition.reason == "InvalidSecret");
+        match bad_certificate {
+            Some(condition) if outage.kind == "Ready" => steps_for(&condition.reason),
+            _ => steps_for(&outage.reason),
         }
     }
 }
