@@ -174,7 +174,9 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
     let lost_at = Instant::now();
     lose_second_node(bed);
 
-    let refusal = refused(replaced, &["replace-member", "main", "main-2", "--yes", "--timeout=2m"]);
+    // The member is asked to leave before its loss is noticed. Only two minutes later do the other
+    // members' lists prove that it hasn't left.
+    let refusal = refused(replaced, &["replace-member", "main", "main-2", "--yes", "--timeout=3m"]);
     assert!(refusal.contains("--delete-volume"), "{refusal}");
     starved.until("AllMembersReady", "False", "node node-2");
     println!("the lost node is noticed after {:.0?}", lost_at.elapsed());
@@ -243,12 +245,16 @@ fn pod_that_requests_too_much_keeps_its_volume() {
     leave_a_gibibyte_on_second_node(&shop);
     let request = |memory: &str| json!({"etcd": {"resources": {"requests": {"memory": memory}}}});
 
-    main.change(&request("1200Mi"));
+    // The annotation replaces the pods. A resize in place would first wait for five minutes.
+    let mut too_much = request("1200Mi");
+    too_much["annotations"] = json!({"example.com/release": "2"});
+    main.change(&too_much);
 
     until_hindered(&main, "Insufficient memory");
     let message = main.condition("Stalled").1;
     let shown = main.shown();
-    assert!(message.contains("volume node affinity conflict"), "{message}");
+    let wordings = ["volume node affinity conflict", "match PersistentVolume's node affinity"];
+    assert!(wordings.iter().any(|words| message.contains(words)), "{message}");
     assert!(!shown.contains("--delete-volume"), "{shown}");
     assert!(message.contains("lower the memory"), "{message}");
 
