@@ -220,7 +220,10 @@ struct Tally {
 
 /// Whether the CRD is to decide a fixture like the webhook. etcd-druid has its own CRD.
 fn is_for_the_definition(case: &Case) -> bool {
-    !case.only_warns() && case.folder != "next-to-druid" && !case.lacks_a_block()
+    // These are rejected only because etcd-druid ignores the field that would allow the change.
+    let is_valid_for_controller = !case.accepted && case.name.ends_with("-under-druid");
+    let is_for_druid = case.folder == "next-to-druid" || is_valid_for_controller;
+    !case.only_warns() && !is_for_druid && !case.lacks_a_block()
 }
 
 /// Checks the full definition without a webhook.
