@@ -139,11 +139,37 @@ async fn recreated_source_is_not_mistaken_for_the_old_cluster() {
     at_the_address_of_a_source(Traits::default()).await;
 }
 
+/// The source has left, and the members' configuration still names it.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn member_without_data_does_not_join_a_recreated_source() {
+    let mut shop = replace_source(Traits::default()).await;
+    (0..3).for_each(|ordinal| shop.end(ordinal, Signal::KILL));
+
+    start_with_empty_volume_first(&mut shop).await;
+}
+
+/// A new pod has no report, so nothing shows yet that the other volumes have data.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn member_without_data_waits_for_new_pods_next_to_a_recreated_source() {
+    let mut shop = replace_source(Traits::default()).await;
+    shop.former_endpoints = shop.config.source.take().unwrap().client_endpoints;
+    shop.render();
+    (0..3).for_each(|ordinal| shop.end(ordinal, Signal::KILL));
+    for ordinal in 0..2 {
+        shop.create_pod(ordinal);
+    }
+
+    start_with_empty_volume_first(&mut shop).await;
+}
+
 fn count_members(shop: &Shop, url: &str) -> usize {
     shop.etcdctl(url, &["member", "list"]).lines().count()
 }
 
-async fn at_the_address_of_a_source(traits: Traits) {
+/// Joins a source, removes the source's member, and starts a new cluster at its address.
+async fn replace_source(traits: Traits) -> Shop {
     let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     shop.source(1, &binary).await;
@@ -173,15 +199,20 @@ async fn at_the_address_of_a_source(traits: Traits) {
     fs::remove_dir_all(shop.directory().join(Shop::source_name(1))).unwrap();
     shop.start_source(1, 1, &binary, traits);
     shop.until_source_answers().await;
+    shop
+}
 
-    let before = shop.report(2).unwrap().id;
+async fn at_the_address_of_a_source(traits: Traits) {
+    let mut shop = replace_source(traits).await;
+
+    let before = shop.report(2).unwrap();
     shop.end(2, Signal::KILL);
     shop.empty_volume(2);
     shop.start(2);
 
     let after = shop.until_voter(2).await;
-    assert_eq!(after.cluster, cluster);
-    assert_ne!(after.id, before);
+    assert_eq!(after.cluster, before.cluster);
+    assert_ne!(after.id, before.id);
 
     assert_eq!(
         [0, 2].map(|ordinal| count_members(&shop, &shop.client_url(ordinal))),
@@ -190,20 +221,32 @@ async fn at_the_address_of_a_source(traits: Traits) {
     );
     assert_eq!(count_members(&shop, &shop.source_url(1)), 1, "it is alone");
 
-    // While no member is ready, only the other cluster answers.
     shop.former_endpoints = shop.config.source.take().unwrap().client_endpoints;
     shop.render();
     (0..3).for_each(|ordinal| shop.end(ordinal, Signal::KILL));
+    start_with_empty_volume_first(&mut shop).await;
+}
+
+/// While no member is ready, only the other cluster answers.
+async fn start_with_empty_volume_first(shop: &mut Shop) {
     shop.empty_volume(2);
     shop.start(2);
-    shop.until(2, "waited", |report| report.role.is_none() && report.waiting.is_some()).await;
+    let has_decided = |report: &Report| {
+        let is_waiting = report.waiting.as_ref().is_some_and(|waiting| {
+            matches!(waiting.why, WaitReason::DataLost | WaitReason::SourceMismatch)
+        });
+        is_waiting || report.role.is_some()
+    };
+    let report = shop.until(2, "waited or joined", has_decided).await;
+    assert_eq!(report.role, None, "it has joined the other cluster");
+
     (0..2).for_each(|ordinal| shop.start(ordinal));
 
     for ordinal in 0..3 {
         shop.until_voter(ordinal).await;
     }
-    assert_eq!(count_members(&shop, &shop.client_url(2)), 3, "it is with the others again");
-    assert_eq!(count_members(&shop, &shop.source_url(1)), 1, "it is still alone");
+    assert_eq!(count_members(shop, &shop.client_url(2)), 3, "it is with the others again");
+    assert_eq!(count_members(shop, &shop.source_url(1)), 1, "it is still alone");
 }
 
 /// Both objects are created again with intact volumes, for example from Git or a backup. Neither

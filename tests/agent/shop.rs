@@ -286,6 +286,12 @@ impl Shop {
 
     /// Starts the pod with an ordinal. It is another pod than any earlier one of that name.
     pub fn start(&mut self, ordinal: u32) {
+        let uid = self.create_pod(ordinal);
+        self.run(ordinal, &uid);
+    }
+
+    /// Creates a pod whose agent doesn't run yet. Returns the pod's uid.
+    pub fn create_pod(&mut self, ordinal: u32) -> String {
         static PODS: AtomicU8 = AtomicU8::new(0);
 
         let (pod, uid) =
@@ -297,7 +303,7 @@ impl Shop {
         }
 
         self.api.put_pod(&pod, &uid);
-        self.run(ordinal, &uid);
+        uid
     }
 
     fn run(&mut self, ordinal: u32, uid: &str) {

@@ -43,7 +43,8 @@ impl Agent {
 
         let ordinal = self.own_ordinal(&config)?;
         let read_view = async {
-            self.read_controller_view(&config, &starts?, ordinal)
+            let starts = starts.as_ref().map_err(String::clone)?;
+            self.read_controller_view(&config, starts, ordinal)
                 .await
                 .map_err(|fault| fault.to_string())
         };
@@ -103,7 +104,8 @@ impl Agent {
             patience: self.context.patience,
         };
 
-        if let Some(unseen) = find_stranger(&facts, |id| self.context.volume.has_removed(id)) {
+        let is_removed = |id| self.context.volume.has_removed(id);
+        if let Some(unseen) = find_stranger(&facts, &starts.unwrap_or_default(), is_removed) {
             facts.cluster = Err(unseen.clone());
             seen = Err(unseen);
         }
