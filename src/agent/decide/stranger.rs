@@ -9,7 +9,8 @@ use super::record::MembershipState;
 use crate::member::{ClusterId, MemberId, Starts, Volume, WaitReason};
 
 /// Returns why the observed member list must be ignored, or `None` if the list counts.
-/// `is_removed` tells whether the volume's database records the removal of a member.
+/// `starts` shows which pods have had a member. `is_removed` tells whether the volume's database
+/// records the removal of a member.
 pub(crate) fn find_stranger(
     facts: &Facts,
     starts: &Starts,
