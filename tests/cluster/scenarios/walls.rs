@@ -59,14 +59,6 @@ impl Wall {
             "subresources": {"status": {}},
         }));
 
-        let name =
-            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud";
-        wall.api.apply(name, &definition).ok();
-        let schema = definition["spec"]["versions"][0]["schema"].to_string().len();
-        eventually(Duration::from_secs(30), "the API server serves this definition", || {
-            wall.serves(schema > 1000)
-        });
-
         // Every user may do everything, since fixtures come from many users.
         let everyone = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
@@ -85,6 +77,14 @@ impl Wall {
         wall.api
             .apply("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/everyone", &everyone)
             .ok();
+
+        let name =
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud";
+        wall.api.apply(name, &definition).ok();
+        let schema = definition["spec"]["versions"][0]["schema"].to_string().len();
+        eventually(Duration::from_secs(30), "the API server serves this definition", || {
+            wall.serves(schema > 1000)
+        });
         wall
     }
 
@@ -93,8 +93,10 @@ impl Wall {
     fn serves(&self, strict: bool) -> Result<(), String> {
         let probe = json!({"apiVersion": format!("druid.gardener.cloud/{STRICT}"), "kind": "Etcd",
             "metadata": {"name": "probe"}, "spec": {"replicas": "many"}});
-        let answer =
-            self.api.post(&format!("{ETCDS}/{STRICT}/namespaces/default/etcds?dryRun=All"), &probe);
+        let path = format!("{}?dryRun=All", Self::collection(STRICT, "default"));
+        // Until the users' permission takes effect, every fixture would count as rejected.
+        let user = json!({"username": "probe"});
+        let answer = self.api.request("POST", &path, Some((&probe, Content::Object)), &user);
         let rejected = answer.code == 422;
         let served = answer.is_ok() || rejected;
         if served && rejected == strict { Ok(()) } else { Err(answer.message().to_owned()) }

@@ -14,6 +14,10 @@ use super::walls::{Wall, names_a_rule};
 use crate::harness::cases::{Case, with_blocks};
 use crate::harness::{Bed, Dice, is_long};
 
+/// The rules that the CRD applies as if our controller didn't run. It allows no scale-in until the
+/// status shows a controller, and only etcd-druid's syntax in the schedules that etcd-druid has.
+const STRICT_AS_WITH_DRUID: [&str; 2] = ["replicas-no-shrink", "schedules"];
+
 /// All values in the fixtures, by their path. The entries of a list share one path.
 #[derive(Default)]
 struct Pool(BTreeMap<String, Vec<Value>>);
@@ -101,8 +105,23 @@ fn respelled(url: &str, dice: &mut Dice) -> String {
     }
 }
 
-/// Returns the ids of the rules that a change breaks, according to the program itself.
-fn broken(operation: &str, namespace: &str, object: &Value, old: &Value) -> Vec<String> {
+/// The program's own answer to a change.
+#[derive(Debug)]
+struct Verdict {
+    /// The ids of the broken rules.
+    rules: Vec<String>,
+    message: String,
+}
+
+impl Verdict {
+    /// Returns a broken rule that the CRD claims to check completely.
+    fn rule_of_the_crd(&self) -> Option<&str> {
+        let complete = RULES.iter().filter(|rule| rule.beyond_crd.is_none());
+        complete.map(|rule| rule.id).find(|id| self.rules.iter().any(|broken| broken == id))
+    }
+}
+
+fn verdict(case: &Case, settings: &Settings) -> Verdict {
     let review_of = json!({
         "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
         "request": {
@@ -113,20 +132,24 @@ fn broken(operation: &str, namespace: &str, object: &Value, old: &Value) -> Vec<
                 "version": "v1alpha1",
                 "resource": "etcds"
             },
-            "name": object["metadata"]["name"], "namespace": namespace, "operation": operation,
+            "name": case.object["metadata"]["name"],
+            "namespace": case.namespace,
+            "operation": case.operation,
             "userInfo": {"username": "jane"},
-            "object": with_blocks(object),
-            "oldObject": with_blocks(old),
+            "object": with_blocks(&case.object),
+            "oldObject": with_blocks(&case.old),
         },
     });
 
-    let settings = Settings::default();
-    let policy = Policy::new(&settings, Audited::Rejections);
+    let policy = Policy::new(settings, Audited::Rejections);
     let outcome = review(Stage::Validate, review_of.to_string().as_bytes(), &policy).unwrap();
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
-    let rules =
-        answer["response"]["auditAnnotations"]["rules"].as_str().unwrap_or_default().to_owned();
-    rules.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect()
+    let response = &answer["response"];
+    let rules = response["auditAnnotations"]["rules"].as_str().unwrap_or_default();
+    Verdict {
+        rules: rules.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect(),
+        message: response["status"]["message"].as_str().unwrap_or_default().to_owned(),
+    }
 }
 
 /// Whether both layers can be compared on a fixture. That excludes values of a wrong type, which no
@@ -147,6 +170,7 @@ fn both_walls_decide_alike_at_random() {
     let cases: Vec<Case> = Case::all().into_iter().filter(comparable).collect();
     let accepted: Vec<&Case> = cases.iter().filter(|case| case.accepted).collect();
     let (pool, mut dice) = (Pool::of(&cases), Dice(1));
+    let controller = Settings { controller_user: Some("controller".into()), ..Settings::default() };
     let (mut rejected, mut taken) = (0, 0);
 
     for round in 0..if is_long() { 4000 } else { 300 } {
@@ -166,23 +190,28 @@ fn both_walls_decide_alike_at_random() {
         }
 
         let Some(answer) = wall.validate(&case) else { continue };
-        let rules = broken(&case.operation, &case.namespace, &case.object, &case.old);
+        let with_druid = verdict(&case, &Settings::default());
+        let with_controller = verdict(&case, &controller);
         let about = format!(
-            "round {round}: {}\n{rules:?}\n{}\n{}",
+            "round {round}: {}\n{with_druid:?}\n{with_controller:?}\n{}\n{}",
             answer.message(),
             case.old,
             case.object
         );
         if answer.is_ok() {
             taken += 1;
-            let seen = |id: &&String| {
-                RULES.iter().any(|rule| rule.id == **id && rule.beyond_crd.is_none())
-            };
-            assert_eq!(rules.iter().find(seen), None, "{about}");
+            assert_eq!(with_controller.rule_of_the_crd(), None, "{about}");
+            // Our CRD honours the fields that only our controller knows, such as `replaceVolumes`.
+            if !with_druid.message.contains("(etcd-druid ignores spec.") {
+                assert_eq!(with_druid.rule_of_the_crd(), None, "{about}");
+            }
         } else {
             rejected += 1;
             let untyped = answer.message().contains("invalid data");
-            assert!(!rules.is_empty() || !names_a_rule(answer.message()) || untyped, "{about}");
+            let by_cel = names_a_rule(answer.message()) && !untyped;
+            let by_rules = !with_controller.rules.is_empty()
+                || with_druid.rules.iter().any(|id| STRICT_AS_WITH_DRUID.contains(&id.as_str()));
+            assert!(!by_cel || by_rules, "{about}");
         }
     }
 
