@@ -31,13 +31,20 @@ pub(super) fn follow(main: &Etcd<'_>, commands: &str) -> String {
 fn fill(main: &Etcd<'_>) {
     let script = "v=v; for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16; do v=$v$v; done
         while etcdctl put /cache/$i $v >/dev/null; do i=$((i + 1)); done";
-    // The controller's own defragmentation may free enough.
+    // The controller's own defragmentation may free enough. Filling again before the condition
+    // says so would make the condition of the cleared alarm look like that of the new one.
     eventually(SOON, "the database stays full", || {
-        let full = main.script(0, script);
-        full.stderr.contains("database space exceeded")
-            && main.condition("Writable").1.contains("were last defragmented")
+        let (writable, message) = main.condition("Writable");
+        if writable == "True" {
+            main.script(0, script);
+            return false;
+        }
+        message.contains("were last defragmented")
             && etcdctl(main, &["alarm", "list"]).ok().contains("NOSPACE")
     });
+
+    let rejection = etcdctl(main, &["put", "/cache/more", "v"]).stderr;
+    assert!(rejection.contains("database space exceeded"), "{rejection}");
 }
 
 fn until_metric(installed: &Installed, series: &str) {
