@@ -181,6 +181,12 @@ fn upgrade_from_580a9374_keeps_every_write() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_eac4e661_keeps_every_write() {
+    upgrade_from("eac4e661");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn upgrade_from_b04934c_keeps_cas_and_passwords() {
     let installed = install_release("b04934c");
     let shop = installed.namespace();

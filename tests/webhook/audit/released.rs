@@ -42,11 +42,13 @@ fn assert_printed_as_by(release: &str) {
         let run = log.audit(&arguments);
         assert_eq!((run.status, run.err.as_str()), (0, ""), "{command}");
 
+        let mut expected = fs::read_to_string(format!("{printed}/{file}")).unwrap();
         // No record of `/mutate` in these logs has a partner, and `show` has gained a line that
         // says so.
-        let released = fs::read_to_string(format!("{printed}/{file}")).unwrap();
-        let expected =
-            released.replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");
+        if ["89e0e561", "54c50447", "580a9374"].contains(&release) {
+            expected = expected
+                .replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");
+        }
         assert_eq!(run.out, expected, "{file}");
     }
 }
@@ -64,4 +66,9 @@ fn log_of_54c50447_is_printed_as_that_release_printed_it() {
 #[test]
 fn log_of_580a9374_is_printed_as_that_release_printed_it() {
     assert_printed_as_by("580a9374");
+}
+
+#[test]
+fn log_of_eac4e661_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("eac4e661");
 }
