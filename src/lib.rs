@@ -13,7 +13,7 @@
 //! | [`telemetry`] | logging | |
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | |
 //! | [`member`] | the data that the controller and the members' agents exchange | |
-//! | `util` | small helpers: times, tables, signals, former names, the removal of credentials | `member` |
+//! | `util` | small helpers: times, tables, signals, former names, the removal of credentials from URLs | `member` |
 //! | [`etcd`] | reads the `Etcd` resource from JSON, and derives names and the effects of a change from it | `util` |
 //! | [`kubernetes`] | the API server's client | `util` |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
@@ -26,7 +26,7 @@
 //! | [`manifest`] | parses files as kubectl does, and keeps the position of every value | |
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |
 //! | [`rules`] | the catalogue of rules: pure functions from (old, new, settings) to violations and warnings | `etcd`, `util` |
-//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `diagnostics`, `manifest`, `util` |
+//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `diagnostics`, `etcd`, `manifest`, `telemetry`, `util` |
 //! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `etcd`, `rules`, `util` |
 //! | [`lint`] | finds manifests in directories and in Git, and applies the rules without a server | `admission`, `diagnostics`, `etcd`, `manifest`, `rules` |
 //! | `stored_etcds` | the watch cache of Etcds, and the scan of a cluster | `admission`, `etcd`, `kubernetes`, `rules` |

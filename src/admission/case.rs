@@ -3,7 +3,7 @@
 use super::review::{Boxed, GroupVersionKind, Request};
 use super::target::{RequestTarget, explain_unknown_target};
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
-use crate::text::phrase::{Mistake, Phrase, plain};
+use crate::text::phrase::{Mistake, Phrase, phrase, plain, quote};
 use crate::text::quoted;
 
 const SEND_THE_OBJECT: &str = "send the object that the request is about";
@@ -167,17 +167,21 @@ fn check_object_kind(
     let has_other_version =
         !object.api_version.is_absent() && api_version != Some((group, version));
     if has_other_version || differs(&object.kind, kind) {
-        let problem = format!(
-            "request.{field} is {} of {}, and the request is about {kind} of \"{group}/{version}\"",
+        let expected_version = format!("{group}/{version}");
+        let problem = phrase!(
+            "request.{} is {} of {}, and the request is about {} of \"{}\"",
+            plain(field),
             shown_or(&object.kind, kind),
-            shown_or(&object.api_version, &format!("{group}/{version}"))
+            shown_or(&object.api_version, &expected_version),
+            kind,
+            plain(&expected_version)
         );
         let fix = if has_other_version && !differs(&object.kind, kind) {
             plain(format!("write \"apiVersion\": \"{group}/{version}\""))
         } else {
             fix_kind(&object.kind, SEND_THE_OBJECT.into())
         };
-        return Err(Mistake::new(plain(problem), fix));
+        return Err(Mistake::new(problem, fix));
     }
 
     Ok(())
@@ -189,11 +193,11 @@ fn differs(field: &Field<Text<'_>>, expected: &str) -> bool {
 }
 
 /// Returns a field's value for a message, or the expected value if the field is absent.
-fn shown_or(field: &Field<Text<'_>>, expected: &str) -> String {
+fn shown_or(field: &Field<Text<'_>>, expected: &str) -> Phrase {
     match field {
-        Field::Absent => quoted(expected),
-        Field::Wrong(wrong) => wrong.found.to_owned(),
-        Field::Set(text) => quoted(text),
+        Field::Absent => plain(quoted(expected)),
+        Field::Wrong(wrong) => wrong.found.into(),
+        Field::Set(text) => quote(text),
     }
 }
 

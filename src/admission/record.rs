@@ -6,11 +6,13 @@ use super::answer::{INVALID, PrintedViolation, Rejection};
 use super::context::ReviewContext;
 use super::manifest::{self, Manifests};
 use crate::audit::{
-    self, Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, User,
+    Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, Redacted, User,
 };
+use crate::etcd::json::audit::content::OBJECT_NAME;
 use crate::rules::{Finding, Level, Levels, Warning};
+use crate::text::phrase::Mistake;
 use crate::text::shortened;
-use crate::util::credentials::{Credentials, may_be_removed_at};
+use crate::util::credentials::REMOVED;
 use crate::util::tree::Tree;
 
 /// Maximum number of violations in a record. People read records, and the size of files is limited.
@@ -70,11 +72,12 @@ pub(super) fn record(
     } = decided;
     let manifests =
         context.manifests.take().unwrap_or_else(|| Manifests::from_body(context.parsed_text));
-    let objects = Objects::clean(manifests, &context.patch, context.scaled.as_deref());
+    let objects = redact(manifests, &context.patch, context.scaled.as_deref());
 
     let found = violations.len() + left_out;
     let violations = record_violations(violations, &objects);
     let warnings = record_warnings(&as_warnings, warnings, &objects);
+    let message = rejection.as_ref().map(|rejection| record_message(&rejection.why, &objects));
 
     // Key order and white space make no difference to the JSON and its hash. A hash that included
     // the credentials would let a reader of the log test guesses.
@@ -104,7 +107,9 @@ pub(super) fn record(
         object: Object {
             namespace: name(context.namespace),
             name: name(context.name),
-            uid: context.object_uid.map(name),
+            uid: context
+                .object_uid
+                .map(|uid| if OBJECT_NAME.accepts(&uid) { uid } else { REMOVED.to_owned() }),
             generation: context.generation,
             hash,
         },
@@ -115,7 +120,7 @@ pub(super) fn record(
         dry_run: context.dry_run,
         enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
         code: is_or_would_be_rejected.then_some(code),
-        message: rejection.map(|rejection| rejection.why.to_string()),
+        message,
         violations_left_out: found - violations.len(),
         violations,
         warnings,
@@ -126,60 +131,39 @@ pub(super) fn record(
     }
 }
 
-/// The objects of a review without their credentials.
-struct Objects<'a> {
-    /// The validated manifest.
-    manifest: Option<Tree<'a>>,
-    /// The stored values that differ from the manifest.
-    before: Option<Vec<Before>>,
-    /// The Etcd of a Scale, which the messages about the Scale can quote.
-    scaled: Option<Tree<'a>>,
-    removed: Credentials,
+/// Filters the objects of a review.
+fn redact<'a>(
+    Manifests { new, old }: Manifests<'a>,
+    patch: &[PatchOperation],
+    scaled: Option<&'a str>,
+) -> Redacted<'a> {
+    let mut redacted = match (new, old) {
+        (Some(new), old) => Redacted::new(apply_patch(new, patch), old),
+        // A deletion has only the stored object.
+        (None, Some(old)) => Redacted::new(old, None),
+        (None, None) => Redacted::default(),
+    };
+
+    if let Some(etcd) = scaled.and_then(|json| serde_json::from_str(json).ok()) {
+        redacted.add_quoted(etcd);
+    }
+    redacted
 }
 
-impl<'a> Objects<'a> {
-    fn clean(
-        Manifests { new, old }: Manifests<'a>,
-        patch: &[PatchOperation],
-        scaled: Option<&'a str>,
-    ) -> Self {
-        let mut before = None;
-        let mut manifest = match new {
-            Some(new) => {
-                let new = apply_patch(new, patch);
-                before = old.map(|old| audit::differences(&new, &old));
-                Some(new)
-            }
-            // A deletion has only the stored object.
-            None => old,
-        };
-
-        let mut scaled = scaled.and_then(|json| serde_json::from_str(json).ok());
-        let mut removed = Credentials::default();
-        for object in [&mut manifest, &mut scaled].into_iter().flatten() {
-            removed.remove_from_manifest(object);
-        }
-
-        for Before { path, value } in before.iter_mut().flatten() {
-            if let Some(value) = value {
-                removed.remove_from_stored(path, value);
-            }
-        }
-        Self { manifest, before, scaled, removed }
+/// Returns a copy of a finding without the quotes of removed values, or `None` if it has none.
+fn clean_quotes(finding: &Finding, objects: &Redacted<'_>) -> Option<Finding> {
+    if objects.is_whole() || !finding.has_quotes() {
+        return None;
     }
 
-    /// Returns a copy of a finding without quoted credentials, or `None` if the finding can't quote
-    /// any.
-    fn clean_quotes(&self, finding: &Finding) -> Option<Finding> {
-        if self.removed.is_empty() || !finding.has_quotes() {
-            return None;
-        }
+    let field = finding.found_at.as_ref().unwrap_or(&finding.field);
+    finding.replace_quotes(objects.quote_filter(field))
+}
 
-        let field = finding.found_at.as_ref().unwrap_or(&finding.field);
-        let mut objects = self.manifest.iter().chain(&self.scaled);
-        let is_at_credential = objects.any(|object| may_be_removed_at(object, field));
-        Some(finding.replace_quotes(|quote| self.removed.replace_quote(quote, is_at_credential)))
-    }
+/// Returns the message of a rejection that names no rule and no field.
+fn record_message(Mistake { problem, fix }: &Mistake, objects: &Redacted<'_>) -> String {
+    let filter = objects.quote_filter("");
+    Mistake::new(problem.replace_quotes(&filter), fix.replace_quotes(&filter)).to_string()
 }
 
 /// Returns the object that `/mutate` has validated.
@@ -205,11 +189,11 @@ fn exceeds_record_size(before: &[Before], body: &str) -> bool {
 fn record_warnings(
     findings: &[PrefixedFinding<'_>],
     warnings: &[Warning],
-    objects: &Objects<'_>,
+    objects: &Redacted<'_>,
 ) -> Vec<String> {
     let mut recorded = Vec::with_capacity(warnings.len().min(RECORDED_WARNINGS_MAX));
     for (prefixed, warning) in findings.iter().zip(warnings).take(RECORDED_WARNINGS_MAX) {
-        recorded.push(match objects.clean_quotes(prefixed.finding) {
+        recorded.push(match clean_quotes(prefixed.finding, objects) {
             Some(clean) => clean.warning(prefixed.prefix),
             None => warning.text.clone(),
         });
@@ -219,12 +203,12 @@ fn record_warnings(
 
 fn record_violations(
     violations: Vec<PrintedViolation<'_>>,
-    objects: &Objects<'_>,
+    objects: &Redacted<'_>,
 ) -> Vec<FullFinding> {
     let mut recorded = Vec::new();
     let mut text_bytes = 0;
     for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
-        let violation = match objects.clean_quotes(finding) {
+        let violation = match clean_quotes(finding, objects) {
             Some(clean) => record_violation(&clean, clean.message()),
             None => record_violation(finding, message),
         };

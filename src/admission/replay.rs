@@ -10,11 +10,13 @@ use super::compose::EtcdRequest;
 use super::settings::ReviewSettings;
 use super::validate::{Unchecked, check_review};
 use crate::audit::query::{Entry, Evidence};
-use crate::audit::{Decision, RecordedLevels, restored};
+use crate::audit::{Decision, RecordedLevels, Redacted, is_removed_within, restored};
 use crate::etcd::raw::at;
 use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, Level, Settings};
-use crate::util::credentials::is_removed_within;
 use crate::util::tree::Tree;
+
+/// Where a review has its objects.
+const OBJECTS: [&str; 2] = ["request.object", "request.oldObject"];
 
 /// A verdict on a recorded review.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,8 +131,11 @@ pub(crate) fn decide_again(
         entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
     let now: ViolatedFields<'_> =
         found.violations().map(|found| (found.id, &*found.field)).collect();
-    let objects = LazyCell::new(|| {
-        ["request.object", "request.oldObject"].map(|object| Tree::from_value(at(&body, object)))
+    let objects = LazyCell::new(|| OBJECTS.map(|object| Tree::from_value(at(&body, object))));
+    // Any rule may read such a value, also for a violation at another field.
+    let lacks_invalid_value = LazyCell::new(|| {
+        let redact = |object| Redacted::new(Tree::from_value(at(&body, object)), None);
+        OBJECTS.into_iter().any(|object| redact(object).lacks_invalid_value())
     });
 
     for violated @ &(rule, field) in then.symmetric_difference(&now) {
@@ -140,7 +145,8 @@ pub(crate) fn decide_again(
             levels.of_warning(rule) == Level::Reject && then.contains(violated)
         } else {
             let may_reject = levels.changed(rule).is_none_or(|level| level == Level::Reject);
-            may_reject && objects.iter().any(|object| is_removed_within(object, field))
+            let is_removed = objects.iter().any(|object| is_removed_within(object, field));
+            may_reject && (is_removed || *lacks_invalid_value)
         };
         if is_undecided {
             return Err(ValueRemoved);

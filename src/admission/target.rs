@@ -3,7 +3,7 @@
 
 use super::review::{Request, shown};
 use crate::etcd::{self, Field, GROUP, VERSION};
-use crate::text::phrase::{Mistake, Phrase, plain};
+use crate::text::phrase::{Mistake, Phrase, phrase, plain, quote};
 use crate::text::quoted;
 
 /// Operation and resource of a request, each from a closed set of values.
@@ -54,7 +54,7 @@ fn resource(request: &Request<'_>) -> &'static str {
 /// blame for a request that an API server may have sent.
 pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarget) -> Mistake {
     if let Some(problem) = describe_missing_resource(request) {
-        return Mistake::new(plain(problem), suggest_resource());
+        return Mistake::new(problem, suggest_resource());
     }
     if target.operation == "other" && request.operation.text() != Some("CONNECT") {
         return explain_operation(request);
@@ -80,20 +80,20 @@ fn suggest_resource() -> Phrase {
     ))
 }
 
-fn describe_missing_resource(request: &Request<'_>) -> Option<String> {
+fn describe_missing_resource(request: &Request<'_>) -> Option<Phrase> {
     let field = match &request.resource {
         Field::Set(resource) if resource.resource.is_set() => return None,
         Field::Wrong(wrong) => {
-            return Some(format!("request.resource is {}, not an object", wrong.found));
+            return Some(phrase!("request.resource is {}, not an object", wrong.found));
         }
         Field::Set(_) => "request.resource.resource",
         Field::Absent => "request.resource",
     };
     Some(match request.named_kind().filter(|kind| *kind != etcd::KIND) {
         Some(kind) => {
-            format!("{field} is missing, and the kind is {}, not \"{}\"", quoted(kind), etcd::KIND)
+            phrase!("{} is missing, and the kind is {}, not \"{}\"", field, quote(kind), etcd::KIND)
         }
-        None => format!("{field} is no string"),
+        None => phrase!("{} is no string", field),
     })
 }
 

@@ -32,7 +32,7 @@ pub fn before(manifest: &Value, old: Value) -> Vec<Before> {
 }
 
 /// Like [`before`], for trees.
-pub(crate) fn differences(manifest: &Tree<'_>, old: &Tree<'_>) -> Vec<Before> {
+pub(super) fn differences(manifest: &Tree<'_>, old: &Tree<'_>) -> Vec<Before> {
     let mut found = Differences::default();
     found.compare(&mut PointerBuf::default(), Some(manifest), Some(old));
     if found.are_too_many() {

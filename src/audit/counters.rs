@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use arc_swap::ArcSwapOption;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -66,6 +67,8 @@ pub struct Counters {
     /// then stay set.
     behind: Arc<AtomicU64>,
     written_through: Arc<AtomicU64>,
+    write_failure: Arc<ArcSwapOption<String>>,
+    rotation_failure: Arc<ArcSwapOption<String>>,
 }
 
 impl Counters {
@@ -98,9 +101,39 @@ impl Counters {
         self.behind.fetch_max(number, Ordering::SeqCst);
     }
 
+    /// Returns why the last write has failed, if it has.
+    pub(crate) fn write_failure(&self) -> Option<Arc<String>> {
+        self.write_failure.load_full()
+    }
+
+    /// Sets or clears the cause of a failed write. Returns whether that begins or ends a failure.
+    pub(super) fn set_write_failure(&self, cause: Option<String>) -> bool {
+        replace_cause(&self.write_failure, cause)
+    }
+
+    /// Returns why the last attempt to rotate the file has failed, if it has.
+    pub(crate) fn rotation_failure(&self) -> Option<Arc<String>> {
+        self.rotation_failure.load_full()
+    }
+
+    /// Like [`Counters::set_write_failure`], for a rotation.
+    pub(super) fn set_rotation_failure(&self, cause: Option<String>) -> bool {
+        replace_cause(&self.rotation_failure, cause)
+    }
+
     /// Counts `records` more written records, the last of which is `number`.
     pub(crate) fn count_written(&self, records: u64, number: u64) {
         self.written.inc_by(records);
         self.written_through.fetch_max(number, Ordering::SeqCst);
     }
+}
+
+/// Only the writer's thread calls this.
+fn replace_cause(shared: &ArcSwapOption<String>, cause: Option<String>) -> bool {
+    let has_failed = shared.load().is_some();
+    let fails = cause.is_some();
+    if has_failed || fails {
+        shared.store(cause.map(Arc::new));
+    }
+    has_failed != fails
 }

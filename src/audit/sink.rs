@@ -40,8 +40,16 @@ impl Sink {
         medium: impl Medium + 'static,
         bounds: Bounds,
     ) -> io::Result<(Self, oneshot::Receiver<()>)> {
+        Self::start_with(medium, bounds, Counters::new())
+    }
+
+    /// Like [`Sink::start`], with the counters that the medium has too.
+    pub(crate) fn start_with(
+        medium: impl Medium + 'static,
+        bounds: Bounds,
+        counters: Counters,
+    ) -> io::Result<(Self, oneshot::Receiver<()>)> {
         let queue = Arc::new(Queue::new(bounds.queue_bytes));
-        let counters = Counters::new();
         let writer = Writer::new(medium, Arc::clone(&queue), counters.clone());
 
         let (ended, end) = oneshot::channel();

@@ -27,19 +27,11 @@ pub(super) struct Writer<M> {
     /// Lines that aren't written yet, for example after a failed write. These lines are written
     /// before any newer line, and still count towards the queue's limit.
     unwritten: Vec<QueuedLine>,
-    /// Whether the last write failed. Only the first failure and the recovery are logged.
-    failing: bool,
 }
 
 impl<M: Medium> Writer<M> {
     pub(super) fn new(medium: M, queue: Arc<Queue>, counters: Counters) -> Self {
-        Self {
-            lines: LineAppender::new(medium),
-            queue,
-            counters,
-            unwritten: Vec::new(),
-            failing: false,
-        }
+        Self { lines: LineAppender::new(medium), queue, counters, unwritten: Vec::new() }
     }
 
     /// Runs until the queue is closed and empty. Lines that still can't be written then are lost.
@@ -92,16 +84,19 @@ impl<M: Medium> Writer<M> {
         }
     }
 
-    fn log_result(&mut self, result: &io::Result<()>) {
+    /// Logs only the first failure, and the recovery.
+    fn log_result(&self, result: &io::Result<()>) {
+        if !self.counters.set_write_failure(result.as_ref().err().map(ToString::to_string)) {
+            return;
+        }
+
         match result {
-            Err(error) if !self.failing => {
+            Err(error) => {
                 tracing::error!(%error, "audit log can't be written: records are kept in memory, \
                                          tried again every second");
             }
-            Ok(()) if self.failing => tracing::info!("audit log is written again"),
-            _ => {}
+            Ok(()) => tracing::info!("audit log is written again"),
         }
-        self.failing = result.is_err();
     }
 }
 

@@ -3,10 +3,13 @@
 
 use jiff::Timestamp;
 
+use super::json::audit::{Content, content};
 use super::{
     ALLOW_QUORUM_LOSS, DEFRAGMENT, DELETION_PROTECTION, LEAD, RESTART, RESTORE, RESTORE_PREFIX,
+    is_key,
 };
 use crate::text::typos::is_similar;
+use crate::util::moment::Moment;
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";
@@ -77,6 +80,8 @@ pub struct Annotation {
     pub needs_controller: bool,
     /// Whether a value is valid.
     pub(crate) accepts: fn(&str) -> bool,
+    /// Which values the audit log records.
+    pub(crate) content: Content,
 }
 
 const SWITCH_VALUES: &str = "\"true\" or \"false\"";
@@ -99,6 +104,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  `\"false\"` allows it, even with `--deletion-protection`.",
         needs_controller: false,
         accepts: is_switch,
+        content: content::ENUM,
     },
     Annotation {
         name: ALLOW_QUORUM_LOSS,
@@ -111,6 +117,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  members that can't leave.",
         needs_controller: false,
         accepts: is_switch,
+        content: content::ENUM,
     },
     Annotation {
         name: SOURCES_REMOVED,
@@ -120,6 +127,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  cluster. etcd-warden's controller sees that by itself.",
         needs_controller: false,
         accepts: is_switch,
+        content: content::ENUM,
     },
     Annotation {
         name: ALLOW_SOURCE_REMOVAL,
@@ -130,6 +138,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         accepts: |value| {
             !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*")
         },
+        content: Content::IfValid(|value| member_names(value).all(is_key)),
     },
     Annotation {
         name: COMPARE,
@@ -139,6 +148,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  each member in turn stops serving.",
         needs_controller: true,
         accepts: |value| value == "keys" || value == ALLOW_PAUSE,
+        content: Content::IfValid(|value| value == ALLOW_PAUSE || content::is_word(value)),
     },
     Annotation {
         name: HIBERNATED_REPLICAS,
@@ -147,6 +157,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  [can't wake](rules/replicas-no-shrink.md) with fewer members.",
         needs_controller: false,
         accepts: |value| value.parse::<u32>().is_ok(),
+        content: content::INTEGER,
     },
     Annotation {
         name: RESTORE,
@@ -155,6 +166,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         needs_controller: true,
         // The rule `restore` checks the value.
         accepts: |_| true,
+        content: Content::IfValid(|value| !value.contains('[') && value.parse::<Moment>().is_ok()),
     },
     Annotation {
         name: RESTORE_PREFIX,
@@ -163,6 +175,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  another Etcd.",
         needs_controller: true,
         accepts: |value| value.split('/').all(|part| part != ".."),
+        content: content::PATH,
     },
     Annotation {
         name: RESTART,
@@ -170,6 +183,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "[Restarts](operations.md) the members that are older than this time, one at a time.",
         needs_controller: true,
         accepts: is_time,
+        content: content::TIME,
     },
     Annotation {
         name: DEFRAGMENT,
@@ -178,6 +192,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  hour ago.",
         needs_controller: true,
         accepts: is_time,
+        content: content::TIME,
     },
     Annotation {
         name: LEAD,
@@ -185,6 +200,9 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "Makes this member the leader, unless this time is over an hour ago.",
         needs_controller: true,
         accepts: |value| value.split_once(' ').is_some_and(|(_, time)| is_time(time)),
+        content: Content::IfValid(|value| {
+            value.split_once(' ').is_some_and(|(name, time)| is_key(name) && content::is_time(time))
+        }),
     },
     Annotation {
         name: CLIENT_CA_OVERLAP,
@@ -193,6 +211,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  certificates](tls.md#change-the-source-of-client-certificates). Default: 1h.",
         needs_controller: true,
         accepts: |value| overlap_seconds(value).is_some(),
+        content: Content::IfValid(|value| overlap_seconds(value).is_some()),
     },
     Annotation {
         name: TAKEOVER,
@@ -201,6 +220,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  writes it, after checks that the controller can't do.",
         needs_controller: true,
         accepts: |value| u64::from_str_radix(value, 16).is_ok(),
+        content: Content::IfValid(|value| u64::from_str_radix(value, 16).is_ok()),
     },
     Annotation {
         name: HAND_BACK,
@@ -209,6 +229,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  `etcd-warden hand-back` writes it.",
         needs_controller: true,
         accepts: is_switch,
+        content: content::ENUM,
     },
     Annotation {
         name: FORMER_IMAGE,
@@ -216,5 +237,6 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "`etcd-warden takeover` keeps the former `spec.etcd.image` here, for `hand-back`.",
         needs_controller: true,
         accepts: |_| true,
+        content: content::ANY,
     },
 ];

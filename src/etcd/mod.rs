@@ -7,6 +7,7 @@
 mod address;
 pub(crate) mod allowances;
 pub(crate) mod annotations;
+pub(crate) mod audited;
 mod backup_place;
 mod backup_places;
 pub mod checks;
@@ -39,12 +40,11 @@ pub use json::path::Path;
 pub use json::raw::Raw;
 pub use json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 pub(crate) use json::{fields, raw, schema, shape};
-pub(crate) use names::hyphenated;
-pub(crate) use names::ordinal;
 pub use names::{
     LABEL_MAX, MemberNames, is_dns1035_label, is_label_value, is_qualified_name, is_rfc1123_label,
     is_rfc1123_subdomain,
 };
+pub(crate) use names::{hyphenated, is_host, is_key, ordinal};
 pub(crate) use operator::Operator;
 pub use release::{Minor, NoRelease, Release};
 pub use resource::advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};

@@ -1,6 +1,7 @@
 //! Validates names, and derives the names of an Etcd's members.
 
 use std::fmt;
+use std::net::IpAddr;
 
 /// Maximum length of an RFC 1123 label and of a label's value.
 pub const LABEL_MAX: usize = 63;
@@ -60,6 +61,23 @@ pub fn is_qualified_name(key: &str) -> bool {
 /// Whether a text is a valid value of a label: empty, or like the name in a key.
 pub fn is_label_value(value: &str) -> bool {
     value.is_empty() || is_qualified_part(value)
+}
+
+/// Whether a Secret or a ConfigMap can have a key.
+pub(crate) fn is_key(key: &str) -> bool {
+    let is_plain = key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    is_plain && (1..=SUBDOMAIN_MAX).contains(&key.len()) && key != "." && !key.starts_with("..")
+}
+
+/// Whether a certificate can name a host: an IP address, or a DNS name with an optional wildcard.
+pub(crate) fn is_host(name: &str) -> bool {
+    name.parse::<IpAddr>().is_ok() || is_rfc1123_subdomain(name.strip_prefix("*.").unwrap_or(name))
+}
+
+/// Whether the name of a bucket or a container has 3 to 63 characters of `A-Z a-z 0-9 . _ -` and is alphanumeric at
+/// both ends.
+pub(super) fn is_container(name: &str) -> bool {
+    name.len() >= 3 && is_label_value(name)
 }
 
 fn is_qualified_part(text: &str) -> bool {

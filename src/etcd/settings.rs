@@ -7,6 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::checks::Duration;
 use super::ciphers;
+use super::json::audit::content::is_word;
+use super::json::audit::{Content, Layout};
 use super::json::schema::Schema;
 use super::release::Minor;
 use crate::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
@@ -38,6 +40,10 @@ impl Schema for Settings {
 
     fn schema() -> Value {
         json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
+    }
+
+    fn layout(_: Content) -> Layout {
+        Layout::Settings
     }
 }
 
@@ -214,6 +220,16 @@ pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
     SUPPORTED_SETTINGS
         .iter()
         .map(|(name, values, _)| (*name, values.describe().to_string(), values.extremes()))
+}
+
+/// Whether the audit log may record a setting: it is supported, and its value is valid or, for an
+/// enum, one short word.
+pub(crate) fn is_recorded(name: &str, value: &Value) -> bool {
+    let Some((_, values, _)) = SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name) else {
+        return false;
+    };
+    let is_enum = matches!(values, Word(_) | Switch);
+    values.read(value).is_some() || (is_enum && value.as_str().is_some_and(is_word))
 }
 
 /// Validates a setting. Returns the value for the configuration file, and how the minors spell the

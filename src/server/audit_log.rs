@@ -51,7 +51,9 @@ impl AuditLog {
         // A request that waits for the log blocks no other request, so every connection may wait.
         let bounds =
             Bounds { queue_bytes: AUDIT_QUEUE_BYTES, waiters: config.limits.max_connections };
-        let (sink, end) = Sink::start(audit.target.open()?, bounds)?;
+        let counters = Counters::new();
+        let medium = audit.target.open_with(counters.clone())?;
+        let (sink, end) = Sink::start_with(medium, bounds, counters)?;
         Ok((Self { sink, format: audit.format, seen: Mutex::default() }, end))
     }
 

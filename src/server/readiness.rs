@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::audit::Counters;
 use crate::pki::Validity;
+use crate::text::escaped;
 
 use super::attached::{Condition, State};
 
@@ -98,12 +99,17 @@ fn check_certificate(validity: Option<&Validity>, now: SystemTime) -> State {
 
 impl AuditCondition {
     fn state(&self) -> State {
-        const MESSAGE: &str = "records are not written: see the log, and make room or fix the disk";
-        match (self.counters.degraded(), self.required) {
-            (false, _) => State::Good,
-            (true, false) => State::Degraded(MESSAGE.into()),
-            (true, true) => State::Failed(MESSAGE.into()),
+        if !self.counters.degraded() {
+            // The records are still written, so the server stays ready.
+            let failure = self.counters.rotation_failure();
+            return failure.map_or(State::Good, |cause| State::Degraded(escaped(&cause).into()));
         }
+
+        let message = self.counters.write_failure().map_or_else(
+            || "records are written late: the disk, or the reader of the pipe, is slow".to_owned(),
+            |cause| format!("records are not written: {}", escaped(&cause)),
+        );
+        if self.required { State::Failed(message.into()) } else { State::Degraded(message.into()) }
     }
 }
 

@@ -2,8 +2,8 @@
 //! audit log.
 
 mod queue;
+mod shared;
 
-use std::fs::File;
 use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
 use std::panic;
@@ -15,6 +15,8 @@ use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::{EnvFilter, fmt};
 
 use queue::Queue;
+use shared::StandardError;
+pub(crate) use shared::{is_standard_error, write_undivided};
 
 /// How long the process waits for unwritten lines before exiting.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -111,7 +113,7 @@ pub fn register(registry: &mut Registry) {
 fn start_queue() -> io::Result<Queue> {
     // A separate file descriptor: the lock of `io::stderr` would block every other thread that
     // writes there.
-    let standard_error = File::from(io::stderr().as_fd().try_clone_to_owned()?);
+    let standard_error = StandardError(io::stderr().as_fd().try_clone_to_owned()?.into());
     Queue::start(standard_error, |lines| tracing::warn!("{lines} log lines were dropped"))
 }
 

@@ -20,7 +20,7 @@ const QUEUE_BYTES: usize = 4 * 1024 * 1024;
 /// How long the writer sleeps once the queue is empty. Lines that arrive meanwhile wake no thread,
 /// and share a write.
 const PAUSE_WHEN_EMPTY: Duration = Duration::from_millis(5);
-/// Up to this size, a write to a pipe doesn't mix with the writes of the audit log.
+/// Up to this size, a write to a pipe doesn't mix with the writes of another process.
 const BATCH_BYTES: usize = 4096;
 
 /// Passes lines to the writer thread.

@@ -141,6 +141,16 @@ pub fn shortened(text: &str, max: usize) -> String {
     format!("{start}…{end}")
 }
 
+/// Breaks a line at spaces so that it fits a terminal, and begins each further line with `indent`.
+/// Without a terminal's width, the line stays whole.
+pub(crate) fn wrapped(line: &str, columns: Option<usize>, indent: &str) -> String {
+    let Some(columns) = columns else { return line.to_owned() };
+    let options = textwrap::Options::new(columns)
+        .subsequent_indent(indent)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(line, options)
+}
+
 /// Returns a number with a noun, such as `1 key` or `2 keys`.
 pub(crate) fn counted<N: Copy + Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
     if count == N::from(1) { format!("1 {noun}") } else { format!("{count} {noun}s") }

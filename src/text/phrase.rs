@@ -150,9 +150,9 @@ impl Phrase {
         self.quotes().next().is_some()
     }
 
-    /// Returns only the quotes, concatenated.
-    pub(crate) fn quoted_text(&self) -> String {
-        self.quotes().filter_map(|range| self.text.get(range.clone())).collect()
+    /// Lists the quotes.
+    pub(crate) fn quoted(&self) -> impl Iterator<Item = &str> {
+        self.quotes().filter_map(|range| self.text.get(range.clone()))
     }
 
     /// Replaces each quote for which `replace` returns another text. The result is only for

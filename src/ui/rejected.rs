@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -17,8 +17,6 @@ use crate::audit::report::Groups;
 const ENTRIES_MAX: usize = 200;
 /// Number of records that wait for the collector. Each record can have 8 MiB.
 const WAITING_MAX: usize = 8;
-/// If a record of `/mutate` has no partner after this time, the CRD has rejected its request.
-const PARTNER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why audit logs can't be followed.
 #[derive(Debug, thiserror::Error)]
@@ -83,19 +81,9 @@ impl Rejected {
     }
 
     fn collect(&self, receiver: &Receiver<Item>) {
-        let mut pairs = Pairs::default();
-        let started = Timestamp::now();
-        let mut quiet_since = Instant::now();
+        let mut pairs = Pairs::new(Timestamp::now());
         loop {
-            let next = receiver.recv_timeout(PARTNER_TIMEOUT);
-            // While old records are read, the partner may still come from another log.
-            if let Ok(Ok(recorded)) = &next
-                && (recorded.entry.decision == Decision::Found || recorded.entry.time.at < started)
-            {
-                quiet_since = Instant::now();
-            }
-
-            let is_quiet = next.is_err() || quiet_since.elapsed() >= PARTNER_TIMEOUT;
+            let next = pairs.receive(receiver);
             let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
             match next {
                 Ok(Ok(recorded)) => {
@@ -105,7 +93,7 @@ impl Rejected {
                 Err(_) => {}
             }
 
-            while let Some(alone) = pairs.next_alone(is_quiet) {
+            while let Some(alone) = pairs.next_alone(is_over) {
                 self.add(&alone);
             }
 
@@ -186,6 +174,7 @@ fn forward_records(mut log: Log, sender: &SyncSender<Item>) -> String {
 #[cfg(test)]
 mod tests {
     use std::io::Write as _;
+    use std::time::Instant;
 
     use super::*;
 
@@ -207,9 +196,9 @@ mod tests {
 
         let started = Instant::now();
         while rejected.to_json()["count"] == 0 {
-            assert!(started.elapsed() < 30 * PARTNER_TIMEOUT);
+            assert!(started.elapsed() < Duration::from_secs(30));
             writeln!(log, "{}", record("validate", "allowed")).unwrap();
-            std::thread::sleep(PARTNER_TIMEOUT / 10);
+            std::thread::sleep(Duration::from_millis(100));
         }
     }
 }

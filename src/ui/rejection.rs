@@ -63,7 +63,7 @@ fn render(recorded: &Recorded) -> Rendered {
 }
 
 fn describe(recorded: &Recorded) -> Value {
-    let entry = &recorded.without_credentials().entry;
+    let entry = &recorded.redacted().entry;
     let short = |text: &str| shortened(text, TEXT_MAX);
     let violations = entry.violations.iter().take(VIOLATIONS_MAX).map(|violation| {
         json!({

@@ -55,7 +55,7 @@ impl Filter {
 }
 
 /// Whether one of the patterns matches a text. An empty list matches every text.
-fn matches_any(patterns: &[Pattern], text: &str) -> bool {
+pub(super) fn matches_any(patterns: &[Pattern], text: &str) -> bool {
     patterns.is_empty() || patterns.iter().any(|pattern| pattern.takes(text))
 }
 

@@ -4,11 +4,13 @@ use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 
 use crate::audit::RecordedLevels;
+use crate::audit::redaction::{earlier, evident};
 use crate::text::{escaped, shortened};
+use crate::util::tree::parse_value;
 
-use super::credentials::without_credentials;
 use super::entry::{Entry, Evidence};
 use super::lines::Line;
 
@@ -106,9 +108,26 @@ impl Recorded {
         &self.line
     }
 
-    /// Returns a record that is safe to show: an earlier release may have recorded credentials.
+    /// Returns the record with only the values that the server records today, for pages that people
+    /// pass on.
+    pub(crate) fn redacted(&self) -> Cow<'_, Self> {
+        self.redacted_if(|_, _| true)
+    }
+
+    /// Returns the whole record, unless an earlier release has left an evident credential in it.
     pub(crate) fn without_credentials(&self) -> Cow<'_, Self> {
-        let Some(line) = without_credentials(&self.line) else { return Cow::Borrowed(self) };
+        self.redacted_if(evident::has_lost_credential)
+    }
+
+    fn redacted_if(&self, is_needed: fn(&Value, &Value) -> bool) -> Cow<'_, Self> {
+        let record = parse_value(&String::from_utf8_lossy(&self.line));
+        let redacted = earlier::redact(&record);
+        if redacted == record || !is_needed(&record, &redacted) {
+            return Cow::Borrowed(self);
+        }
+
+        let line = redacted.to_string().into_bytes();
+        // The filter only changes strings of the entry.
         let Ok(entry) = serde_json::from_slice(&line) else { return Cow::Borrowed(self) };
         Cow::Owned(Self { entry, line, prefix: self.prefix.clone() })
     }

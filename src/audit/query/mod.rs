@@ -3,7 +3,6 @@
 //! Only `series` and `log` touch files.
 
 mod collected;
-mod credentials;
 mod embedded;
 mod entry;
 mod explained;

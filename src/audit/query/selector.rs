@@ -1,25 +1,49 @@
 //! Selects records, and can add a rejection for each request that the CRD has rejected.
 
-use super::{Filter, Pairs, Recorded};
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+
+use jiff::Timestamp;
+
+use super::filter::matches_any;
+use super::{Entry, Filter, Pairs, Pattern, Recorded};
 use crate::audit::Decision;
 
 #[derive(Debug, Default)]
 pub(crate) struct Selector {
     pub(crate) filter: Filter,
+    /// Selects records of requests by a member of one of these groups.
+    groups: Vec<Pattern>,
     /// Gets all records, since the filter may select only one of a pair.
     pairs: Option<Pairs>,
 }
 
 impl Selector {
-    pub(crate) const fn new(filter: Filter) -> Self {
-        Self { filter, pairs: None }
+    pub(crate) const fn new(filter: Filter, groups: Vec<Pattern>) -> Self {
+        Self { filter, groups, pairs: None }
+    }
+
+    fn takes(&self, entry: &Entry) -> bool {
+        let mut groups = entry.user.groups.iter();
+        self.filter.takes(entry)
+            && (self.groups.is_empty() || groups.any(|group| matches_any(&self.groups, group)))
+    }
+
+    /// Waits for the next record of a followed log. See [`Pairs::receive`].
+    pub(crate) fn receive(
+        &mut self,
+        records: &Receiver<Recorded>,
+    ) -> Result<Recorded, RecvTimeoutError> {
+        match &mut self.pairs {
+            Some(pairs) => pairs.receive(records),
+            None => Ok(records.recv()?),
+        }
     }
 
     /// Adds the CRD's rejections if these decisions ask for rejections. The decision `found`
     /// already selects those records.
     pub(crate) fn add_crd_rejections(&mut self, decisions: &[Decision]) {
         if decisions.contains(&Decision::Rejected) && !decisions.contains(&Decision::Found) {
-            self.pairs = Some(Pairs::default());
+            self.pairs = Some(Pairs::new(Timestamp::now()));
         }
     }
 
@@ -29,7 +53,7 @@ impl Selector {
 
     /// Returns the record if the filter matches.
     pub(crate) fn select(&mut self, recorded: Recorded) -> Option<Recorded> {
-        let selected = self.filter.takes(&recorded.entry);
+        let selected = self.takes(&recorded.entry);
         let Some(pairs) = &mut self.pairs else { return selected.then_some(recorded) };
         let copy =
             (selected && recorded.entry.decision == Decision::Found).then(|| recorded.clone());
@@ -43,7 +67,7 @@ impl Selector {
         loop {
             let mut recorded = self.pairs.as_mut()?.next_alone(is_end)?;
             recorded.entry.decision = Decision::Rejected;
-            if self.filter.takes(&recorded.entry) {
+            if self.takes(&recorded.entry) {
                 return Some(recorded);
             }
         }

@@ -28,7 +28,7 @@ pub(crate) struct Rendered {
 impl Rendered {
     /// Renders a record.
     pub(crate) fn new(recorded: &Recorded, options: &Options<'_>) -> Self {
-        let recorded = recorded.without_credentials();
+        let recorded = recorded.redacted();
         let entry = &recorded.entry;
         let evidence = recorded.evidence();
 
@@ -251,6 +251,8 @@ mod tests {
     fn update_shows_previous_values() {
         let path = |text: &str| jsonptr::PointerBuf::parse(text).unwrap();
         let html = written(|record| {
+            let spec = json!({"replicas": 1, "extra": true});
+            record.manifest = Manifest::from_serializable(&json!({"spec": spec}));
             record.before = Some(vec![
                 Before { path: path("/spec/replicas"), value: Some(json!(3)) },
                 Before { path: path("/spec/extra"), value: None },
@@ -271,21 +273,22 @@ mod tests {
                 message: "no".into(),
             }];
             record.manifest = Manifest::from_serializable(
-                &json!({"kind": "Etcd", "spec": {"replicas": -1, "z": "<"}}),
+                &json!({"kind": "Etcd", "spec": {"replicas": -1, "storageCapacity": "<"}}),
             );
         });
-        let expected = "<pre>kind: Etcd\nspec:\n  <mark>replicas: -1</mark>\n  z: &lt;\n</pre>";
+        let expected =
+            "<pre>kind: Etcd\nspec:\n  <mark>replicas: -1</mark>\n  storageCapacity: &lt;\n</pre>";
         assert!(html.contains(expected), "{html}");
     }
 
     #[test]
     fn long_manifest_is_cut_after_a_line() {
         let short =
-            written(|record| record.manifest = Manifest::from_serializable(&json!({"a": 1})));
-        assert!(short.contains("<pre>a: 1\n</pre>"), "{short}");
+            written(|record| record.manifest = Manifest::from_serializable(&json!({"a": true})));
+        assert!(short.contains("<pre>a: true\n</pre>"), "{short}");
         assert!(!short.contains("bytes more"), "{short}");
 
-        let lines: Vec<u32> = (0..10_000).collect();
+        let lines = vec![true; 10_000];
         let long =
             written(|record| record.manifest = Manifest::from_serializable(&json!({"a": lines})));
         assert!(

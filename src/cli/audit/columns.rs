@@ -8,13 +8,12 @@ use super::table::Column;
 /// find the record.
 const SHORT_UID: usize = 8;
 
-pub(super) const TIME: Column = Column::new("TIME", 0).whole();
-pub(super) const REVIEW: Column = Column::new("REVIEW", SHORT_UID);
-pub(super) const OPERATION: Column = Column::new("OPERATION", 16);
-pub(super) const OBJECT: Column = Column::new("NAMESPACE/NAME", 40);
-pub(super) const USER: Column = Column::new("USER", 40).in_short(account);
-/// The last column, which gets the remaining width.
-pub(super) const RULES: Column = Column::new("RULES", 0);
+pub(super) const TIME: Column = Column::new("TIME");
+pub(super) const REVIEW: Column = Column::new("REVIEW");
+pub(super) const OPERATION: Column = Column::new("OPERATION");
+pub(super) const OBJECT: Column = Column::new("NAMESPACE/NAME");
+pub(super) const USER: Column = Column::new("USER").in_short(account);
+pub(super) const RULES: Column = Column::new("RULES");
 
 /// Returns the cell of a record in the column [`REVIEW`].
 pub(super) fn short_uid(entry: &Entry) -> String {

@@ -3,12 +3,12 @@
 use std::io::{self, BufWriter, StdoutLock, Write};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::ValueEnum;
 
+use crate::audit::Stage;
 use crate::audit::query::{Entry, Newest, Recorded};
-use crate::audit::{Decision, Stage};
 use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
 use crate::cli::{Failure, failed};
@@ -21,9 +21,6 @@ use super::{OUTPUT, how_many};
 
 /// Interval at which a followed audit log is read. `--help` documents this value.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// If `/validate` hasn't recorded a request within this time, the CRD has rejected the request.
-const VALIDATED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The flags of `audit list`.
 #[derive(Debug, clap::Args)]
@@ -56,7 +53,7 @@ pub(super) struct Args {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
-    /// One line for each record, as wide as the terminal
+    /// One row for each record, which continues on the next line in a narrow terminal
     Table,
     /// One line for each record, with everything but the manifest
     Wide,
@@ -68,9 +65,9 @@ enum Output {
 
 /// Lists the records.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let mut filter = args.selection.filter()?;
-    filter.decisions = args.selection.decisions(&[]);
-    let mut reader = args.logs.open(filter, args.follow)?;
+    let mut selector = args.selection.selector()?;
+    selector.filter.decisions = args.selection.decisions(&[]);
+    let mut reader = args.logs.open(selector, args.follow)?;
     reader.selector.add_crd_rejections(&args.selection.decisions(&[]));
 
     let follows_pairs = args.follow && reader.selector.adds_crd_rejections();
@@ -115,17 +112,12 @@ fn follow_rejections(mut reader: Reader, printer: &mut Printer) -> Result<Reader
         }
     });
 
-    let mut last_found = Instant::now();
     loop {
-        let next = records.recv_timeout(POLL_INTERVAL);
+        let next = selector.receive(&records);
         let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
-        if next.as_ref().is_ok_and(|recorded| recorded.entry.decision == Decision::Found) {
-            last_found = Instant::now();
-        }
         let mut selected = next.ok().and_then(|recorded| selector.select(recorded));
-        let is_certain = is_over || last_found.elapsed() >= VALIDATED_WITHIN;
         print_all(printer, || {
-            Ok(selected.take().or_else(|| selector.next_crd_rejection(is_certain)))
+            Ok(selected.take().or_else(|| selector.next_crd_rejection(is_over)))
         })?;
 
         if is_over {
@@ -170,19 +162,19 @@ enum Printer {
 }
 
 const TABLE_COLUMNS: &[Column] =
-    &[TIME, REVIEW, Column::new("DECISION", 8), OPERATION, OBJECT, USER, RULES];
+    &[TIME, REVIEW, Column::new("DECISION"), OPERATION, OBJECT, USER, RULES];
 
 const WIDE_COLUMNS: &[Column] = &[
     TIME,
-    REVIEW.whole(),
-    Column::new("STAGE", 0).whole(),
-    Column::new("DECISION", 0).whole(),
-    Column::new("CODE", 0).whole(),
-    OPERATION.whole(),
-    Column::new("DRY-RUN", 0).whole(),
-    OBJECT.whole(),
-    USER.whole(),
-    Column::new("DURATION", 0).whole(),
+    REVIEW,
+    Column::new("STAGE"),
+    Column::new("DECISION"),
+    Column::new("CODE"),
+    OPERATION,
+    Column::new("DRY-RUN"),
+    OBJECT,
+    USER,
+    Column::new("DURATION"),
     RULES,
 ];
 
@@ -232,12 +224,16 @@ fn short_row(entry: &Entry) -> Row {
     let user = entry.user.name.clone();
     let decision = entry.decision.word().to_owned();
 
-    let cells = vec![time, short_uid(entry), decision, entry.operation(), entry.object(), user];
-    Row { cells, words: broken_rules(entry) }
+    let rules = broken_rules(entry);
+    vec![time, short_uid(entry), decision, entry.operation(), entry.object(), user, rules]
 }
 
 fn wide_row(entry: &Entry) -> Row {
-    let cells = vec![
+    let violations =
+        entry.violations.iter().map(|found| format!("{} ({})", found.rule, found.field));
+    let reasons: Vec<String> = violations.chain(entry.message.clone()).collect();
+
+    vec![
         entry.time.text.clone(),
         entry.uid.clone(),
         stage(entry.stage).to_owned(),
@@ -248,21 +244,15 @@ fn wide_row(entry: &Entry) -> Row {
         entry.object(),
         entry.user.name.clone(),
         format!("{} µs", entry.duration_micros),
-    ];
-
-    let words = entry
-        .violations
-        .iter()
-        .map(|violation| format!("{} ({})", violation.rule, violation.field));
-    let message = entry.message.iter().cloned();
-    Row { cells, words: words.chain(message).collect() }
+        reasons.join(", "),
+    ]
 }
 
 /// Returns the rules that were broken, or the status code of a rejection without a rule.
-fn broken_rules(entry: &Entry) -> Vec<String> {
+fn broken_rules(entry: &Entry) -> String {
     match (entry.rules(), entry.code) {
-        (rules, Some(code)) if rules.is_empty() => vec![format!("none (code {code})")],
-        (rules, _) => rules.into_iter().map(str::to_owned).collect(),
+        (rules, Some(code)) if rules.is_empty() => format!("none (code {code})"),
+        (rules, _) => rules.join(", "),
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod columns;
 mod list;
+mod numbered;
 mod reader;
 mod replay;
 mod report;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::audit::query::{Filter, Log, LogError, Merged, Recorded, Selector, Skipped, Window};
+use crate::audit::query::{Log, LogError, Merged, Recorded, Selector, Skipped, Window};
 use crate::cli::{Failure, usage};
 use crate::telemetry::warn;
 use crate::text::{counted, in_shell, quoted};
@@ -31,7 +31,7 @@ impl Logs {
 
     /// Opens the logs, to be read from the oldest record on. With `follow`, reading goes on while
     /// the server writes.
-    pub(super) fn open(&self, filter: Filter, follow: bool) -> Result<Reader, Failure> {
+    pub(super) fn open(&self, selector: Selector, follow: bool) -> Result<Reader, Failure> {
         let none_named = "no log is named: give its file, or - to read what comes in (kubectl logs \
                           ... | etcd-warden audit ... -)";
         if self.logs.is_empty() {
@@ -60,12 +60,7 @@ impl Logs {
             warn(&describe_passed_over(&others));
         }
 
-        Ok(Reader {
-            merged,
-            selector: Selector::new(filter),
-            window: Window::default(),
-            counts: ReadCounts::default(),
-        })
+        Ok(Reader { merged, selector, window: Window::default(), counts: ReadCounts::default() })
     }
 }
 

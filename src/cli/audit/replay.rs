@@ -74,9 +74,9 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     for_controller.rules.controller_user.get_or_insert_default();
 
     let mut same_for_controller = Counts::default();
-    let mut filter = args.selection.filter()?;
-    filter.decisions = args.selection.decisions(&VALIDATED);
-    let mut reader = args.logs.open(filter, false)?;
+    let mut selector = args.selection.selector()?;
+    selector.filter.decisions = args.selection.decisions(&VALIDATED);
+    let mut reader = args.logs.open(selector, false)?;
 
     let mut counts = Counts::default();
     let mut printer = Printer::new(args.output);
@@ -141,12 +141,11 @@ fn difference_row(difference: &Difference<'_>) -> Row {
     let entry = difference.entry;
     let time = entry.time.to_the_second();
     let user = entry.user.name.clone();
-    let cells =
-        vec![time, short_uid(entry), entry.operation(), entry.object(), user, change.to_owned()];
 
     let gone = difference.gone.iter().map(|rule| format!("-{rule}"));
     let new = difference.new.iter().map(|rule| format!("+{rule}"));
-    Row { cells, words: gone.chain(new).collect() }
+    let rules = gone.chain(new).collect::<Vec<_>>().join(", ");
+    vec![time, short_uid(entry), entry.operation(), entry.object(), user, change.to_owned(), rules]
 }
 
 type Out = BufWriter<StdoutLock<'static>>;
@@ -157,7 +156,7 @@ enum Printer {
     Yaml { out: Out, is_first: bool },
 }
 
-const COLUMNS: &[Column] = &[TIME, REVIEW, OPERATION, OBJECT, USER, Column::new("NOW", 11), RULES];
+const COLUMNS: &[Column] = &[TIME, REVIEW, OPERATION, OBJECT, USER, Column::new("NOW"), RULES];
 
 impl Printer {
     fn new(output: Output) -> Self {

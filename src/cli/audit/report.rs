@@ -56,7 +56,7 @@ pub(super) struct Args {
 
 /// Writes the page.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let mut reader = args.logs.open(args.selection.filter()?, false)?;
+    let mut reader = args.logs.open(args.selection.selector()?, false)?;
     if let Some(why) = conflict_with_log(&reader.merged, &args.html) {
         let html = args.html.display();
         return Err(Failure::Usage(format!("--html {html} is {why}: give another file")));

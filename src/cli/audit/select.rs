@@ -10,7 +10,7 @@ use jiff::civil::Time;
 use jiff::tz::TimeZone;
 
 use crate::audit::Decision;
-use crate::audit::query::{Filter, Pattern, moment};
+use crate::audit::query::{Filter, Pattern, Selector, moment};
 use crate::cli::Failure;
 use crate::cli::ids::TextParser;
 use crate::lint::{OWN, find, without_brackets};
@@ -44,7 +44,7 @@ pub(super) struct Selection {
         allow_hyphen_values = true
     )]
     until: Option<Timestamp>,
-    /// Namespace of the object. In this flag and the next three, * means any text
+    /// Namespace of the object. In this flag and the next four, * means any text
     #[arg(
         long,
         short,
@@ -68,6 +68,9 @@ pub(super) struct Selection {
     /// User who sent the request
     #[arg(long, value_name = "USER", help_heading = SELECTION_HEADING)]
     user: Vec<String>,
+    /// Group of the user who sent the request
+    #[arg(long, value_name = "GROUP", help_heading = SELECTION_HEADING)]
+    group: Vec<String>,
     /// Rule that was broken, or warning that was given
     #[arg(
         long,
@@ -125,8 +128,8 @@ impl Selection {
         }
     }
 
-    /// Returns a filter for everything but the decision.
-    pub(super) fn filter(&self) -> Result<Filter, Failure> {
+    /// Returns a selector for everything but the decision.
+    pub(super) fn selector(&self) -> Result<Selector, Failure> {
         if let (Some(since), Some(until)) = (self.since, self.until) {
             check_time_order(since, until).map_err(Failure::Usage)?;
         }
@@ -138,22 +141,21 @@ impl Selection {
             |texts: &[String]| texts.iter().map(|text| Pattern::from(text.as_str())).collect();
         let rules: Vec<_> =
             self.rule.iter().map(|rule| Pattern::from(without_brackets(rule))).collect();
-        Ok(Filter {
+        let subjects = |names: &[String]| {
+            names.iter().flat_map(|name| whole_and_parts(name)).map(Pattern::from).collect()
+        };
+        let filter = Filter {
             since: self.since,
             until: self.until,
             decisions: Vec::new(),
             namespaces: if self.all_namespaces { Vec::new() } else { patterns(&self.namespace) },
             names: patterns(&self.name),
-            users: self
-                .user
-                .iter()
-                .flat_map(|user| whole_and_parts(user))
-                .map(Pattern::from)
-                .collect(),
+            users: subjects(&self.user),
             warnings: rules.iter().flat_map(select_warnings).collect(),
             rules,
             uids: self.uid.clone(),
-        })
+        };
+        Ok(Selector::new(filter, subjects(&self.group)))
     }
 
     /// Describes the given flags in words.
@@ -187,11 +189,12 @@ impl Selection {
         flags
     }
 
-    fn texts(&self) -> [(&'static str, &[String]); 5] {
+    fn texts(&self) -> [(&'static str, &[String]); 6] {
         [
             ("namespace", &self.namespace),
             ("name", &self.name),
             ("user", &self.user),
+            ("group", &self.group),
             ("rule", &self.rule),
             ("uid", &self.uid),
         ]
@@ -225,8 +228,8 @@ fn suggest_later_until(until: Timestamp) -> String {
     }
 }
 
-/// Returns a value of `--user` whole, and split at commas. A distinguished name is one user that
-/// contains commas; otherwise commas separate several users.
+/// Returns a value of `--user` or `--group` whole, and split at commas. A distinguished name is one
+/// name that contains commas; otherwise commas separate several names.
 fn whole_and_parts(user: &str) -> Vec<&str> {
     let mut users = vec![user];
     if user.contains(',') {
@@ -324,9 +327,12 @@ mod tests {
     fn since_that_is_not_before_until_is_rejected() {
         let at = |text: &str| Some(text.parse().unwrap());
         let selection = |since, until| Selection { since, until, ..Selection::default() };
-        assert!(selection(at("2026-11-29T16:00:00Z"), at("2026-11-29T17:00:00Z")).filter().is_ok());
-        let failure =
-            selection(at("2026-11-29T17:00:00Z"), at("2026-11-29T17:00:00Z")).filter().unwrap_err();
+        assert!(
+            selection(at("2026-11-29T16:00:00Z"), at("2026-11-29T17:00:00Z")).selector().is_ok()
+        );
+        let failure = selection(at("2026-11-29T17:00:00Z"), at("2026-11-29T17:00:00Z"))
+            .selector()
+            .unwrap_err();
         assert_eq!(failure.status(), 2);
     }
 }

@@ -1,23 +1,24 @@
 //! `audit show`: prints all of a record.
 
-use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::path::Path;
 
+use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 
 use crate::audit::Before;
 use crate::audit::Decision;
-use crate::audit::query::{Entry, Evidence, Explained, Filter, Found, Newest, Recorded};
+use crate::audit::query::{Entry, Evidence, Explained, Filter, Found, Newest, Recorded, Selector};
 use crate::cli::format::yaml;
-use crate::cli::output::{ColorArgs, written};
+use crate::cli::output::{ColorArgs, terminal_width, written};
 use crate::cli::{Failure, usage};
-use crate::diagnostics::text::{Style, annotated};
+use crate::diagnostics::text::annotated;
 use crate::diagnostics::{Finding, Level, Source};
-use crate::text::{counted, escaped, in_shell, quoted};
+use crate::text::{counted, escaped, in_shell, quoted, wrapped};
 use crate::{manifest, telemetry};
 
 use super::list::{document, stage};
+use super::numbered;
 use super::reader::Logs;
 
 /// Maximum number of records that are shown for one uid. People who write reviews often use one uid
@@ -67,7 +68,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     }
 
     let filter = Filter { uids: vec![args.uid.clone()], ..Filter::default() };
-    let mut reader = args.logs.open(filter, false)?;
+    let mut reader = args.logs.open(Selector::new(filter, Vec::new()), false)?;
     let mut found = Newest::new(SHOWN_MAX, usize::MAX);
     let mut uids = Vec::new();
     let mut exact = Newest::new(SHOWN_MAX, usize::MAX);
@@ -100,14 +101,13 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         check_unique(&args.uid, &uids)?;
     }
 
-    let style = args.color.into();
     let mut out = io::stdout().lock();
     for recorded in found.kept() {
         let recorded = &*recorded.without_credentials();
         let is_by_crd =
             recorded.entry.decision == Decision::Found && by_crd.contains(&recorded.entry.time.at);
         let text = match args.output {
-            Output::Text => format_record(recorded, is_by_crd, style)?,
+            Output::Text => format_record(recorded, is_by_crd, args.color)?,
             Output::Json => String::from_utf8_lossy(recorded.line()).into_owned() + "\n",
             Output::Yaml => format!("---\n{}", document(recorded)?),
         };
@@ -142,8 +142,12 @@ fn check_unique(asked: &str, uids: &[String]) -> Result<(), Failure> {
     }
 }
 
-/// Formats a record for people.
-fn format_record(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<String, Failure> {
+/// Formats a record for people. On a terminal, long lines are wrapped.
+fn format_record(
+    recorded: &Recorded,
+    is_by_crd: bool,
+    color: ColorArgs,
+) -> Result<String, Failure> {
     let entry = &recorded.entry;
     let Evidence { manifest, manifest_bytes, before } = recorded.evidence();
 
@@ -153,35 +157,34 @@ fn format_record(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<S
 
     match manifest {
         Some(manifest) => {
-            text = text
-                + "Manifest:\n"
-                + &underline_violations(&yaml(&manifest)?, recorded, style)
-                + "\n";
+            text = text + "Manifest:\n" + &underline_violations(&yaml(&manifest)?, recorded, color);
         }
         None => text += &format_block("Violations", entry.violations.iter().map(sentence)),
     }
 
     if let Some(bytes) = manifest_bytes {
-        let _ = writeln!(
-            text,
+        let note = format!(
             "The manifest has {bytes} bytes, too many for the record, which only has its hash"
         );
+        text += &format_line(&note, "");
     }
 
     if entry.violations_left_out > 0 {
         let violations = counted(entry.violations_left_out, "violation");
-        let _ = writeln!(text, "and {violations} more, which the record leaves out");
+        text += &format_line(&format!("and {violations} more, which the record leaves out"), "");
     }
     Ok(text)
 }
 
-/// Returns the manifest with its violations underlined. If the manifest can't be parsed, lists the
-/// violations before the manifest.
-fn underline_violations(yaml: &str, recorded: &Recorded, style: Style) -> String {
+/// Returns the manifest with its violations underlined. A terminal has no room for a message next
+/// to its value, so there the messages follow the manifest. If the manifest can't be parsed, lists
+/// the violations before the manifest.
+fn underline_violations(yaml: &str, recorded: &Recorded, color: ColorArgs) -> String {
+    let sentences = recorded.entry.violations.iter().map(sentence);
     let source = Source::new("manifest", yaml);
     let file = manifest::read(source.text());
     let Some(root) = file.documents.first().map(|document| document.root(source.text())) else {
-        return format_block("Violations", recorded.entry.violations.iter().map(sentence)) + yaml;
+        return format_block("Violations", sentences) + yaml + "\n";
     };
 
     let findings: Vec<Finding> = recorded
@@ -189,7 +192,16 @@ fn underline_violations(yaml: &str, recorded: &Recorded, style: Style) -> String
         .into_iter()
         .map(|explained| locate_violation(root, explained))
         .collect();
-    annotated(&source, &findings, style)
+    let Some(columns) = terminal_width() else {
+        return annotated(&source, &findings, color.into()) + "\n";
+    };
+
+    let spans = findings.iter().filter_map(|finding| Some(finding.place?.span));
+    let places: Vec<_> = spans.map(|span| span.start..span.end).collect();
+    let marks = if color.on_stdout() { AnsiColor::Red.on_default().bold() } else { Style::new() };
+    let sentences = (1..).zip(sentences).map(|(number, text)| format!("({number}) {text}"));
+    numbered::format(source.text(), &places, columns, marks)
+        + &format_block("Violations", sentences)
 }
 
 fn locate_violation(
@@ -227,16 +239,18 @@ fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
         ("Duration", format!("{} µs", entry.duration_micros)),
     ];
     let given = facts.into_iter().filter(|(_, value)| !value.is_empty());
-    lines(given.map(|(name, value)| format!("{:<12} {}", format!("{name}:"), escaped(&value))))
+    let lines =
+        given.map(|(name, value)| format!("{:<12} {}", format!("{name}:"), escaped(&value)));
+    lines.map(|line| format_line(&line, &" ".repeat(13))).collect()
 }
 
 fn format_block(name: &str, lines: impl Iterator<Item = String>) -> String {
-    let text = self::lines(lines.map(|line| format!("  {line}")));
+    let text: String = lines.map(|line| format_line(&format!("  {line}"), "      ")).collect();
     if text.is_empty() { text } else { format!("{name}:\n{text}") }
 }
 
-fn lines(lines: impl Iterator<Item = String>) -> String {
-    lines.fold(String::new(), |text, line| text + &line + "\n")
+fn format_line(line: &str, indent: &str) -> String {
+    wrapped(line, terminal_width(), indent) + "\n"
 }
 
 fn stored(Before { path, value }: &Before) -> String {

@@ -59,7 +59,7 @@ enum Output {
 
 /// Prints the summary.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let mut reader = args.logs.open(args.selection.filter()?, false)?;
+    let mut reader = args.logs.open(args.selection.selector()?, false)?;
     let summary = summarize(&mut reader, &args.selection, drop)?;
     let object = summary.told(reader.finish());
     reader.check_is_log()?;

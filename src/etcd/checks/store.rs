@@ -4,6 +4,7 @@ use super::enums::unsupported;
 use super::{Checked, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
+use crate::etcd::names::is_container;
 use crate::etcd::store_type::StoreType;
 use crate::text::phrase::{phrase, string};
 use url::Url;
@@ -18,17 +19,9 @@ pub(in crate::etcd) fn provider(text: &Field<Text<'_>>) -> Checked {
     }
 }
 
-/// Checks that a container's name has 3 to 63 characters of `A-Z a-z 0-9 . _ -` and is alphanumeric
-/// at both ends.
+/// Checks the name of a bucket or a container.
 pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
-    let Some(text) = text.text() else { return Ok(()) };
-    let bytes = text.as_bytes();
-    let is_well_formed = (3..=63).contains(&bytes.len())
-        && bytes.first().is_some_and(u8::is_ascii_alphanumeric)
-        && bytes.last().is_some_and(u8::is_ascii_alphanumeric)
-        && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
-
-    if is_well_formed {
+    if text.text().is_none_or(is_container) {
         return Ok(());
     }
 

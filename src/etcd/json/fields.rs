@@ -167,7 +167,8 @@ pub(crate) use read;
 /// - `= value`, its default in the CRD and in the owned struct.
 ///
 /// Each field of the spec also has `#[effect(…)]`, with the possible effects of a change: see
-/// [`super::declaration::Effect`].
+/// [`super::declaration::Effect`]. The audit log records a field's strings only if `#[audit(…)]`
+/// names their [content](crate::etcd::json::audit::content).
 ///
 /// A list is written as `[Type]`. Rules don't read the fields in `unread`, so only the owned struct
 /// has these fields. The fields in `read` are only in the borrowed struct; on the owned side, a
@@ -180,6 +181,7 @@ macro_rules! resource {
             $(
                 $(#[doc = $doc:literal])+
                 $(#[effect $effects:tt])?
+                $(#[audit($content:ident)])?
                 $(#[validate $check:tt])?
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
                     $(as $other:ty)? $(= $default:expr)?,
@@ -207,6 +209,7 @@ macro_rules! resource {
                 $(
                     $(#[doc = $doc])+
                     $(#[effect $effects])?
+                    $(#[audit($content)])?
                     $(#[validate $check])?
                     $key => $field: $type $(<$of>)? $(? $($none)?)? $(as $other)? $(= $default)?,
                 )*
@@ -235,6 +238,10 @@ macro_rules! resource {
                 <$owned as $crate::etcd::json::schema::Schema>::schema()
             }
 
+            fn layout(strings: $crate::etcd::json::audit::Content) -> $crate::etcd::json::audit::Layout {
+                <$owned as $crate::etcd::json::schema::Schema>::layout(strings)
+            }
+
             fn fields() -> Vec<$crate::etcd::json::declaration::Declared> {
                 <$owned as $crate::etcd::json::schema::Schema>::fields()
             }
@@ -256,6 +263,7 @@ macro_rules! owned {
             $(
                 $(#[doc = $doc:literal])+
                 $(#[effect($($effect:ident $(($why:literal))?),+)])?
+                $(#[audit($content:ident)])?
                 $(#[validate $check:tt])?
                 // `?` can't be captured by itself. The lifetime after `?` never exists.
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
@@ -296,6 +304,17 @@ macro_rules! owned {
                             &[$(serde_json::json!($default))?],
                         ),
                     )*
+                ])
+            }
+
+            fn layout(_: $crate::etcd::json::audit::Content) -> $crate::etcd::json::audit::Layout {
+                $crate::etcd::json::audit::Layout::Object(vec![
+                    $((
+                        $key,
+                        <$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?) as $crate::etcd::json::schema::Schema>::layout(
+                            $crate::etcd::json::fields::content!($($content)?),
+                        ),
+                    ),)*
                 ])
             }
 
@@ -367,3 +386,14 @@ macro_rules! check {
     };
 }
 pub(crate) use check;
+
+/// Expands to the content that `#[audit(…)]` names, if any.
+macro_rules! content {
+    ($name:ident) => {
+        $crate::etcd::json::audit::content::$name
+    };
+    () => {
+        $crate::etcd::json::audit::Content::Unknown
+    };
+}
+pub(crate) use content;

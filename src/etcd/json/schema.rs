@@ -6,6 +6,7 @@
 use super::declaration::{Changed, Check, Declared, Effect};
 use super::path::Path;
 use super::scalar::{Int, IntOrText, StringMap, Text};
+use crate::etcd::json::audit::{Content, Layout, content, kubernetes};
 use k8s_openapi::api::core::v1::{
     Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume,
     VolumeMount,
@@ -29,6 +30,10 @@ pub trait Schema {
     /// Returns the type's schema without a description, which belongs to the field.
     fn schema() -> Value;
 
+    /// Returns what the audit log records of such a value. `strings` is what the field declares for
+    /// its strings.
+    fn layout(strings: Content) -> Layout;
+
     /// Lists the fields of a struct, including nested fields, with the effects of a change.
     fn fields() -> Vec<Declared> {
         Vec::new()
@@ -44,6 +49,10 @@ impl Schema for Text<'_> {
     fn schema() -> Value {
         json!({"type": "string"})
     }
+
+    fn layout(strings: Content) -> Layout {
+        Layout::Scalar(strings)
+    }
 }
 
 impl Schema for bool {
@@ -51,6 +60,10 @@ impl Schema for bool {
 
     fn schema() -> Value {
         json!({"type": "boolean"})
+    }
+
+    fn layout(_: Content) -> Layout {
+        Layout::Scalar(content::ANY)
     }
 }
 
@@ -60,6 +73,10 @@ impl Schema for Int<32> {
     fn schema() -> Value {
         json!({"type": "integer", "format": "int32"})
     }
+
+    fn layout(_: Content) -> Layout {
+        Layout::Scalar(content::ANY)
+    }
 }
 
 impl Schema for Int<64> {
@@ -67,6 +84,10 @@ impl Schema for Int<64> {
 
     fn schema() -> Value {
         json!({"type": "integer", "format": "int64"})
+    }
+
+    fn layout(_: Content) -> Layout {
+        Layout::Scalar(content::ANY)
     }
 }
 
@@ -86,6 +107,10 @@ impl<N, const BITS: u32> Schema for Unsigned<N, BITS> {
     fn schema() -> Value {
         json!({"type": "integer", "format": format!("int{BITS}")})
     }
+
+    fn layout(_: Content) -> Layout {
+        Layout::Scalar(content::ANY)
+    }
 }
 
 impl Schema for IntOrText<'_> {
@@ -97,6 +122,10 @@ impl Schema for IntOrText<'_> {
             "anyOf": [{"type": "integer"}, {"type": "string"}]
         })
     }
+
+    fn layout(_: Content) -> Layout {
+        Layout::Scalar(content::ANY)
+    }
 }
 
 impl Schema for StringMap<'_> {
@@ -104,6 +133,13 @@ impl Schema for StringMap<'_> {
 
     fn schema() -> Value {
         json!({"type": "object", "additionalProperties": {"type": "string"}})
+    }
+
+    fn layout(strings: Content) -> Layout {
+        match strings {
+            Content::Annotations => Layout::Annotations,
+            other => Layout::Map(other),
+        }
     }
 }
 
@@ -114,6 +150,10 @@ impl<T: Schema> Schema for Vec<T> {
 
     fn schema() -> Value {
         json!({"type": "array", "items": T::schema()})
+    }
+
+    fn layout(strings: Content) -> Layout {
+        Layout::list(T::layout(strings))
     }
 
     fn fields() -> Vec<Declared> {
@@ -130,13 +170,17 @@ impl Schema for Time {
     fn schema() -> Value {
         json!({"type": "string", "format": "date-time"})
     }
+
+    fn layout(_: Content) -> Layout {
+        Layout::Scalar(content::TIME)
+    }
 }
 
 /// A volume, a mount or an environment variable. Only the name is described: the schema
 /// of a volume alone would make the CRD too large for `kubectl apply`.
-pub enum Named {}
+pub struct Named<T>(PhantomData<T>);
 
-impl Schema for Named {
+impl<T: Schema> Schema for Named<T> {
     type Owned = Value;
 
     fn schema() -> Value {
@@ -145,6 +189,10 @@ impl Schema for Named {
             "type": "object", "required": ["name"], "properties": {"name": name},
             "x-kubernetes-preserve-unknown-fields": true,
         })
+    }
+
+    fn layout(strings: Content) -> Layout {
+        T::layout(strings)
     }
 }
 
@@ -250,6 +298,12 @@ macro_rules! describe_kubernetes_types {
 
                 fn schema() -> Value {
                     KUBERNETES_SCHEMAS.get(stringify!($type)).and_then(|text| serde_json::from_str(text.get()).ok()).unwrap_or_default()
+                }
+
+                fn layout(_: Content) -> Layout {
+                    static LAYOUT: LazyLock<Layout> =
+                        LazyLock::new(|| kubernetes::layout(stringify!($type), &$type::schema()));
+                    Layout::Kubernetes(&LAYOUT)
                 }
             }
         )*

@@ -37,9 +37,11 @@ resource! {
     pub struct MemberUrls<'a>, OwnedMemberUrls = "an object" {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
         #[effect(OfParent)]
+        #[audit(ANY)]
         "name" => name: Text<'a>,
         /// Its URLs, such as "https://10.0.0.7:2380": 1 to 5.
         #[effect(OfParent)]
+        #[audit(URL)]
         "urls" => urls: [Text<'a>],
     }
 }

@@ -7,7 +7,7 @@ use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};
 use crate::etcd::json::schema::Named;
 use crate::etcd::store_type::StoreType;
-use k8s_openapi::api::core::v1::ResourceRequirements;
+use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements, VolumeMount};
 use validator::Validate;
 
 /// The default of `spec.backup.port`.
@@ -34,17 +34,20 @@ resource! {
         "snapshotCompaction" => snapshot_compaction: SnapshotCompaction?,
         /// When to take full snapshots: a cron expression with five fields, such as "0 */24 * * *".
         #[effect(RestartWithBackups)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::schedules))]
         "fullSnapshotSchedule" => full_snapshot_schedule: Text<'a>?,
         /// When a job restores the backups and compares them with the cluster's hashes: a cron
         /// expression with five fields, in UTC, such as "0 3 * * *". Only etcd-warden knows this
         /// field.
         #[effect(ProtectionLowered)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::own_schedules))]
         "verificationSchedule" => verification_schedule: Text<'a>?,
         /// Which snapshots to keep: "LimitBased" keeps the newest ones (maxBackupsLimitBasedGC),
         /// "Exponential" keeps fewer of the older ones.
         #[effect(RestartWithBackups, BackupsDeleted)]
+        #[audit(ENUM)]
         #[validate(custom(function = checks::garbage_collection_policy))]
         "garbageCollectionPolicy" => garbage_collection_policy: Text<'a> = "LimitBased",
         /// Number of full snapshots that the policy LimitBased keeps.
@@ -54,11 +57,13 @@ resource! {
         /// How often to delete old snapshots, such as "12h". "0s" means never. Must be longer than
         /// deltaSnapshotPeriod.
         #[effect(RestartWithBackups, BackupsDeleted)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations_or_off))]
         "garbageCollectionPeriod" => garbage_collection_period: Text<'a>?,
         /// How often the controller's members upload their WAL, or etcd-druid takes a delta
         /// snapshot, such as "5m". "0s" means never. The controller's default is "20s".
         #[effect(RestartWithBackups)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotPeriod" => delta_snapshot_period: Text<'a>?,
         /// Largest amount of changes in memory. When it is reached, they are saved.
@@ -68,10 +73,12 @@ resource! {
         /// How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s" means not
         /// longer than necessary. The controller's default is "48h".
         #[effect(RestartWithBackups, BackupsDeleted)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotRetentionPeriod" => delta_snapshot_retention_period: Text<'a>?,
         /// Longest time for one snapshot.
         #[effect(Ignored("only the snapshot before a hibernation or an update has this limit"))]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations))]
         "etcdSnapshotTimeout" => etcd_snapshot_timeout: Text<'a> = "15m",
         /// Compression of snapshots.
@@ -84,6 +91,7 @@ resource! {
         "leaderElection" => leader_election: LeaderElection<'a>?,
         /// Image of the backup process. The default is set at the controller.
         #[effect(Ignored("the backup process runs in the image of etcd-warden"))]
+        #[audit(ANY)]
         "image" => image: Text<'a>?,
         /// CPU and memory of the backup process. By default it requests 50m and 128Mi.
         #[effect(RestartWithBackups, Resize)]
@@ -93,10 +101,10 @@ resource! {
         "enableProfiling" => enable_profiling: bool?,
         /// More environment variables of the backup process, as in a pod's spec.
         #[effect(RestartWithBackups)]
-        "env" => env: Raw as Vec<Named>,
+        "env" => env: Raw as Vec<Named<EnvVar>>,
         /// Mounts of spec.volumes in the container of the backup process, as in a pod's spec.
         #[effect(RestartWithBackups)]
-        "volumeMounts" => volume_mounts: Raw as Vec<Named>,
+        "volumeMounts" => volume_mounts: Raw as Vec<Named<VolumeMount>>,
     }
 }
 
@@ -106,19 +114,23 @@ resource! {
     pub struct Store<'a>, OwnedStore = "an object" {
         /// Bucket or container: 3 to 63 characters of A-Z a-z 0-9 . _ -
         #[effect(RestartWithOthers, BackupsInterrupted)]
+        #[audit(BUCKET)]
         #[validate(custom(function = checks::container))]
         "container" => container: Text<'a>?,
         /// Address of the object store if it isn't the usual one of the provider, such as
         /// "https://minio.example:9000".
         #[effect(RestartWithOthers, BackupsInterrupted)]
+        #[audit(ENDPOINT)]
         #[validate(custom(function = checks::endpoint_override))]
         "endpointOverride" => endpoint_override: Text<'a>?,
         /// Path of this cluster's backups in the container. Required, can be "".
         #[effect(RestartWithOthers, BackupsInterrupted)]
+        #[audit(PATH)]
         "prefix" => prefix: Text<'a>,
         /// Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit
         /// or Local.
         #[effect(RestartWithOthers, BackupsInterrupted)]
+        #[audit(PROVIDER)]
         #[validate(custom(function = checks::provider))]
         "provider" => provider: Text<'a>?,
         /// Secret with the credentials. By default, backups use the identity of the node or the
@@ -159,6 +171,7 @@ resource! {
     pub struct Compression<'a>, OwnedCompression = "an object" {
         /// Algorithm: "gzip", "lzw" or "zlib".
         #[effect(Ignored("backups are compressed with gzip"))]
+        #[audit(ENUM)]
         #[validate(custom(function = checks::compression_policy))]
         "policy" => policy: Text<'a> = "gzip",
         /// Compresses snapshots.
@@ -173,10 +186,12 @@ resource! {
     pub struct LeaderElection<'a>, OwnedLeaderElection = "an object" {
         /// How often to check which member is the leader.
         #[effect(OfParent)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations))]
         "reelectionPeriod" => reelection_period: Text<'a> = "5s",
         /// Longest time to connect to etcd.
         #[effect(OfParent)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations))]
         "etcdConnectionTimeout" => etcd_connection_timeout: Text<'a> = "5s",
     }

@@ -3,6 +3,7 @@
 use super::advertised::AdditionalUrls;
 use super::source_member::SourceMember;
 use crate::etcd::checks;
+use crate::etcd::json::audit::{Content, Layout, content};
 use crate::etcd::json::declaration::{Declared, Effect};
 use crate::etcd::json::fields::resource;
 use crate::etcd::json::own::Own;
@@ -10,7 +11,7 @@ use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 use crate::etcd::json::schema::{LongCount, Named, Port, Schema, declare, with_property};
 use crate::etcd::settings::Settings;
-use k8s_openapi::api::core::v1::ResourceRequirements;
+use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements, VolumeMount};
 use serde::{Deserialize, Serialize};
 use validator::Validate;
 
@@ -39,6 +40,7 @@ resource! {
         "snapshotCount" => snapshot_count: Int64 as LongCount = 10_000,
         /// When to defragment the database: a cron expression in UTC, such as "0 */24 * * *".
         #[effect(Nothing)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::schedules))]
         "defragmentationSchedule" => defragmentation_schedule: Text<'a>?,
         /// Port for the other members. The default is 2380.
@@ -56,6 +58,7 @@ resource! {
         /// Image with etcd. The default is set at the controller. The minor version of etcd can
         /// rise by one at a time, and go back only with allowDowngrade.
         #[effect(Restart, Downgrade)]
+        #[audit(ANY)]
         "image" => image: Text<'a>?,
         /// Lets the image go back by one minor version, from 3.6 on. The Etcd needs a backup store.
         #[effect(Nothing)]
@@ -69,6 +72,7 @@ resource! {
         "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.
         #[effect(Restart)]
+        #[audit(ENUM)]
         #[validate(custom(function = checks::metrics))]
         "metrics" => metrics: Text<'a> = "basic",
         /// TLS for clients, with your own certificates. spec.security.tls issues them instead.
@@ -83,10 +87,12 @@ resource! {
         "additionalAdvertisePeerURLs" => additional_advertise_peer_urls: [AdvertisedUrls<'a>],
         /// Longest time for one defragmentation, such as "10m".
         #[effect(Nothing)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations))]
         "etcdDefragTimeout" => etcd_defrag_timeout: Text<'a> = "15m",
         /// How often a member reports that it is alive, such as "30s".
         #[effect(Ignored("members report changes, not that they live"))]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations))]
         "heartbeatDuration" => heartbeat_duration: Text<'a> = "10s",
         /// The Service for clients.
@@ -96,6 +102,7 @@ resource! {
         /// How the database stores its list of free pages: "array", or "map", which is faster for
         /// large databases.
         #[effect(Restart)]
+        #[audit(ENUM)]
         #[validate(custom(function = checks::freelist_type))]
         "backendBboltFreelistType" => backend_bbolt_freelist_type: Text<'a> = "array",
         /// An existing cluster that this Etcd joins, instead of creating a new one. You can only
@@ -114,10 +121,10 @@ resource! {
         "additionalAdvertisedURLs" => additional_advertised_urls: AdditionalUrls<'a>?,
         /// More environment variables of the container with etcd, as in a pod's spec.
         #[effect(Restart)]
-        "env" => env: Raw as Vec<Named>,
+        "env" => env: Raw as Vec<Named<EnvVar>>,
         /// Mounts of spec.volumes in the container with etcd, as in a pod's spec.
         #[effect(Restart)]
-        "volumeMounts" => volume_mounts: Raw as Vec<Named>,
+        "volumeMounts" => volume_mounts: Raw as Vec<Named<VolumeMount>>,
     }
 }
 
@@ -133,6 +140,7 @@ resource! {
         /// "https://main-client.source.svc:2379": 1 to 10. With https if clients use TLS, otherwise
         /// with http.
         #[effect(OfParent)]
+        #[audit(URL)]
         "clientEndpoints" => client_endpoints: [Text<'a>],
     }
 }
@@ -143,10 +151,12 @@ resource! {
     pub struct AdvertisedUrls<'a>, OwnedAdvertisedUrls = "an object" {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
         #[effect(OfParent)]
+        #[audit(ANY)]
         "memberName" => member_name: Text<'a>,
         /// More peer URLs of this member, such as "https://10.0.0.7:2380": 1 to 5. With https if
         /// peers use TLS, otherwise with http.
         #[effect(OfParent)]
+        #[audit(URL)]
         "urls" => urls: [Text<'a>],
     }
 }
@@ -204,6 +214,10 @@ impl Schema for PeerTls {
         )
     }
 
+    fn layout(strings: Content) -> Layout {
+        OwnedTls::layout(strings).with_field("skipClientSANVerification", bool::layout(strings))
+    }
+
     fn fields() -> Vec<Declared> {
         let mut fields = OwnedTls::fields();
         for field in fields.iter_mut().filter(|field| field.names == ["clientTLSSecretRef"]) {
@@ -226,10 +240,12 @@ resource! {
     pub struct SecretRef<'a>, OwnedSecretRef = "an object with a name" {
         /// Name of the Secret.
         #[effect(OfParent)]
+        #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
         /// Namespace of the Secret. Only the Etcd's own is valid, since pods can't mount Secrets of
         /// other namespaces.
         #[effect(OfParent)]
+        #[audit(OBJECT_NAME)]
         "namespace" => namespace: Text<'a>?,
     }
     read {
@@ -267,6 +283,10 @@ impl Schema for CaSecretRef {
         )
     }
 
+    fn layout(strings: Content) -> Layout {
+        OwnedSecretRef::layout(strings).with_field("dataKey", Text::layout(content::KEY))
+    }
+
     fn fields() -> Vec<Declared> {
         [
             OwnedSecretRef::fields(),
@@ -282,13 +302,16 @@ resource! {
     pub struct ClientService<'a>, OwnedClientService = "an object" {
         /// Annotations of the Service.
         #[effect(Nothing)]
+        #[audit(ANNOTATIONS)]
         "annotations" => annotations: StringMap<'a>,
         /// Labels of the Service. The controller adds its own.
         #[effect(Nothing)]
+        #[audit(LABEL_VALUE)]
         "labels" => labels: StringMap<'a>,
         /// Which members clients reach first: "PreferSameZone", "PreferSameNode" or "PreferClose".
         /// Without it, all alike.
         #[effect(Nothing)]
+        #[audit(ENUM)]
         #[validate(custom(function = checks::traffic_distribution))]
         "trafficDistribution" => traffic_distribution: Text<'a>?,
     }

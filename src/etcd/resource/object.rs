@@ -13,7 +13,7 @@ use crate::etcd::json::path::Path;
 use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 use crate::etcd::json::schema::{Count, Named};
-use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint};
+use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint, Volume};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
 
@@ -72,12 +72,15 @@ resource! {
         /// Prefix of the members' names: with the prefix "p", the members of the Etcd "main" are
         /// p-main-0, p-main-1 and so on. An RFC 1123 label. Immutable.
         #[effect(Immutable)]
+        #[audit(OBJECT_NAME)]
         "memberNamePrefix" => member_name_prefix: Text<'a>?,
         /// Labels of the pods. The controller adds its own.
         #[effect(Restart)]
+        #[audit(LABEL_VALUE)]
         "labels" => labels: StringMap<'a>,
         /// Annotations of the pods.
         #[effect(Restart)]
+        #[audit(ANNOTATIONS)]
         "annotations" => annotations: StringMap<'a>,
         /// Settings of etcd.
         #[effect(OfFields)]
@@ -103,6 +106,7 @@ resource! {
         /// Storage class of the members' volumes. The default is that of the Kubernetes cluster. It
         /// can only change with replaceVolumes.
         #[effect(VolumesDeleted, Ineffective)]
+        #[audit(OBJECT_NAME)]
         "storageClass" => storage_class: Text<'a>?,
         /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that
         /// there is room for a defragmentation.
@@ -127,6 +131,7 @@ resource! {
         /// Name of the volume claim template. The default is the name of the Etcd. A PVC is named
         /// <template>-<pod>. Immutable.
         #[effect(Immutable)]
+        #[audit(OBJECT_NAME)]
         "volumeClaimTemplate" => volume_claim_template: Text<'a>?,
         /// Deprecated, has no effect.
         #[effect(Ignored("pods are selected by labels of the controller's own"))]
@@ -136,6 +141,7 @@ resource! {
         "schedulingConstraints" => scheduling_constraints: SchedulingConstraints<'a>,
         /// Priority class of the pods, such as system-cluster-critical.
         #[effect(Restart)]
+        #[audit(OBJECT_NAME)]
         "priorityClassName" => priority_class_name: Text<'a>?,
         /// Runs the containers as root. Otherwise they run as user and group 65532.
         #[effect(Restart, ProtectionLowered)]
@@ -143,6 +149,7 @@ resource! {
         /// ServiceAccount of the pods, if the administrator allows it (--service-accounts).
         /// Default: one with the Etcd's name.
         #[effect(Restart)]
+        #[audit(OBJECT_NAME)]
         "serviceAccountName" => service_account_name: Text<'a>?,
         /// Secrets with which the nodes pull the images.
         #[effect(Restart)]
@@ -150,10 +157,11 @@ resource! {
         /// More volumes of the pods, as in a pod's spec. The administrator allows their types
         /// (--volume-types).
         #[effect(Restart)]
-        "volumes" => volumes: Raw as Vec<Named>,
+        "volumes" => volumes: Raw as Vec<Named<Volume>>,
         /// Host names or IP addresses of members that run outside of the Etcd's pods, one for each
         /// replica.
         #[effect(Ignored("members run in the controller's own pods"))]
+        #[audit(HOST)]
         "externallyManagedMemberAddresses" => externally_managed_member_addresses: [Text<'a>],
     }
 }
@@ -174,6 +182,7 @@ resource! {
         "tolerations" => tolerations: Raw as Vec<Toleration>,
         /// Labels that a node must have.
         #[effect(Restart)]
+        #[audit(LABEL_VALUE)]
         "nodeSelector" => node_selector: StringMap<'a>,
     }
 }
@@ -184,6 +193,7 @@ resource! {
     pub struct PullSecret<'a>, OwnedPullSecret = "an object" {
         /// Name of the Secret.
         #[effect(OfParent)]
+        #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
     }
 }
@@ -195,12 +205,14 @@ resource! {
         /// "periodic" (the default) keeps old revisions for some time, "revision" keeps a number of
         /// them.
         #[effect(Restart)]
+        #[audit(ENUM)]
         #[validate(custom(function = checks::auto_compaction_mode))]
         "autoCompactionMode" => auto_compaction_mode: Text<'a>?,
         /// How much to keep. In mode periodic, a duration such as "30m" (the default) or a number
         /// of hours such as "1". In mode revision, a number of revisions such as "1000". "0"
         /// switches compaction off.
         #[effect(Restart)]
+        #[audit(ANY)]
         "autoCompactionRetention" => auto_compaction_retention: Text<'a>?,
     }
 }

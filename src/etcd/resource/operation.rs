@@ -14,24 +14,33 @@ owned! {
         /// Identifies the operation: the UID of its EtcdOpsTask, or its occasion.
         "id" => id: Text<'a>,
         /// What is done, as in spec.config of an EtcdOpsTask.
+        #[audit(KEY)]
         "type" => kind: Text<'a>,
         /// Its parameters, as JSON.
         "parameters" => parameters: Text<'a>,
         /// What has requested it: Task, Annotation, Schedule, Alarm or Spec.
+        #[audit(ENUM)]
         "source" => source: Text<'a>,
         /// Name of its EtcdOpsTask.
+        #[audit(OBJECT_NAME)]
         "task" => task: Text<'a>?,
         /// Pending, InProgress, Succeeded, Failed, Rejected or Cancelled.
+        #[audit(ENUM)]
         "state" => state: Text<'a>,
         /// The stage that it has reached.
+        #[audit(ENUM)]
         "stage" => stage: Text<'a>?,
         /// The member that this stage is about.
+        #[audit(OBJECT_NAME)]
         "member" => member: Text<'a>?,
         /// Id of the member that it removes from the cluster.
+        #[audit(OBJECT_NAME)]
         "memberID" => member_id: Text<'a>?,
         /// UID of the PVC that the operation deletes once its member is out of the cluster.
+        #[audit(OBJECT_NAME)]
         "claimUID" => claim_uid: Text<'a>?,
         /// Id of the cluster that it prepares, which succeeds the present one.
+        #[audit(OBJECT_NAME)]
         "clusterID" => cluster_id: Text<'a>?,
         /// How many members run for that.
         "replicas" => replicas: Count?,
@@ -58,8 +67,10 @@ owned! {
     /// One of an operation's `results`.
     pub struct OperationResult {
         /// The stage.
+        #[audit(ENUM)]
         "stage" => stage: Text<'a>,
         /// The member.
+        #[audit(OBJECT_NAME)]
         "member" => member: Text<'a>,
         /// What it has done, or why it failed.
         "message" => message: Text<'a>,
@@ -72,6 +83,7 @@ owned! {
     /// One of `status.formerClusters`.
     pub struct FormerCluster {
         /// Id of the cluster.
+        #[audit(OBJECT_NAME)]
         "id" => id: Text<'a>,
         /// How many members it had.
         "members" => members: Count,

@@ -42,6 +42,7 @@ resource! {
         /// Secret in which the controller keeps the CAs. An Etcd that joins another one names that
         /// one's. Default: <name>-ca.
         #[effect(RestartWithOthers, ClientAccess, PeerTrust)]
+        #[audit(OBJECT_NAME)]
         "caSecretName" => ca_secret_name: Text<'a>?,
         /// Issuer of cert-manager for the certificates of the client port. Default: the
         /// controller's own CA.
@@ -54,14 +55,17 @@ resource! {
         /// More host names and IP addresses by which clients reach the members, such as that of a
         /// load balancer.
         #[effect(ClientAccess)]
+        #[audit(HOST)]
         "extraNames" => extra_names: [Text<'a>],
         /// How long a certificate is valid, such as 90d: 10m or more, and 1h or more with
         /// cert-manager.
         #[effect(Nothing)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations_with_days))]
         "certificateLifetime" => certificate_lifetime: Text<'a> = "2160h",
         /// How long a CA is valid: 30m or more. It is rotated after two thirds of that.
         #[effect(Nothing)]
+        #[audit(ANY)]
         #[validate(custom(function = checks::durations_with_days))]
         "caLifetime" => ca_lifetime: Text<'a> = "87600h",
     }
@@ -73,12 +77,15 @@ resource! {
     pub struct IssuerRef<'a>, OwnedIssuerRef = "an object" {
         /// Name of the issuer.
         #[effect(OfParent)]
+        #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
         /// Its kind, such as ClusterIssuer.
         #[effect(OfParent)]
+        #[audit(IDENTIFIER)]
         "kind" => kind: Text<'a> = DEFAULT_ISSUER_KIND,
         /// Its API group.
         #[effect(OfParent)]
+        #[audit(OBJECT_NAME)]
         "group" => group: Text<'a> = CERT_MANAGER,
     }
 }
@@ -89,9 +96,11 @@ resource! {
     pub struct Authentication<'a>, OwnedAuthentication = "an object" {
         /// Key of root's password in its Secret.
         #[effect(RestartWithOthers, ClientAccess)]
+        #[audit(PASSWORD_KEY)]
         "passwordKey" => password_key: Text<'a> = DEFAULT_PASSWORD_KEY,
         /// How long a login with a password lasts, from 1m to 365d. Default: 10m.
         #[effect(RestartWithOthers)]
+        #[audit(ANY)]
         "tokenLifetime" => token_lifetime: Text<'a>?,
         /// Users for applications, up to 32. Each gets the Secret <name>-binding-<user>. Removing
         /// an entry deletes its user.
@@ -106,12 +115,15 @@ resource! {
     pub struct User<'a>, OwnedUser = "an object" {
         /// Name of the user in etcd: an RFC 1123 label.
         #[effect(OfParent)]
+        #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
         /// Prefixes of the keys that it may read and watch.
         #[effect(OfParent)]
+        #[audit(PATH)]
         "read" => read: [Text<'a>],
         /// Prefixes of the keys that it may also write and delete.
         #[effect(OfParent)]
+        #[audit(PATH)]
         "readWrite" => read_write: [Text<'a>],
     }
 }
@@ -120,6 +132,7 @@ owned! {
     /// `status.binding`.
     pub struct Binding {
         /// Name of the Secret.
+        #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
     }
 }

@@ -10,10 +10,12 @@ resource! {
         /// Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and not
         /// "default".
         #[effect(OfParent)]
+        #[audit(ANY)]
         "name" => name: Text<'a>,
         /// All peer URLs of the member, as "etcdctl member list" shows them, such as
         /// "https://10.0.0.1:2380": 1 to 5. With https if peers use TLS, otherwise with http.
         #[effect(OfParent)]
+        #[audit(URL)]
         "peerUrls" => peer_urls: [Text<'a>],
     }
 }

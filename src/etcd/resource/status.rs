@@ -23,6 +23,7 @@ resource! {
         "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Snapshot<'a>?,
         /// Names of the voters in the cluster that don't belong to this Etcd: members of the
         /// source, and of other Etcds that have joined.
+        #[audit(KEY)]
         "otherVoters" => other_voters: [Text<'a>],
     }
     unread {
@@ -51,9 +52,11 @@ resource! {
         /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling,
         /// Updating, Maintaining, Restoring, Hibernating, Hibernated or Deleting. For a cluster of
         /// etcd-druid: Unmanaged, TakingOver or HandingBack.
+        #[audit(ENUM)]
         "phase" => phase: Text<'a>?,
         /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it
         /// has no quorum, or rejects writes), Provisioning, Halted (hibernated) or Unknown.
+        #[audit(ENUM)]
         "health" => health: Text<'a>?,
         /// Progress of the join, such as 2/3 joined.
         "join" => join: Text<'a>?,
@@ -61,6 +64,7 @@ resource! {
         "bootstrapAttempt" => bootstrap_attempt: Int32? as Count,
         /// UIDs of the PVCs for the last attempt to create the cluster. A permit is only valid for
         /// these volumes.
+        #[audit(OBJECT_NAME)]
         "bootstrapVolumes" => bootstrap_volumes: [Text<'a>],
         /// The operations that are queued or running, and the last ones that have ended.
         "operations" => operations: [Operation],
@@ -90,12 +94,15 @@ resource! {
     /// One condition.
     pub struct Condition<'a>, OwnedCondition = "an object" {
         /// What the condition is about.
+        #[audit(IDENTIFIER)]
         "type" => kind: Text<'a>,
         /// True, False or Unknown.
+        #[audit(ENUM)]
         "status" => status: Text<'a>,
     }
     unread {
         /// Reason as one word, for programs.
+        #[audit(IDENTIFIER)]
         "reason" => reason: Text<'a>,
         /// Reason as a sentence, for people.
         "message" => message: Text<'a>,
@@ -111,16 +118,21 @@ resource! {
     /// One member that was seen.
     pub struct MemberStatus<'a>, OwnedMemberStatus = "an object" {
         /// Name of the member.
+        #[audit(KEY)]
         "name" => name: Text<'a>,
     }
     unread {
         /// Id of the member in the cluster, in hexadecimal.
+        #[audit(OBJECT_NAME)]
         "id" => id: Text<'a>?,
         /// Leader, Member (a voter) or Learner.
+        #[audit(ENUM)]
         "role" => role: Text<'a>?,
         /// Ready, NotReady or Unknown.
+        #[audit(ENUM)]
         "status" => status: Text<'a>,
         /// Reason for the status as one word.
+        #[audit(IDENTIFIER)]
         "reason" => reason: Text<'a>,
         /// When the status last changed.
         "lastTransitionTime" => last_transition_time: Time,
@@ -142,10 +154,13 @@ owned! {
     /// `status.etcd`.
     pub struct CrossVersionRef {
         /// API version.
+        #[audit(LABEL_KEY)]
         "apiVersion" => api_version: Text<'a>?,
         /// Kind of the object.
+        #[audit(IDENTIFIER)]
         "kind" => kind: Text<'a>,
         /// Name of the object.
+        #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
     }
 }
@@ -154,12 +169,15 @@ owned! {
     /// `status.lastOperation`.
     pub struct LastOperation {
         /// Create, Reconcile or Delete.
+        #[audit(ENUM)]
         "type" => kind: Text<'a>,
         /// Processing, Succeeded, Error or Requeue.
+        #[audit(ENUM)]
         "state" => state: Text<'a>,
         /// What the controller does, for people.
         "description" => description: Text<'a>,
         /// Id of this run. The controller's log contains it too.
+        #[audit(OBJECT_NAME)]
         "runID" => run_id: Text<'a>,
         /// When the controller wrote this.
         "lastUpdateTime" => last_update_time: Time,

@@ -77,14 +77,18 @@ owned! {
     /// `status.autoscaling`.
     pub struct Autoscaled {
         /// The quota in force, if it is higher than the spec's.
+        #[audit(ANY)]
         "quota" => quota: Text<'a>?,
         /// The size of the volumes in force, if it is larger than the spec's.
+        #[audit(ANY)]
         "storageCapacity" => storage_capacity: Text<'a>?,
         /// Why the quota or the size of the volumes was last raised.
         "storageReason" => storage_reason: Text<'a>?,
         /// The request for CPU in force.
+        #[audit(ANY)]
         "cpu" => cpu: Text<'a>?,
         /// The request for memory in force.
+        #[audit(ANY)]
         "memory" => memory: Text<'a>?,
         /// Why these were last changed.
         "computeReason" => compute_reason: Text<'a>?,
@@ -104,6 +108,7 @@ owned! {
     /// `status.upgrade`.
     pub struct Upgrade {
         /// Waiting, Running, or Stalled if a member hasn't returned.
+        #[audit(ENUM)]
         "state" => state: Text<'a>,
         /// What it waits for.
         "message" => message: Text<'a>,
@@ -118,6 +123,7 @@ owned! {
     /// One of `status.recommendations`.
     pub struct Recommendation {
         /// What it is about, in one word.
+        #[audit(IDENTIFIER)]
         "type" => kind: Text<'a>,
         /// What to do.
         "action" => action: Text<'a>,

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::etcd::checks::{Duration, Schedule};
+use crate::etcd::json::audit::{Content, Layout};
 use crate::etcd::json::declaration::Declared;
 use crate::etcd::json::field::{Decode, Field};
 use crate::etcd::json::fields::{Visit, Walk, resource};
@@ -25,12 +26,15 @@ resource! {
     pub(crate) struct Window<'a>, OwnedWindow = "an object" {
         /// When it opens: a cron expression, such as "0 2 * * SUN".
         #[effect(Nothing)]
+        #[audit(ANY)]
         "schedule" => schedule: Text<'a>,
         /// How long it stays open: 30m to 31d.
         #[effect(Nothing)]
+        #[audit(ANY)]
         "duration" => duration: Text<'a> = "4h",
         /// Time zone of the schedule, such as "Europe/Berlin". The default is UTC.
         #[effect(Nothing)]
+        #[audit(TIME_ZONE)]
         "timeZone" => time_zone: Text<'a>?,
     }
 }
@@ -111,6 +115,10 @@ impl Schema for MaintenanceWindow<'_> {
 
     fn schema() -> Value {
         Window::schema()
+    }
+
+    fn layout(strings: Content) -> Layout {
+        Window::layout(strings)
     }
 
     fn fields() -> Vec<Declared> {

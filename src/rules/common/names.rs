@@ -8,9 +8,6 @@ use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, View};
 use crate::text::phrase::{bare, phrase, quote, value};
 
-/// Maximum length of a key in a Secret.
-const KEY_LENGTH_MAX: usize = 253;
-
 /// Finds a name that no object can have.
 pub(in crate::rules) fn check_object_name(field: impl Display, name: &str) -> Option<Finding> {
     if is_rfc1123_subdomain(name) {
@@ -18,12 +15,6 @@ pub(in crate::rules) fn check_object_name(field: impl Display, name: &str) -> Op
     }
     let draft = invalid(field, name).because("no object can have this name");
     Some(draft.fix("write a-z, 0-9, - and ., beginning and ending with a letter or a digit"))
-}
-
-/// Whether a Secret or a ConfigMap can have a key.
-pub(in crate::rules) fn is_key(key: &str) -> bool {
-    let is_plain = key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-    is_plain && (1..=KEY_LENGTH_MAX).contains(&key.len()) && key != "." && !key.starts_with("..")
 }
 
 /// Finds an entry of advertised URLs that names no member at the Etcd's present size.

@@ -2,8 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use super::names::{check_object_name, is_key};
+use super::names::check_object_name;
 use crate::etcd::checks::Quantity;
+use crate::etcd::is_key;
 use crate::rules::finding::{
     Draft, Finding, forbidden, invalid, invalid_number, required, unsupported,
 };

@@ -7,7 +7,7 @@ use crate::etcd::{Decode as _, Int32, Int64, IntOrText, Operator, Path, Text, Wr
 use crate::rules::finding::{Cause, Draft, Finding, Report, forbidden, required};
 use crate::rules::input::Settings;
 use crate::rules::input::node::JsonNode;
-use crate::text::phrase::{Phrase, bare, key, phrase, quote, removal, value};
+use crate::text::phrase::{Phrase, bare, key, phrase, plain, quote, removal, value};
 use crate::text::typos::nearest;
 
 /// Returns the finding about a value whose JSON type isn't that of its field.
@@ -23,7 +23,8 @@ pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
 }
 
 fn type_draft(path: &Path<'_>, wrong: &Wrong) -> Draft {
-    Draft::new(Cause::TypeInvalid, path, bare(&wrong.shown), &wrong.shown)
+    let shown = if wrong.is_scalar() { bare(&wrong.shown) } else { plain(&wrong.shown) };
+    Draft::new(Cause::TypeInvalid, path, shown, &wrong.shown)
 }
 
 fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {

@@ -185,18 +185,21 @@ impl Finding {
     }
 
     /// Returns a copy in which each quote is replaced by the text that `replace` returns for the
-    /// quote, if any.
-    pub(crate) fn replace_quotes<'r>(&self, replace: impl Fn(&str) -> Option<&'r str>) -> Self {
-        Self {
-            // The manifest shows its keys as they are.
-            value: if self.is_at_key {
-                self.value.clone()
-            } else {
-                self.value.replace_quotes(&replace)
-            },
+    /// quote, if any. Returns `None` if no quote is replaced.
+    pub(crate) fn replace_quotes<'r>(
+        &self,
+        replace: impl Fn(&str) -> Option<&'r str>,
+    ) -> Option<Self> {
+        // The manifest shows its keys as they are.
+        let value = if self.is_at_key { &Phrase::default() } else { &self.value };
+        let mut quotes = [value, &self.problem, &self.fix].into_iter().flat_map(Phrase::quoted);
+        quotes.find_map(&replace)?;
+
+        Some(Self {
+            value: if self.is_at_key { self.value.clone() } else { value.replace_quotes(&replace) },
             problem: self.problem.replace_quotes(&replace),
             fix: self.fix.replace_quotes(&replace),
             ..self.clone()
-        }
+        })
     }
 }

@@ -1,8 +1,7 @@
 //! Finds what may be a credential in a malformed URL. The syntax of such a URL says nothing, so a
 //! value is only kept up to the first part that isn't plainly harmless.
 
-use super::place::names_credential;
-use super::{REMOVED, REMOVED_OLD};
+use super::{REMOVED, REMOVED_OLD, names_credential};
 
 /// What stands around a URL in a sentence or in a list.
 const PUNCTUATION: [char; 11] = ['"', '\'', '`', '(', ')', '<', '>', '[', ']', '.', '!'];
@@ -37,7 +36,7 @@ fn may_have_url(text: &str) -> bool {
 }
 
 /// Whether a text has only a scheme, a host and a port, like nearly every URL of an Etcd.
-fn is_plain_url(text: &str) -> bool {
+pub(crate) fn is_plain_url(text: &str) -> bool {
     let Some(rest) = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")) else {
         return false;
     };

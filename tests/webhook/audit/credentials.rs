@@ -19,9 +19,9 @@ use crate::support::reviews::{create, delete, etcd, update};
 use crate::support::{SOON, STEP};
 
 /// Every word of a secret repeats this, so that a search also finds a part of one.
-const MARK: &str = "qzxj";
+pub(super) const MARK: &str = "qzxj";
 /// A secret that YAML reads as a number.
-const NUMBER: u64 = 7_391_827_364;
+pub(super) const NUMBER: u64 = 7_391_827_364;
 const CONTROLLER: [&str; 2] = ["--controller-user", "controller"];
 
 /// Returns a random password: short or too long for a message, and with characters that end a URL
@@ -120,7 +120,7 @@ fn find_fields(schema: &Value, path: &[String], found: &mut Vec<(Vec<String>, Pl
     }
 }
 
-fn planted(path: &[String], value: Value) -> Value {
+pub(super) fn planted(path: &[String], value: Value) -> Value {
     let nested = path.iter().rev().fold(value, |value, name| match name.as_str() {
         "[]" => json!([value]),
         "*" => json!({"key": value}),
@@ -173,7 +173,7 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 #[track_caller]
-fn assert_no_secret(what: &str, output: &str) {
+pub(super) fn assert_no_secret(what: &str, output: &str) {
     assert!(output.len() > 100, "{what}: {output}");
     let has_secret =
         |line: &&str| line.to_lowercase().contains(MARK) || line.contains(&NUMBER.to_string());
@@ -197,7 +197,7 @@ fn assert_no_command_prints_a_secret(log: &Logged, uid: &str) {
 }
 
 /// Waits until the live page has read so many rejections.
-fn assert_page_shows_no_secret(log: &Logged, count: usize) {
+fn assert_page_shows_no_secret(log: &Logged, count: usize, kept_key: &str) {
     let mut ui = command(&log.path(""));
     let mut ui = ui
         .args(["ui", "--no-cluster", "--audit-log=audit.log"])
@@ -226,7 +226,7 @@ fn assert_page_shows_no_secret(log: &Logged, count: usize) {
     ui.kill().unwrap();
     ui.wait().unwrap();
     assert!(is_complete, "{answers:?}");
-    assert!(answers[1].contains("AWS_SECRET_ACCESS_KEY"), "{answers:?}");
+    assert!(answers[1].contains(kept_key), "{answers:?}");
     assert_no_secret("ui", &answers.concat());
 }
 
@@ -292,11 +292,29 @@ fn no_command_prints_the_secrets_in_a_log_of_0_2_0() {
     let text = include_str!("../../compat/0.2.0/audit.log");
     let (log, lines) = (Logged::of(text), text.lines().count());
     assert_eq!(log.records().len(), lines);
-    assert_page_shows_no_secret(&log, lines);
+    assert_page_shows_no_secret(&log, lines, "AWS_SECRET_ACCESS_KEY");
 
     for line in text.lines() {
         assert!(line.contains(MARK) || line.contains(&NUMBER.to_string()), "{line}");
         let record: Value = serde_json::from_str(line).unwrap();
         assert_no_command_prints_a_secret(&log, record["uid"].as_str().unwrap());
+    }
+}
+
+/// That release recorded credentials in the wrong place.
+#[test]
+fn no_page_shows_the_secrets_in_a_log_of_eac4e661() {
+    let text = include_str!("../../compat/eac4e661/audit.log");
+    let log = Logged::of(text);
+    assert!(text.lines().all(|line| line.contains(MARK) || line.contains(&NUMBER.to_string())));
+    // The page omits the allowed request, and the provisional record.
+    assert_page_shows_no_secret(&log, text.lines().count() - 2, "secretAccessKey");
+
+    let report =
+        log.audit(&["report", "--html=-", "--decision=rejected,found,allowed", "audit.log"]);
+    assert_no_secret("the report", &report.out);
+    assert_eq!(report.out.matches("<details class=\"record\"").count(), text.lines().count());
+    for kept in ["no key of a Secret can have this name", "release-name: orders", "timeout: 2500"] {
+        assert!(report.out.contains(kept), "{kept}");
     }
 }

@@ -1,9 +1,13 @@
 //! Tests `audit list --follow` while the server writes the log.
 
-use std::io::{BufRead, BufReader};
+use std::fs::OpenOptions;
+use std::io::{BufRead, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 
+use serde_json::{Value, json};
+
+use super::logs::{Logged, SAMPLE};
 use crate::support::SOON;
 use crate::support::client::connect;
 use crate::support::process::{command, spawn};
@@ -32,7 +36,7 @@ impl Following {
 
     fn uid(&self) -> String {
         let line = self.lines.recv_timeout(SOON).expect("a record");
-        let record: serde_json::Value = serde_json::from_str(&line).unwrap();
+        let record: Value = serde_json::from_str(&line).unwrap();
         record["uid"].as_str().unwrap().to_owned()
     }
 }
@@ -88,4 +92,26 @@ async fn following_ends_with_its_reader() {
 
     assert!(first.contains("first"), "{first}");
     until("it ends", async || following.child.try_wait().unwrap().is_some()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn steady_stream_delays_no_rejection_by_the_crd() {
+    let log = Logged::of("");
+    let following = Following::new(log.command(&[
+        "list",
+        "--follow",
+        "--decision=rejected",
+        "--output=json",
+        "audit.log",
+    ]));
+
+    let mut file = OpenOptions::new().append(true).open(log.path("audit.log")).unwrap();
+    let mut record: Value = serde_json::from_str(SAMPLE.lines().next().unwrap()).unwrap();
+    json_patch::merge(&mut record, &json!({"stage": "mutate", "decision": "found", "code": null}));
+    until("a rejection is printed", async || {
+        record["time"] = json!(format!("{:.3}", jiff::Timestamp::now()));
+        file.write_all(format!("{record}\n").as_bytes()).unwrap();
+        following.lines.try_recv().is_ok()
+    })
+    .await;
 }

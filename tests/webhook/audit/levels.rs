@@ -31,7 +31,7 @@ fn cases() -> [(Value, &'static str); 6] {
         (named("shop", "default", &port), "reject ports"),
         (named("shop", "promoted", &json!({"replicas": 2})), "reject even-replicas"),
         (named("prod", "required", &json!({})), "reject require-backup"),
-        (named("shop", "off", &json!({"labels": {"a": "b c"}})), ""),
+        (named("shop", "off", &json!({"labels": {"a b": "c"}})), ""),
         (
             named("dev", "both", &with(port, &json!({"replicas": 2}))),
             "reject even-replicas, warn ports",

@@ -101,6 +101,13 @@ pub(crate) fn validated_with(folder: &Path) -> Option<Vec<String>> {
 
 /// Returns every fixture that is a review for `/validate`, grouped by the flags of its server.
 pub(crate) fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
+    fixtures_where(|_, _| true)
+}
+
+/// Like [`fixtures`], for those whose folder's name and own name match.
+pub(crate) fn fixtures_where(
+    matches: fn(&str, &str) -> bool,
+) -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
     let mut by_flags: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
     for folder in
@@ -113,7 +120,8 @@ pub(crate) fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
 
             // The expected responses are in `*.answer.json`.
             let is_review = is_fixture && name.split('.').nth(1) == Some("json");
-            if is_review && !folder.ends_with("malformed") {
+            let rule = folder.file_name().unwrap().to_string_lossy();
+            if is_review && rule != "malformed" && matches(&rule, &name) {
                 by_flags.entry(flags.clone()).or_default().push(fs::read(&file).unwrap());
             }
         }

@@ -34,7 +34,7 @@ fn items(list: &Value) -> &[Value] {
 }
 
 /// Returns the messages and the warnings in a response, without the hint at their end.
-fn told(answer: &Value) -> Vec<&str> {
+pub(super) fn told(answer: &Value) -> Vec<&str> {
     let causes = items(&answer["response"]["status"]["details"]["causes"])
         .iter()
         .map(|cause| &cause["message"]);
@@ -48,6 +48,10 @@ fn recorded(record: &Value) -> Vec<&str> {
     messages.chain(items(&record["warnings"])).map(|text| text.as_str().unwrap()).collect()
 }
 
+fn has_removed_quote(record: &Value) -> bool {
+    recorded(record).iter().any(|text| text.contains("(removed"))
+}
+
 /// Returns the record of a review, unless the response had no room for all of it.
 fn record_of<'r>(answer: &Value, records: &'r [Value]) -> Option<&'r Value> {
     let record = records.iter().find(|record| record["uid"] == answer["response"]["uid"]);
@@ -55,8 +59,7 @@ fn record_of<'r>(answer: &Value, records: &'r [Value]) -> Option<&'r Value> {
     if answer.to_string().contains("found no room") { None } else { record }
 }
 
-/// The query of a link is removed from the manifest, since it may be a token. This one has words of
-/// the messages.
+/// A foreign annotation is removed from the manifest. This one has words of the messages.
 #[tokio::test(flavor = "multi_thread")]
 async fn link_in_an_annotation_leaves_every_message_whole() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
@@ -67,8 +70,7 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
 
     let mut with_links = Vec::new();
     for (mut review, answer) in reviews.into_iter().zip(&plain.answers) {
-        let has_credentials = record_of(answer, &records)
-            .is_none_or(|record| record.to_string().contains("(removed"));
+        let has_credentials = record_of(answer, &records).is_none_or(has_removed_quote);
         let text = told(answer).join(" ");
         let words = text
             .split(|character: char| !character.is_alphanumeric())
@@ -93,7 +95,9 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
     for answer in &linked.answers {
         let record = record_of(answer, &records).unwrap();
         assert!(
-            record["manifest"].is_null() || record["manifest"].to_string().contains("/d?(removed)"),
+            record["manifest"].is_null()
+                || record["manifest"]["metadata"]["annotations"]["example.com/dashboard"]
+                    == "(removed)",
             "{record}"
         );
         assert_eq!(recorded(record), told(answer));
@@ -132,7 +136,7 @@ async fn response_record_report_and_lint_show_the_same_fix() {
     let mut compared = 0;
     for answer in &log.answers {
         let Some(record) = record_of(answer, &records) else { continue };
-        if record.to_string().contains("(removed") {
+        if has_removed_quote(record) {
             continue;
         }
 

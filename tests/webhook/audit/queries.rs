@@ -22,7 +22,7 @@ async fn log() -> Logged {
 
         if number == 19 {
             object["spec"]["etcd"]["serverPort"] = json!(0);
-            object["metadata"]["annotations"] = json!({"note": "<script>alert(1)</script>"});
+            object["spec"]["etcd"]["<script>alert(1)</script>"] = json!(true);
         }
 
         let mut review = create(&object);
@@ -221,7 +221,7 @@ async fn one_record_is_shown_whole() {
     let record: Value =
         serde_json::from_str(&log.audit(&["show", "00000019", "-o", "json", "audit.log"]).out)
             .unwrap();
-    assert_eq!(record["manifest"]["metadata"]["annotations"]["note"], "<script>alert(1)</script>");
+    assert_eq!(record["manifest"]["spec"]["etcd"]["<script>alert(1)</script>"], true);
 
     let several = log.audit(&["show", "0000000", "audit.log"]);
     assert_eq!(several.status, 1, "{}", several.err);

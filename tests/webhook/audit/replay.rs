@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::logs::{Logged, fixtures};
+use super::logs::{Logged, fixtures, fixtures_where};
 use crate::support::long::{by_depth, stride};
 use crate::support::reviews::{create, delete, etcd, update};
 
@@ -14,8 +14,8 @@ fn summary(output: &str) -> Value {
 
 /// Returns the flags that affect the rules. Leaves out `--enforcement`: a record contains what
 /// would have been rejected anyway.
-fn rule_flags(flags: &[String]) -> Vec<&str> {
-    let mut words = flags.iter().map(String::as_str);
+fn rule_flags<'f>(flags: &[&'f str]) -> Vec<&'f str> {
+    let mut words = flags.iter().copied();
     let mut kept = Vec::new();
     while let Some(flag) = words.next() {
         match flag {
@@ -28,6 +28,40 @@ fn rule_flags(flags: &[String]) -> Vec<&str> {
     kept
 }
 
+/// Replays a log with the flags of its server, and returns the summary.
+pub(super) fn assert_is_replayed_as_before(log: &Logged, flags: &[&str]) -> Value {
+    let arguments = ["replay", "--output", "json", "audit.log"];
+    let run = log.audit(&[&arguments, rule_flags(flags).as_slice()].concat());
+    assert_eq!((run.status, run.err.as_str()), (0, ""), "{flags:?}: {}", run.out);
+
+    let summary = summary(&run.out);
+    for none in ["nowAccepted", "nowRejected", "otherRules"] {
+        assert_eq!(summary[none], 0, "{flags:?}: {}", run.out);
+    }
+    summary
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replay_skips_no_rejected_fixture_of_a_join() {
+    let of_joins = fixtures_where(|folder, name| {
+        folder.starts_with("bootstrap-") && name.starts_with("rejected-")
+    });
+
+    let mut replayed = 0;
+    for (flags, bodies) in of_joins {
+        let reviews: Vec<_> = bodies.into_iter().map(|body| ("/validate", body)).collect();
+        let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+        let log = Logged::new(&flags, &reviews).await;
+        let summary = assert_is_replayed_as_before(&log, &flags);
+
+        // The record of a Scale lacks its Etcd.
+        let scales = summary["notValidated"]["scaledEtcd"].as_u64().unwrap_or_default();
+        assert_eq!(summary["same"], reviews.len() as u64 - scales, "{flags:?}: {summary}");
+        replayed += reviews.len();
+    }
+    assert!(replayed > 100, "{replayed}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_repeats_the_decision_on_every_fixture() {
     let mut validated = 0;
@@ -36,16 +70,8 @@ async fn replay_repeats_the_decision_on_every_fixture() {
             bodies.into_iter().step_by(stride(10)).map(|body| ("/validate", body)).collect();
         let words: Vec<&str> = flags.iter().map(String::as_str).collect();
         let log = Logged::new(&[&["--audit", "all"], words.as_slice()].concat(), &reviews).await;
-        let arguments = ["replay", "--output", "json", "audit.log"];
-        let run = log.audit(&[&arguments, rule_flags(&flags).as_slice()].concat());
-        assert_eq!((run.status, run.err.as_str()), (0, ""), "{flags:?}: {}", run.out);
-
-        let summary = summary(&run.out);
+        let summary = assert_is_replayed_as_before(&log, &words);
         assert_eq!(summary["records"], reviews.len(), "{flags:?}");
-        for none in ["nowAccepted", "nowRejected", "otherRules"] {
-            assert_eq!(summary[none], 0, "{flags:?}: {}", run.out);
-        }
-
         assert!(summary["notValidated"]["stored"].is_null(), "{summary}");
         validated += summary["same"].as_u64().unwrap();
     }

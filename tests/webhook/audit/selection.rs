@@ -110,3 +110,17 @@ fn invalid_time_is_rejected_with_a_remedy() {
         }
     }
 }
+
+#[test]
+fn group_selects_the_requests_of_its_members() {
+    let bob = r#""name":"bob","groups":["#;
+    let log = Logged::of(&SAMPLE.replace(bob, &format!(r#"{bob}"CN=shop,OU=teams","#)));
+    let of_bob = listed(&log, &["--user", "bob"]).0;
+    assert_eq!(of_bob.len(), 2);
+
+    for group in ["CN=shop,OU=teams", "*shop*", "bank,CN=shop*"] {
+        assert_eq!(listed(&log, &["--group", group]).0, of_bob, "{group}");
+    }
+    assert_eq!(listed(&log, &["--group", "*shop*", "--user", "carol"]).0, [""; 0]);
+    assert_eq!(listed(&log, &["--group", "bob"]).0, [""; 0]);
+}

@@ -3,6 +3,7 @@
 
 use std::collections::HashSet;
 use std::fs;
+use std::io::{BufRead as _, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use etcd_warden::server::Config;
 use crate::support::client::{Options, connect, connect_with, post};
 use crate::support::clock::StoppedClock;
 use crate::support::long::by_depth;
-use crate::support::process::spawn;
+use crate::support::process::{Process, command, spawn};
 use crate::support::serving::serve;
 use crate::support::{accepted, rejected, review_of, start, until};
 
@@ -119,6 +120,7 @@ async fn a_full_disk_changes_no_answer() {
         let report = server.probe("/readyz?verbose").await;
         assert_eq!(report.status, if required { 503 } else { 200 });
         assert!(report.body.contains("audit: degraded") != required, "{report:?}");
+        assert!(report.body.contains("not written: No space left on device"), "{report:?}");
         assert_eq!(server.metric("etcd_warden_audit_records_failed_total{reason=\"io\"}").await, 1);
         assert!(post(server.addresses.https, &server.ca, "/validate", &accepted()).await.allowed());
     }
@@ -141,7 +143,7 @@ async fn a_disk_that_hangs_stops_no_review() {
     drop(writer);
 
     let mut client = connect(server.addresses.https, &server.ca).await;
-    let long = review_of(-1, "hangs", &"x".repeat(200 * 1024));
+    let long = review_of(-1, "hangs", "").replace("note", &"x".repeat(200 * 1024));
     let pass = async {
         until("the write has begun", async || rustix::io::ioctl_fionread(&reader).unwrap() > 0)
             .await;
@@ -201,6 +203,78 @@ async fn the_log_is_rotated_under_load() {
 
     assert_eq!(seen.len(), 100);
     assert!(server.metric("etcd_warden_audit_rotations_total").await >= 1);
+}
+
+#[tokio::test]
+async fn log_that_cant_be_rotated_grows_and_names_the_cause() {
+    let _clock = StoppedClock::new();
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("audit.log");
+    let obstacle = directory.path().join("audit.log.1");
+    fs::create_dir(&obstacle).unwrap();
+    let rotation = Rotation { max_bytes: 4000, max_files: 5 };
+    let server = start(|config| target(config, Target::File(log.clone(), rotation), true));
+
+    let mut client = connect(server.addresses.https, &server.ca).await;
+    for _ in 0..10 {
+        client.post("/validate", &rejected()).await.unwrap();
+    }
+    assert_eq!(records(&fs::read_to_string(&log).unwrap()).len(), 10);
+
+    let report = server.probe("/readyz?verbose").await;
+    assert_eq!(report.status, 200, "records are still written");
+    assert!(report.body.contains("degraded: the file can't be rotated"), "{report:?}");
+    assert!(report.body.contains("audit.log.1 is a directory"), "{report:?}");
+
+    fs::remove_dir(&obstacle).unwrap();
+    client.post("/validate", &rejected()).await.unwrap();
+    assert_eq!(records(&fs::read_to_string(&obstacle).unwrap()).len(), 10);
+    assert!(server.probe("/readyz?verbose").await.body.contains("audit: ok"));
+}
+
+/// A pipe holds 64 KiB, so the write of each record blocks while the server logs the review.
+#[tokio::test(flavor = "multi_thread")]
+async fn records_and_log_lines_stay_whole_in_one_slow_pipe() {
+    const REVIEWS: usize = 20;
+
+    let directory = tempfile::tempdir().unwrap();
+    let (reader, writer) = std::io::pipe().unwrap();
+    let child = command(directory.path())
+        .args(["--listen=127.0.0.1:0", "--probes-listen=127.0.0.1:0", "--audit-log=-"])
+        .args(["--log-format=json", "--log-level=info,etcd_warden=debug"])
+        .stdout(writer.try_clone().unwrap())
+        .stderr(writer)
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::with_capacity(4096, Slow(reader)).lines().map(Result::unwrap);
+    let listening = lines.find(|line| line.contains(r#""listening""#)).unwrap();
+    let https = records(&listening)[0]["https"].as_str().unwrap().parse().unwrap();
+    let server = Process { child, https, probes: https, ca: directory.path().join("certs/ca.crt") };
+    let reading = std::thread::spawn(move || lines.collect::<Vec<_>>());
+
+    let mut object = crate::support::reviews::etcd();
+    object["spec"]["replicas"] = serde_json::json!(-1);
+    object["spec"]["labels"] = (0..2000).map(|key| (format!("{key:040}"), "value")).collect();
+    let review = crate::support::reviews::create(&object).to_string();
+    let send = |_| post(server.https, &server.ca, "/validate", &review);
+    futures_util::future::join_all((0..REVIEWS).map(send)).await;
+    server.signal(rustix::process::Signal::TERM);
+
+    let lines = reading.join().unwrap();
+    let is_json = |line: &&String| serde_json::from_str::<serde_json::Value>(line).is_ok();
+    let (whole, others): (Vec<_>, Vec<_>) = lines.iter().partition(is_json);
+    assert_eq!(others.iter().filter(|line| line.contains("value")).count(), 0);
+    assert_eq!(whole.iter().filter(|line| line.starts_with(r#"{"time":"#)).count(), REVIEWS);
+}
+
+/// Pauses before each read.
+struct Slow<R>(R);
+
+impl<R: Read> Read for Slow<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        std::thread::sleep(Duration::from_millis(1));
+        self.0.read(buffer)
+    }
 }
 
 /// Sends rejected reviews until the server is killed. Returns the UIDs of those that the server

@@ -195,9 +195,10 @@ async fn a_body_of_millions_of_values_is_not_validated() {
 async fn forged_rejection_needs_little_space_in_the_audit_log() {
     let _clock = StoppedClock::new();
     let server = start(|_| {});
-    let note = "x".repeat(5 * 1024 * 1024);
+    let key = "x".repeat(5 * 1024 * 1024);
     let name = "n".repeat(100_000);
-    let long = review_of(-1, "long", &note)
+    let long = review_of(-1, "long", "")
+        .replace("note", &key)
         .replace("alice", &name)
         .replace("\"main\"", &format!("\"{name}\""));
     assert!(!post(server.addresses.https, &server.ca, "/validate", &long).await.allowed());

@@ -5,10 +5,10 @@ use std::sync::LazyLock;
 
 use k8s_openapi::api::core::v1::EnvVar;
 
+use crate::etcd::is_key;
 use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
 use crate::rules::common::downward;
-use crate::rules::common::names::is_key;
 use crate::rules::common::types::check_shape;
 use crate::rules::finding::{Finding, Report};
 use crate::rules::input::embedded::{VARIABLES, nodes, parse_go_bytes};

@@ -3,8 +3,8 @@
 
 use std::fmt::Display;
 
-use crate::etcd::{Field, Text, is_rfc1123_label};
-use crate::rules::common::names::{check_object_name, is_key};
+use crate::etcd::{Field, Text, is_key, is_rfc1123_label};
+use crate::rules::common::names::check_object_name;
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::secrets::{SecretReference, secret_references};
 use crate::rules::input::{IMAGE, NAMESPACE, Settings, View, items};

@@ -1,16 +1,14 @@
 //! `spec.security`: certificates must be possible to issue, and a source cluster must accept the
 //! certificates and the password.
 
-use std::net::IpAddr;
-
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::{Desired, Port, TlsSource};
 use crate::etcd::json::own::Own as _;
 use crate::etcd::settings::TOKEN_LIFETIME;
 use crate::etcd::{
-    CERT_MANAGER, Field, IssuedTls, IssuerRef, OwnedSpec, Text, is_rfc1123_subdomain, users,
+    CERT_MANAGER, Field, IssuedTls, IssuerRef, OwnedSpec, Text, is_host, is_key,
+    is_rfc1123_subdomain, users,
 };
-use crate::rules::common::names::is_key;
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required, unsupported};
 use crate::rules::input::secrets::secret_references;
 use crate::rules::input::security::{
@@ -161,10 +159,6 @@ fn check_issuer(field: &str, issuer: &Field<IssuerRef<'_>>, report: &mut Report)
         );
         report.add(draft.fix(fix));
     }
-}
-
-fn is_host(name: &str) -> bool {
-    name.parse::<IpAddr>().is_ok() || is_rfc1123_subdomain(name.strip_prefix("*.").unwrap_or(name))
 }
 
 fn check_lifetime(name: &str, lifetime: &Field<Text<'_>>, minutes_min: u64) -> Option<Finding> {

@@ -1,0 +1,86 @@
+//! Rotates a log file so that no failed step destroys a record, however often it is repeated.
+//!
+//! Each file is renamed to a free name, so a retry continues where the last attempt has failed. The
+//! oldest file becomes one too many, and is deleted only after the new file is open.
+
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+/// The owner may write. The group, for example that of a log collector, may read.
+const FILE_MODE: u32 = 0o640;
+
+/// The steps of a rotation. Tests let each of them fail.
+pub(super) trait Directory: Send {
+    fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::rename(from, to)
+    }
+
+    /// Opens a file for appending, and creates it if necessary.
+    fn open(&mut self, path: &Path) -> io::Result<File> {
+        OpenOptions::new().read(true).append(true).create(true).mode(FILE_MODE).open(path)
+    }
+
+    fn delete(&mut self, path: &Path) -> io::Result<()> {
+        fs::remove_file(path)
+    }
+}
+
+/// The file system.
+#[derive(Debug)]
+pub(super) struct Disk;
+
+impl Directory for Disk {}
+
+/// Returns the path of a rotated file, or for 0 that of the log itself.
+pub(super) fn numbered(log: &Path, number: u64) -> PathBuf {
+    if number == 0 { log.to_owned() } else { log.with_added_extension(number.to_string()) }
+}
+
+/// Renames the log to `<log>.1`, after moving the files up to the first free number.
+pub(super) fn shift(directory: &mut impl Directory, log: &Path) -> io::Result<()> {
+    for number in (0..find_free_number(log)?).rev() {
+        let from = numbered(log, number);
+        let to = numbered(log, number + 1);
+        directory.rename(&from, &to).map_err(|error| {
+            explain(&error, &format!("can't rename {} to {}", from.display(), to.display()))
+        })?;
+    }
+    Ok(())
+}
+
+fn find_free_number(log: &Path) -> io::Result<u64> {
+    let mut number = 1;
+    loop {
+        let path = numbered(log, number);
+        match fs::symlink_metadata(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(number),
+            Err(error) => return Err(explain(&error, &format!("can't read {}", path.display()))),
+            Ok(found) if found.is_dir() => {
+                return Err(io::Error::other(format!("{} is a directory", path.display())));
+            }
+            Ok(_) => number += 1,
+        }
+    }
+}
+
+/// Deletes the file that a rotation has made one too many, if there is one.
+pub(super) fn delete_oldest(
+    directory: &mut impl Directory,
+    log: &Path,
+    max_files: u32,
+) -> io::Result<()> {
+    let oldest = numbered(log, u64::from(max_files) + 1);
+    match directory.delete(&oldest) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(explain(&error, &format!("can't delete {}", oldest.display())))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Says which step has caused an error.
+pub(super) fn explain(error: &io::Error, step: &str) -> io::Error {
+    io::Error::new(error.kind(), format!("{step}: {error}"))
+}

@@ -1,0 +1,328 @@
+//! Plants a marker at every value of the CRD, and looks for it in the log and in its pages.
+
+use std::fs;
+
+use etcd_warden::etcd::crd::{self, Strength};
+use serde_json::{Value, json};
+
+use super::credentials::{MARK, NUMBER, assert_no_secret, planted};
+use super::logs::{Logged, fixtures};
+use super::messages::told;
+use crate::support::long::stride;
+use crate::support::reviews::{create, delete, etcd, update};
+
+type Path = Vec<String>;
+
+/// Whether the manual's table lets a field keep any scalar: a member's name or URL, an image, a
+/// number, a boolean, a quantity, a duration or a schedule.
+fn keeps_any_scalar(path: &[String], schema: &Value) -> bool {
+    let path = path.join(".");
+    let ends = [
+        "metadata.name",
+        "metadata.namespace",
+        "bootstrapWithExistingCluster.members.[].name",
+        "URLs.members.[].name",
+        ".memberName",
+        ".image",
+        "former-image",
+        ".image.reference",
+        "Schedule",
+        "Period",
+        "Timeout",
+        "Duration",
+        "Lifetime",
+        "Retention",
+        "maintenanceWindow.schedule",
+        "maintenanceWindow.duration",
+        "autoscaling.quota",
+        "autoscaling.storageCapacity",
+        "autoscaling.cpu",
+        "autoscaling.memory",
+    ];
+    let lists = [".peerUrls", ".clientEndpoints", ".urls"];
+
+    (ends.iter().any(|end| path.ends_with(end)) && !path.starts_with("spec.volumes.[].ephemeral"))
+        || lists.iter().any(|end| path.trim_end_matches(".[]").ends_with(end))
+        || ["integer", "boolean"].iter().any(|kind| schema["type"] == *kind)
+        || schema["x-kubernetes-int-or-string"] == true
+}
+
+/// Returns the schema of an Etcd, with the parts that the CRD leaves open.
+fn whole_schema() -> Value {
+    let mut schema = crd::schema(Strength::Structural, false).unwrap();
+    let types: Value =
+        serde_json::from_str(include_str!("../../../src/etcd/json/kubernetes.json")).unwrap();
+    let text = json!({"type": "string"});
+    let map = json!({"type": "object", "additionalProperties": text});
+    let list = |item: &Value| json!({"type": "array", "items": item});
+
+    let spec = &mut schema["properties"]["spec"]["properties"];
+    spec["volumes"] = list(&types["Volume"]);
+    spec["etcd"]["properties"]["settings"] = json!({"properties": {
+        "log-level": text, "cipher-suites": list(&text), "election-timeout": text
+    }});
+    for container in ["etcd", "backup"] {
+        spec[container]["properties"]["env"] = list(&types["EnvVar"]);
+        spec[container]["properties"]["volumeMounts"] = list(&types["VolumeMount"]);
+    }
+
+    let own = etcd_warden::etcd::ANNOTATIONS.iter().map(|annotation| annotation.name);
+    let of_tools = [
+        "gardener.cloud/operation",
+        "meta.helm.sh/release-name",
+        "helm.sh/hook",
+        "argocd.argoproj.io/sync-options",
+        "argocd.argoproj.io/tracking-id",
+        "kubernetes.io/change-cause",
+    ];
+    let annotations: Value = own.chain(of_tools).map(|key| (key, text.clone())).collect();
+    schema["properties"]["metadata"] = json!({"properties": {
+        "uid": text, "resourceVersion": text, "creationTimestamp": text, "labels": map,
+        "annotations": {"properties": annotations}, "finalizers": list(&text),
+    }});
+    schema
+}
+
+/// Lists each value of a schema. `[]` stands for an item, and `*` for an entry.
+fn list_values<'s>(schema: &'s Value, path: &Path, found: &mut Vec<(Path, &'s Value)>) {
+    let fields = schema["properties"].as_object().into_iter().flatten();
+    let others = [("[]", &schema["items"]), ("*", &schema["additionalProperties"])];
+    for (name, child) in fields.map(|(name, child)| (name.as_str(), child)).chain(others) {
+        if child.is_object() {
+            let below = [path.as_slice(), &[name.to_owned()]].concat();
+            found.push((below.clone(), child));
+            list_values(child, &below, found);
+        }
+    }
+}
+
+/// Returns a credential as people paste it. None is a valid name, key, label or enum.
+fn credential(random: &mut fastrand::Rng) -> String {
+    let forms = [
+        format!("Pw!{MARK}"),
+        format!("root:{MARK}"),
+        format!("{MARK} \"{MARK}\" {MARK}\\"),
+        format!("AccountName=shop;AccountKey={MARK}+{MARK}/A=="),
+        format!("wJalr/{MARK}/K7MDENG/{MARK}"),
+        format!("-----BEGIN KEY-----\n{}\n-----END KEY-----\n", format!("{MARK}A+").repeat(90)),
+        format!("{{\"private_key\": \"{MARK}ä\u{1b}\"}}"),
+    ];
+    random.choice(forms).unwrap()
+}
+
+/// Returns the objects with a marker at one value of the schema, and next to that value.
+fn plant(path: &Path, schema: &Value, random: &mut fastrand::Rng) -> Vec<Value> {
+    let mut values = Vec::new();
+    if !keeps_any_scalar(path, schema) {
+        values.extend([json!(credential(random)), json!(NUMBER)]);
+    }
+    // In the wrong place, even a valid name is removed.
+    if schema["type"] != "array" {
+        values.push(json!([MARK, NUMBER]));
+    }
+    let key = if schema["additionalProperties"].is_object() { "root-password" } else { "other" };
+    values.push(json!({key: MARK}));
+
+    values.into_iter().map(|value| planted(path, value)).collect()
+}
+
+fn random() -> fastrand::Rng {
+    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
+    fastrand::Rng::with_seed(seed)
+}
+
+/// Returns a creation for each marker, and an update, a write of the status or a deletion.
+fn reviews_of_schema() -> Vec<Value> {
+    let schema = whole_schema();
+    let mut values = Vec::new();
+    list_values(&schema, &Vec::new(), &mut values);
+    assert!(values.len() > 800, "{}", values.len());
+
+    let mut random = random();
+    let mut reviews = Vec::new();
+    for (path, schema) in values.into_iter().step_by(stride(11)) {
+        let olds = plant(&path, schema, &mut random);
+        for (new, old) in plant(&path, schema, &mut random).into_iter().zip(olds) {
+            let mut of_status = update(&old, &new);
+            of_status["request"]["subResource"] = json!("status");
+            let others = [update(&old, &new), update(&old, &etcd()), of_status, delete(&old)];
+            reviews.extend([create(&new), random.choice(others).unwrap()]);
+        }
+    }
+    reviews
+}
+
+/// Lists the strings within a value that can't keep a credential, as JSON pointers.
+fn list_strings(value: &Value, schema: &Value, path: &Path, at: &str, found: &mut Vec<String>) {
+    let mut descend = |name: &str, token: &str, child: &Value, schema: &Value| {
+        let below = [path.as_slice(), &[name.to_owned()]].concat();
+        let token = token.replace('~', "~0").replace('/', "~1");
+        list_strings(child, schema, &below, &format!("{at}/{token}"), found);
+    };
+    match value {
+        Value::String(_) if !keeps_any_scalar(path, schema) => found.push(at.to_owned()),
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                descend("[]", &index.to_string(), item, &schema["items"]);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields.iter().filter(|(name, _)| *name != "generateName") {
+                let known = schema["properties"].get(name);
+                descend(name, name, field, known.unwrap_or(&schema["additionalProperties"]));
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Replaces one string of a fixture by a marker, wherever it occurs. The fixture's messages may
+/// then quote the marker, also those about other fields.
+fn plant_in_fixture(mut review: Value, schema: &Value, random: &mut fastrand::Rng) -> Value {
+    let mut places = Vec::new();
+    for object in ["/request/object", "/request/oldObject"] {
+        let found = review.pointer(object).unwrap_or(&Value::Null);
+        list_strings(found, schema, &Vec::new(), object, &mut places);
+    }
+
+    let Some(place) = random.choice(&places) else { return review };
+    let former = review.pointer(place).unwrap().clone();
+    let marker = json!(credential(random));
+    for other in &places {
+        let value = review.pointer_mut(other).unwrap();
+        if other == place || (*value == former && random.bool()) {
+            *value = marker.clone();
+        }
+    }
+    review
+}
+
+/// Returns a record as 0.6.0 would have written it: with the objects and the messages of the review.
+fn unfiltered(mut record: Value, review: &Value, answer: &Value) -> Value {
+    let old = review["request"]["oldObject"].clone();
+    let new = Some(&review["request"]["object"]).filter(|new| !new.is_null()).unwrap_or(&old);
+    record["manifest"] = new.clone();
+    if record.get("before").is_some() {
+        record["before"] = json!(etcd_warden::audit::before(new, old.clone()));
+    }
+
+    let causes = answer["response"]["status"]["details"]["causes"].as_array().into_iter().flatten();
+    let violations = causes.filter(|cause| cause["field"].is_string()).map(|cause| {
+        json!({"rule": "any", "field": cause["field"], "cause": "", "message": cause["message"]})
+    });
+    record["violations"] = violations.collect();
+    record["warnings"] = answer["response"].get("warnings").cloned().unwrap_or_else(|| json!([]));
+    record
+}
+
+/// Sends reviews to both webhooks. Checks the log, its replay, and the report of a log that no
+/// filter has cleaned. Returns how many responses quote a marker.
+async fn assert_nothing_is_recorded(flags: &[&str], mut reviews: Vec<Value>) -> usize {
+    let mut random = random();
+    let mut bodies = Vec::new();
+    for (number, review) in reviews.iter_mut().enumerate() {
+        review["request"]["uid"] = json!(number.to_string());
+        let hook = if random.u8(..4) == 0 { "/mutate" } else { "/validate" };
+        bodies.push((hook, review.to_string().into_bytes()));
+    }
+
+    let log = Logged::new(&[&["--audit", "all"], flags].concat(), &bodies).await;
+    let text = fs::read_to_string(log.path("audit.log")).unwrap();
+    assert_no_secret("the log", &text);
+    super::replay::assert_is_replayed_as_before(&log, flags);
+
+    let mut earlier = String::new();
+    for line in text.lines() {
+        let record: Value = serde_json::from_str(line).unwrap();
+        let number: usize = record["uid"].as_str().unwrap().parse().unwrap();
+        earlier += &(unfiltered(record, &reviews[number], &log.answers[number]).to_string() + "\n");
+    }
+    let lines: Vec<&str> = earlier.lines().collect();
+    // A report has a limited size.
+    for part in lines.chunks(1000) {
+        let arguments = ["report", "--html=-", "--decision=rejected,warned,found,allowed", "-"];
+        assert_no_secret("the report", &log.audit_of(&arguments, part.join("\n") + "\n").out);
+    }
+
+    log.answers.iter().filter(|answer| told(answer).concat().contains(MARK)).count()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn marker_at_any_value_of_the_crd_is_not_recorded() {
+    let servers = [&["--controller-user", "jane"][..], &["--enforcement", "warn"]];
+    for flags in servers.into_iter().step_by(stride(2)) {
+        let reviews = reviews_of_schema();
+        let count = reviews.len();
+        let quoted = assert_nothing_is_recorded(flags, reviews).await;
+        assert!(quoted > count / 50, "the sender gets the whole message: {quoted} of {count}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn marker_in_any_fixture_is_not_recorded() {
+    let schema = whole_schema();
+    let mut random = random();
+    let mut quoted = 0;
+    for (flags, bodies) in fixtures().into_iter().step_by(stride(5)) {
+        let parsed =
+            bodies.iter().step_by(stride(10)).flat_map(|body| serde_json::from_slice(body));
+        let reviews = parsed
+            .flat_map(|review: Value| vec![review; 3])
+            .map(|review| plant_in_fixture(review, &schema, &mut random));
+        let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+        quoted += assert_nothing_is_recorded(&flags, reviews.collect()).await;
+    }
+    assert!(quoted > 20, "{quoted}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn values_of_the_manuals_table_are_recorded() {
+    let mut object = etcd();
+    json_patch::merge(
+        &mut object,
+        &json!({
+            "metadata": {
+                "labels": {"app.kubernetes.io/name": "Etcd_1"},
+                "annotations": {
+                    "etcd-warden.dev/deletion-protection": "Yes",
+                    "etcd-warden.dev/lead": "main-0 2026-12-20T18:00:00Z",
+                    "druid.gardener.cloud/operation": "reconcile",
+                    "gardener.cloud/timestamp": "2026-12-20T18:00:00.123456789Z",
+                    "meta.helm.sh/release-name": "orders",
+                    "helm.sh/hook": "pre-install,pre-upgrade",
+                    "argocd.argoproj.io/sync-wave": "-1",
+                    "argocd.argoproj.io/sync-options": "Prune=false,ServerSideApply=true",
+                    "argocd.argoproj.io/tracking-id": "orders:druid.gardener.cloud/Etcd:test/main",
+                    "kustomize.toolkit.fluxcd.io/prune": "disabled",
+                },
+            },
+            "spec": {
+                "replicas": "three",
+                "runAsRoot": "yes",
+                "storageClass": "fast",
+                "storageCapacity": "16 GB",
+                "etcd": {
+                    "image": "https://Registry/etcd:3.6",
+                    "metrics": "verbose",
+                    "etcdDefragTimeout": 15,
+                    "defragmentationSchedule": "every night at 3",
+                    "authSecretRef": {"name": "root-password"},
+                    "settings": {"election-timeout": 2500, "log-level": "loud"},
+                    "resources": {"limits": {"cpu": 0.5, "memory": "2 GB"}},
+                    "env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "s", "key": "K"}}}],
+                    "bootstrapWithExistingCluster": {
+                        "members": [{"name": "Old_0!", "peerUrls": "old-0:2380"}],
+                        "clientEndpoints": ["ftp://old:99999/path", 2379],
+                    },
+                },
+                "backup": {"store": {"provider": "S3", "container": "My_Bucket", "prefix": "a/b"}},
+                "security": {"authentication": {"passwordKey": "root-password"}},
+            },
+        }),
+    );
+
+    let log = Logged::new(&[], &[("/validate", create(&object).to_string().into_bytes())]).await;
+    let record = log.records().remove(0);
+    assert_eq!(record["manifest"], object);
+    assert!(!record.to_string().contains("(removed"), "{record}");
+}
