@@ -1,12 +1,13 @@
 //! The manifest as it is stored in the audit log: without managed fields, and without kubectl's
 //! last-applied annotation.
 
+use aws_lc_rs::digest::{SHA256, digest};
 use serde::de::DeserializeSeed;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 use crate::etcd::annotations::LAST_APPLIED;
-use crate::text::sha256;
+use crate::text::hexadecimal;
 use crate::util::tree::{Tree, Without};
 
 /// Both objects of a body.
@@ -48,9 +49,10 @@ fn parse_object<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Tre
 
 /// Returns the SHA-256 hash of a manifest's text, truncated to 32 hexadecimal digits.
 pub(super) fn hash(manifest: &str) -> String {
-    let mut hash = sha256(manifest.as_bytes());
-    hash.truncate(32);
-    hash
+    const BYTES: usize = 16;
+
+    let hash = digest(&SHA256, manifest.as_bytes());
+    hexadecimal(hash.as_ref().get(..BYTES).unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -103,7 +103,8 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
 /// value on which the decision depends counts as one without a manifest.
 pub fn replay(entry: &Entry, evidence: Evidence, settings: &Settings) -> Replayed {
     let settings = ReviewSettings { rules: settings.clone(), ..ReviewSettings::default() };
-    decide_again(entry, evidence, &settings).unwrap_or(Replayed::NotValidated(Missing::Manifest))
+    decide_again(entry, evidence, &RecordedLevels::new(), &settings)
+        .unwrap_or(Replayed::NotValidated(Missing::Manifest))
 }
 
 /// The decision on a record may depend on a value that was removed from the record.
@@ -114,6 +115,7 @@ pub(crate) struct ValueRemoved;
 pub(crate) fn decide_again(
     entry: &Entry,
     evidence: Evidence,
+    recorded_levels: &RecordedLevels,
     settings: &ReviewSettings,
 ) -> Result<Replayed, ValueRemoved> {
     let body = match recreate_review(entry, evidence) {
@@ -138,22 +140,33 @@ pub(crate) fn decide_again(
         OBJECTS.into_iter().any(|object| redact(object).lacks_invalid_value())
     });
 
+    let may_reject = |rule: &str| levels.changed(rule).is_none_or(|level| level == Level::Reject);
+
     for violated @ &(rule, field) in then.symmetric_difference(&now) {
         let is_undecided = if rule == BARE_KEY {
             // A record lacks the last-applied annotation, which is where kubectl keeps a key
             // without a value.
             levels.of_warning(rule) == Level::Reject && then.contains(violated)
         } else {
-            let may_reject = levels.changed(rule).is_none_or(|level| level == Level::Reject);
             let is_removed = objects.iter().any(|object| is_removed_within(object, field));
-            may_reject && (is_removed || *lacks_invalid_value)
+            may_reject(rule) && (is_removed || *lacks_invalid_value)
         };
         if is_undecided {
             return Err(ValueRemoved);
         }
     }
 
+    // A rule that was off has never read the removed values.
     let rules = rejecting_rules(&found);
+    let is_switched_on = |(rule, level): (&String, &String)| {
+        level == Level::Off.word() && may_reject(rule) && !rules.contains(&rule.as_str())
+    };
+    if recorded_levels.iter().any(is_switched_on)
+        && objects.iter().any(|object| is_removed_within(object, ""))
+    {
+        return Err(ValueRemoved);
+    }
+
     if rules.is_empty() {
         return Ok(Replayed::Accepted);
     }

@@ -89,12 +89,10 @@ fn describe_missing_resource(request: &Request<'_>) -> Option<Phrase> {
         Field::Set(_) => "request.resource.resource",
         Field::Absent => "request.resource",
     };
-    Some(match request.named_kind().filter(|kind| *kind != etcd::KIND) {
-        Some(kind) => {
-            phrase!("{} is missing, and the kind is {}, not \"{}\"", field, quote(kind), etcd::KIND)
-        }
-        None => phrase!("{} is no string", field),
-    })
+    let Some(kind) = request.named_kind().filter(|kind| *kind != etcd::KIND) else {
+        return Some(phrase!("{} is no string", field));
+    };
+    Some(phrase!("{} is missing, and the kind is {}, not \"{}\"", field, quote(kind), etcd::KIND))
 }
 
 fn explain_operation(request: &Request<'_>) -> Mistake {

@@ -90,12 +90,11 @@ impl<M: Medium> Writer<M> {
             return;
         }
 
-        match result {
-            Err(error) => {
-                tracing::error!(%error, "audit log can't be written: records are kept in memory, \
-                                         tried again every second");
-            }
-            Ok(()) => tracing::info!("audit log is written again"),
+        if let Err(error) = result {
+            tracing::error!(%error, "audit log can't be written: records are kept in memory, \
+                                     tried again every second");
+        } else {
+            tracing::info!("audit log is written again");
         }
     }
 }

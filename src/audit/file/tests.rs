@@ -73,12 +73,12 @@ impl Faulty {
         *self.0.lock().unwrap() = step.map(str::to_owned);
     }
 
+    fn fails(&self, verb: &str, path: &Path) -> bool {
+        *self.0.lock().unwrap() == Some(format!("{verb} {}", path.file_name().unwrap().display()))
+    }
+
     fn check(&self, verb: &str, path: &Path) -> io::Result<()> {
-        let step = format!("{verb} {}", path.file_name().unwrap().display());
-        if *self.0.lock().unwrap() == Some(step) {
-            return Err(io::ErrorKind::PermissionDenied.into());
-        }
-        Ok(())
+        if self.fails(verb, path) { Err(io::ErrorKind::PermissionDenied.into()) } else { Ok(()) }
     }
 }
 
@@ -155,7 +155,7 @@ fn repeated_fault_at_any_step_loses_no_line() {
         let mut full = Full::new();
         full.faults.fail(Some(step));
         full.append(10);
-        assert_eq!(full.stored(), Vec::from_iter(0..26), "{step}");
+        assert_eq!(full.stored(), (0..26).collect::<Vec<_>>(), "{step}");
 
         let cause = full.counters.rotation_failure().unwrap();
         let (verb, name) = step.split_once(' ').unwrap();
@@ -164,7 +164,7 @@ fn repeated_fault_at_any_step_loses_no_line() {
 
         full.faults.fail(None);
         full.append(1);
-        assert_eq!(full.stored(), Vec::from_iter(4..27), "{step}: the oldest file goes");
+        assert_eq!(full.stored(), (4..27).collect::<Vec<_>>(), "{step}: the oldest file goes");
         assert_eq!(full.counters.rotation_failure(), None);
         assert!(!rotation::numbered(&full.path, 4).exists(), "{step}");
     }
@@ -179,7 +179,7 @@ fn restarts_during_a_failed_rename_lose_no_line() {
             full.append(1);
             full = full.restart();
         }
-        assert_eq!(full.stored(), Vec::from_iter(0..26), "{step}");
+        assert_eq!(full.stored(), (0..26).collect::<Vec<_>>(), "{step}");
     }
 }
 
@@ -191,7 +191,7 @@ fn unrotated_file_grows_to_the_size_of_all_files() {
 
     let error = full.log.prepare(4).unwrap_err().to_string();
     assert!(error.starts_with("the file has 64 B, and can't be rotated: can't rename"), "{error}");
-    assert_eq!(full.stored(), Vec::from_iter(0..28));
+    assert_eq!(full.stored(), (0..28).collect::<Vec<_>>());
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn directory_in_the_way_is_named_and_stays() {
     fs::create_dir(rotation::numbered(&full.path, 4)).unwrap();
     full.append(10);
 
-    assert_eq!(full.stored(), Vec::from_iter(0..26));
+    assert_eq!(full.stored(), (0..26).collect::<Vec<_>>());
     assert!(full.counters.rotation_failure().unwrap().ends_with("audit.log.4 is a directory"));
 }
 

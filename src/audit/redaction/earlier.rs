@@ -1,17 +1,20 @@
 //! Filters a record that an earlier release wrote. Its messages are only text, so the removed values
 //! have to be found in them.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::fields::is_garbled;
-use super::words::{without_quoted_words, without_words_after_value, words_within};
-use super::{Redacted, take_values};
+use super::words::{list_words, without_quoted_words, without_words_of_value, words_within};
+use super::{Redacted, as_quoted, take_values};
 use crate::audit::{Before, restored};
-use crate::util::credentials::{REMOVED_OLD, without_credentials};
+use crate::util::credentials::{REMOVED, REMOVED_OLD, without_credentials};
 use crate::util::tree::Tree;
+
+/// Number of quotation marks in a message between which a whole value is looked for.
+const MARKS_MAX: usize = 32;
 
 /// Returns a record with only the values that the server records today.
 pub(in crate::audit) fn redact(former: &Value) -> Value {
@@ -34,18 +37,36 @@ pub(in crate::audit) fn redact(former: &Value) -> Value {
         *list = serde_json::to_value(before).unwrap_or_default();
     }
 
+    let is_update = former.get("operation").is_some_and(|operation| operation == "UPDATE");
+    let is_scale = former.get("subresource").is_some_and(|subresource| subresource == "scale");
+    let lacks_object = manifest.is_null() || is_scale || (is_update && stored.is_null());
+    if redacted.is_whole() && !lacks_object {
+        return record;
+    }
+
     let originals = [manifest, &stored].map(Tree::from_value);
-    let filter = MessageFilter { redacted: &redacted, originals: &originals };
+    let mut filter = MessageFilter {
+        redacted: &redacted,
+        originals: &originals,
+        only_words: lacks_object.then(|| words_within(redacted.objects(), "")),
+        words_by_field: HashMap::new(),
+    };
     for violation in items(&mut record, "violations") {
         let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
         for part in ["message", "problem", "fix"] {
-            filter.clean(violation.get_mut(part), Some(&field));
+            if let Some(Value::String(text)) = violation.get_mut(part) {
+                *text = filter.clean(text, &[&field]);
+            }
         }
     }
     for warning in items(&mut record, "warnings") {
-        filter.clean(Some(warning), None);
+        if let Value::String(text) = warning {
+            *text = filter.clean(text, &find_fields(text));
+        }
     }
-    filter.clean(record.get_mut("message"), None);
+    if let Some(Value::String(text)) = record.get_mut("message") {
+        *text = filter.without_whole_values(text, /* is_field_whole */ true);
+    }
 
     record
 }
@@ -57,52 +78,80 @@ fn items<'r>(record: &'r mut Value, list: &str) -> &'r mut [Value] {
 struct MessageFilter<'f, 'a> {
     redacted: &'f Redacted<'a>,
     originals: &'f [Tree<'a>],
+    /// The only words that a message may quote, if the record lacks an object. The values of that
+    /// object are unknown.
+    only_words: Option<HashSet<String>>,
+    words_by_field: HashMap<String, FieldWords>,
+}
+
+/// The words of a field's values.
+struct FieldWords {
+    recorded: HashSet<String>,
+    lost: HashSet<String>,
 }
 
 impl MessageFilter<'_, '_> {
-    /// Cleans a message about a field. Only the text of a warning says which fields it is about.
-    fn clean(&self, message: Option<&mut Value>, field: Option<&str>) {
-        let Some(Value::String(message)) = message else { return };
-        let fields = field.map_or_else(|| find_fields(message), |field| vec![field]);
-        let words = self.find_removed_words(&fields);
-
-        let mut clean = self.without_whole_values(message, !words.is_empty());
-        if !words.is_empty() {
-            // If the value isn't quoted as today, its end is unknown.
-            let is_value_found = clean != *message;
-            clean = if is_value_found {
-                without_quoted_words(&clean, &words)
-            } else {
-                without_words_after_value(&clean, &words)
-            };
-        }
-        if self.redacted.has_invalid_word(&clean) {
-            clean = without_quoted_words(&clean, self.redacted.invalid_words());
-        }
-        *message = without_credentials(&clean).into_owned();
-    }
-
-    /// Returns the words that these fields have lost.
-    fn find_removed_words(&self, fields: &[&str]) -> HashSet<String> {
+    /// Cleans a message about these fields.
+    fn clean(&mut self, message: &str, fields: &[&str]) -> String {
+        let path_words: Vec<String> = fields.iter().flat_map(|field| list_words(field)).collect();
         let fields: Vec<&str> =
             fields.iter().map(|field| if is_garbled(field) { "" } else { *field }).collect();
-        &words_within(self.originals, &fields) - &words_within(self.redacted.objects(), &fields)
+        for field in &fields {
+            self.collect_words(field);
+        }
+
+        let words = || fields.iter().filter_map(|field| self.words_by_field.get(*field));
+        let is_field_whole = words().all(|words| words.lost.is_empty());
+        let mut clean = self.without_whole_values(message, is_field_whole);
+        if !is_field_whole || self.only_words.is_some() {
+            // The value may also be a key, which is in the field's path.
+            clean = without_words_of_value(&clean, |word| {
+                !words().any(|it| it.recorded.contains(word)) && !path_words.contains(word)
+            });
+        }
+
+        if !is_field_whole || self.only_words.is_some() || self.redacted.has_invalid_word(&clean) {
+            clean = without_quoted_words(&clean, |word| {
+                words().any(|words| words.lost.contains(word))
+                    || self.redacted.invalid_words().contains(word)
+                    || self.only_words.as_ref().is_some_and(|only| !only.contains(word))
+            });
+        }
+        without_credentials(&clean).into_owned()
     }
 
-    fn without_whole_values(&self, message: &str, has_field_lost_words: bool) -> String {
-        let replacements = self.redacted.replacements().iter();
-        let mut quoted: Vec<_> =
-            replacements.filter(|(value, _)| message.contains(*value)).collect();
-        // One value can be a part of another one.
-        quoted.sort_by_key(|(value, _)| (usize::MAX - value.len(), *value));
+    fn collect_words(&mut self, field: &str) {
+        if !self.words_by_field.contains_key(field) {
+            let recorded = words_within(self.redacted.objects(), field);
+            let lost = &words_within(self.originals, field) - &recorded;
+            self.words_by_field.insert(field.to_owned(), FieldWords { recorded, lost });
+        }
+    }
+
+    /// Replaces each removed value between quotation marks, and each invalid one also without them.
+    fn without_whole_values(&self, message: &str, is_field_whole: bool) -> String {
+        let Redacted { removed, .. } = self.redacted;
+        let is_recorded = |value: &str| self.redacted.recorded().contains(value);
+        let marks: Vec<usize> =
+            message.match_indices('"').map(|(at, _)| at).take(MARKS_MAX).collect();
 
         let mut clean = message.to_owned();
-        for (value, replacement) in quoted {
-            if has_field_lost_words || !self.redacted.recorded().contains(value) {
-                clean = clean.replace(&format!("\"{value}\""), &format!("\"{replacement}\""));
+        for (number, start) in marks.iter().enumerate() {
+            // A value may contain quotation marks itself.
+            for end in marks.iter().skip(number + 1).rev() {
+                let value = message.get(start + 1..*end).unwrap_or_default();
+                if let Some(replacement) = self.redacted.replacements().get(value)
+                    && !(is_field_whole && is_recorded(value))
+                {
+                    clean = clean.replace(&format!("\"{value}\""), &format!("\"{replacement}\""));
+                }
             }
-            if !may_be_our_words(value) && !self.redacted.recorded().contains(value) {
-                clean = clean.replace(value, replacement);
+        }
+
+        for value in &removed.invalid {
+            let [_, bare] = as_quoted(value);
+            if clean.contains(&*bare) && !may_be_our_words(&bare) && !is_recorded(&bare) {
+                clean = clean.replace(&*bare, REMOVED);
             }
         }
         clean
@@ -169,6 +218,30 @@ mod tests {
             clean(&spec, ENDPOINT, "has the port \"hunter22\"; write a port [rule]"),
             "has the port \"(removed)\"; write a port [rule]"
         );
+    }
+
+    #[test]
+    fn number_in_another_spelling_is_removed() {
+        let message = "Invalid value: 7391000000000000000000000000000: this is a number [type]";
+        assert_eq!(
+            clean(&json!({"storageClass": 7.391e30}), "spec.storageClass", message),
+            "Invalid value: (removed): this is a number [type]"
+        );
+    }
+
+    #[test]
+    fn record_that_lacks_an_object_quotes_only_what_it_has() {
+        let message = r#"it was "Old!1", and can't become "fast"; write "Old!1" again [rule]"#;
+        let violations = json!([{"field": "spec.storageClass", "message": message}]);
+        let manifest = json!({"spec": {"storageClass": "fast"}});
+        for (manifest, new) in [(manifest, "fast"), (Value::Null, REMOVED)] {
+            let record =
+                json!({"operation": "UPDATE", "manifest": manifest, "violations": violations});
+            assert_eq!(
+                redact(&record)["violations"][0]["message"],
+                message.replace("Old!1", REMOVED).replace("fast", new)
+            );
+        }
     }
 
     #[test]

@@ -8,6 +8,9 @@ use crate::util::credentials::{REMOVED, is_mark, names_credential, without_url_c
 /// Length from which a text in Base64 can hold a manifest. A checksum in Base64 is shorter.
 const ENCODED_MIN: usize = 100;
 
+/// The fields whose values lose nothing but credentials.
+const URL_LISTS: [&str; 3] = ["peerUrls", "clientEndpoints", "urls"];
+
 /// Whether the filter has removed an evident credential from a record.
 pub(in crate::audit) fn has_lost_credential(record: &Value, filtered: &Value) -> bool {
     let at = |key: &str| [record, filtered].map(|it| it.get(key).unwrap_or(&Value::Null));
@@ -17,7 +20,9 @@ pub(in crate::audit) fn has_lost_credential(record: &Value, filtered: &Value) ->
     is_lost(&mut Vec::new(), manifest, filtered_manifest)
         || before.zip(filtered_before).any(|(old, filtered)| {
             let path = old["path"].as_str().unwrap_or_default();
-            is_lost(&mut path.split('/').collect(), &old["value"], &filtered["value"])
+            let mut names =
+                path.split('/').skip(1).filter(|name| name.parse::<usize>().is_err()).collect();
+            is_lost(&mut names, &old["value"], &filtered["value"])
         })
 }
 
@@ -36,21 +41,25 @@ fn is_lost<'v>(path: &mut Vec<&'v str>, value: &'v Value, filtered: &Value) -> b
         }),
         // A URL has lost a part.
         _ if !filtered.as_str().is_some_and(is_mark) => true,
+        _ if path.get(1) == Some(&"etcd")
+            && path.last().is_some_and(|it| URL_LISTS.contains(it)) =>
+        {
+            true
+        }
         Value::String(text) => is_credential(path, text),
         other => is_credential(path, &other.to_string()),
     }
 }
 
 fn is_credential(path: &[&str], text: &str) -> bool {
-    let is_within = |name| path.contains(&name);
-    let key = path.last().copied().unwrap_or_default();
-    let is_url_field = ["peerUrls", "clientEndpoints", "urls", "endpointOverride"].contains(&key);
-
-    (is_within("env") && !is_size(text))
-        || is_within("volumeAttributes")
-        || is_within("options")
-        || (is_within("annotations") && (names_credential(key) || may_be_manifest(text)))
-        || without_url_credentials(text, is_url_field, REMOVED).is_some()
+    let is_in_place = match path {
+        [.., "annotations", key] => names_credential(key) || may_be_manifest(text),
+        [.., "valueFrom", _, "name" | "key" | "fieldPath" | "resource" | "containerName"] => false,
+        [.., "env", "name"] => text.contains('='),
+        _ if path.contains(&"env") => !is_size(text),
+        _ => ["annotations", "volumeAttributes", "options"].iter().any(|it| path.contains(it)),
+    };
+    is_in_place || without_url_credentials(text, /* is_url_field */ false, REMOVED).is_some()
 }
 
 /// Whether a text is JSON, YAML, or Base64, in which tools store a compressed copy of the manifest.

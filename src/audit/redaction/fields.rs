@@ -5,9 +5,6 @@ use serde_json::Value;
 use crate::util::credentials::{REMOVED, REMOVED_OLD};
 use crate::util::tree::Tree;
 
-/// What follows a name in a field path.
-const SEPARATORS: [char; 3] = ['.', '[', ']'];
-
 /// Whether a message has shortened or escaped a field path, which then leads nowhere.
 pub(super) fn is_garbled(field: &str) -> bool {
     field.contains(['…', '\\'])
@@ -42,20 +39,23 @@ pub(super) fn any_text_within(
             let item = index.parse().ok().and_then(|index: usize| items.get(index));
             item.is_some_and(|item| any_text_within(item, rest, matches))
         }
-        Tree::Object(_) => {
-            let (field, end) = match field.strip_prefix('[') {
-                Some(key) => (key, "]"),
-                None => (field.strip_prefix('.').unwrap_or(field), ""),
-            };
-
-            // A key of a map may contain separators, so several keys can match.
-            let mut lengths =
-                field.match_indices(SEPARATORS).map(|(at, _)| at).chain([field.len()]);
-            lengths.any(|length| {
-                let (name, rest) = field.split_at(length);
-                let Some(rest) = rest.strip_prefix(end) else { return false };
-                object.get(name).is_some_and(|child| any_text_within(child, rest, matches))
+        Tree::Object(_) if let Some(key) = field.strip_prefix('[') => {
+            // A key of a map may contain brackets, so several keys can match.
+            key.match_indices(']').any(|(length, _)| {
+                let (key, rest) = key.split_at(length);
+                let rest = rest.strip_prefix(']').unwrap_or(rest);
+                object.get(key).is_some_and(|entry| any_text_within(entry, rest, matches))
             })
+        }
+        Tree::Object(_) => {
+            let field = field.strip_prefix('.').unwrap_or(field);
+            let length = field.bytes().position(|byte| matches!(byte, b'.' | b'['));
+            let (name, rest) = field.split_at(length.unwrap_or(field.len()));
+            // The name of an unknown field may contain a dot, and ends the path.
+            match object.get(name) {
+                Some(child) => any_text_within(child, rest, matches),
+                None => object.get(field).is_some_and(|child| any_text_within(child, "", matches)),
+            }
         }
     }
 }

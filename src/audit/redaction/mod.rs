@@ -19,6 +19,7 @@ use jsonptr::Pointer;
 use super::before::{Before, differences};
 use crate::etcd::audited::etcd_layout;
 use crate::text::phrase::{bare, quote};
+use crate::text::{VALUE_MAX, is_plain};
 use crate::util::credentials::{REMOVED, REMOVED_OLD, is_mark};
 use crate::util::tree::Tree;
 pub(crate) use fields::is_removed_within;
@@ -99,12 +100,22 @@ impl<'a> Redacted<'a> {
                 return (!self.recorded().contains(quote)).then_some(replacement);
             }
 
-            let mut is_quoted = |text: &str| as_quoted(text).contains(&quote.to_owned());
+            let mut is_quoted = |text: &str| as_quoted(text).contains(&quote.into());
             if self.objects().any(|object| any_text_within(object, field, &mut is_quoted)) {
                 return None;
             }
-            Some(replacement.unwrap_or(REMOVED))
+            replacement.or_else(|| (!self.is_harmless(quote)).then_some(REMOVED))
         }
+    }
+
+    /// Whether a quote is a punctuation mark, or is the object's name or namespace.
+    fn is_harmless(&self, quote: &str) -> bool {
+        let metadata = self.manifest.as_ref().and_then(|manifest| manifest.get("metadata"));
+        let is_at =
+            |field| metadata.and_then(|it| it.get(field)) == Some(&Tree::Text(quote.into()));
+        (quote.len() == 1 && !quote.contains(char::is_alphanumeric))
+            || is_at("name")
+            || is_at("namespace")
     }
 
     fn has_invalid_word(&self, quote: &str) -> bool {
@@ -115,7 +126,7 @@ impl<'a> Redacted<'a> {
     fn invalid_words(&self) -> &HashSet<String> {
         self.invalid_words.get_or_init(|| {
             let words = self.removed.invalid.iter().flat_map(|value| list_words(value));
-            &words.collect::<HashSet<_>>() - &words_within(self.objects(), &[""])
+            &words.collect::<HashSet<_>>() - &words_within(self.objects(), "")
         })
     }
 
@@ -125,7 +136,9 @@ impl<'a> Redacted<'a> {
             for Removal { original, recorded } in &self.removed.all {
                 for (quote, replacement) in as_quoted(original).into_iter().zip(as_quoted(recorded))
                 {
-                    all.entry(quote).or_insert(replacement);
+                    if !all.contains_key(&*quote) {
+                        all.insert(quote.into_owned(), replacement.into_owned());
+                    }
                 }
             }
             all
@@ -137,7 +150,7 @@ impl<'a> Redacted<'a> {
             let mut all = HashSet::default();
             for object in self.objects() {
                 any_text_within(object, "", &mut |text| {
-                    all.extend(as_quoted(text));
+                    all.extend(as_quoted(text).map(Cow::into_owned));
                     false
                 });
             }
@@ -147,8 +160,11 @@ impl<'a> Redacted<'a> {
 }
 
 /// Returns a value in the two ways that messages quote it, without the quotation marks.
-fn as_quoted(value: &str) -> [String; 2] {
-    [quote(value), bare(value)].map(|phrase| phrase.quoted().collect())
+fn as_quoted(value: &str) -> [Cow<'_, str>; 2] {
+    if value.len() <= VALUE_MAX && is_plain(value) && !value.contains('"') {
+        return [value.into(), value.into()];
+    }
+    [quote(value), bare(value)].map(|phrase| phrase.quoted().collect::<String>().into())
 }
 
 /// Replaces the values of `before` by those of the filtered stored object.

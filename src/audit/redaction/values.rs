@@ -50,8 +50,15 @@ impl<'a> ValueFilter<'_, 'a> {
                 self.filter(item, value);
             }
             (Layout::Object(known), Tree::Object(fields)) => {
+                // In a selector and in a toleration, the key of a label precedes its values.
+                let mut is_credential = false;
                 for (name, field) in fields {
+                    if let ("key", Tree::Text(key)) = (&**name, &*field) {
+                        is_credential = names_credential(key);
+                    }
+
                     match known.iter().find(|(known, _)| known == name) {
+                        Some(("value" | "values", _)) if is_credential => self.remove(field),
                         Some((_, layout)) => self.filter(layout, field),
                         None => self.remove(field),
                     }

@@ -10,19 +10,17 @@ use crate::util::tree::Tree;
 /// Precedes the value in a message of Kubernetes' form.
 const BEFORE_VALUE: &str = " value: ";
 
-/// Returns the words of all values at these fields and below them.
+/// Returns the words of all values at a field and below it.
 pub(super) fn words_within<'t, 'a: 't>(
     objects: impl IntoIterator<Item = &'t Tree<'a>>,
-    fields: &[&str],
+    field: &str,
 ) -> HashSet<String> {
     let mut words = HashSet::new();
     for object in objects {
-        for field in fields {
-            any_text_within(object, field, &mut |text| {
-                words.extend(list_words(text));
-                false
-            });
-        }
+        any_text_within(object, field, &mut |text| {
+            words.extend(list_words(text));
+            false
+        });
     }
     words
 }
@@ -31,18 +29,22 @@ pub(super) fn words_within<'t, 'a: 't>(
 pub(super) fn list_words(value: &str) -> Vec<String> {
     let spellings = [value.to_lowercase(), escaped(value).to_lowercase()];
     let words = spellings.iter().flat_map(|text| text.split(is_separator));
-    // Several URLs in one value make a scheme look like a part of a password, and many fixes name
-    // one.
-    words.filter(|word| !["", "http", "https"].contains(word)).map(str::to_owned).collect()
+    words.filter(|word| !is_always_kept(word)).map(str::to_owned).collect()
+}
+
+/// Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
+/// A mark stays a mark.
+fn is_always_kept(word: &str) -> bool {
+    ["", "http", "https", "removed"].contains(&word)
 }
 
 /// Removes words between quotation marks.
-pub(super) fn without_quoted_words(message: &str, words: &HashSet<String>) -> String {
+pub(super) fn without_quoted_words(message: &str, is_lost: impl Fn(&String) -> bool) -> String {
     let mut clean = String::new();
     let mut is_quoted = false;
     for part in message.split_inclusive('"') {
         if is_quoted {
-            clean += &without_words(part, words);
+            clean += &without_words(part, &is_lost);
         } else {
             clean += part;
         }
@@ -52,22 +54,17 @@ pub(super) fn without_quoted_words(message: &str, words: &HashSet<String>) -> St
     clean
 }
 
-/// Removes words from the value of a message, and from there to the last quotation mark.
-pub(super) fn without_words_after_value(message: &str, words: &HashSet<String>) -> String {
-    let value = message.find(BEFORE_VALUE).map(|at| at + BEFORE_VALUE.len());
-    let Some(start) = value.into_iter().chain(message.find('"')).min() else {
-        return message.to_owned();
-    };
-
-    let (head, rest) = message.split_at(start);
-    let value_end = if value == Some(start) { rest.find(": ").unwrap_or(rest.len()) } else { 0 };
-    let (suspect, tail) = rest.split_at(value_end.max(rest.rfind('"').unwrap_or_default()));
-    format!("{head}{}{tail}", without_words(suspect, words))
+/// Removes words from the value that a message of Kubernetes' form begins with.
+pub(super) fn without_words_of_value(message: &str, is_lost: impl Fn(&String) -> bool) -> String {
+    let Some((head, rest)) = message.split_once(BEFORE_VALUE) else { return message.to_owned() };
+    let end = if rest.starts_with('"') { "\": " } else { ": " };
+    let (value, tail) = rest.split_at(rest.find(end).unwrap_or(rest.len()));
+    format!("{head}{BEFORE_VALUE}{}{tail}", without_words(value, &is_lost))
 }
 
-/// Replaces each run of these words. Messages shorten a value with an ellipsis. The words next to
+/// Replaces each run of lost words. Messages shorten a value with an ellipsis. The words next to
 /// it are incomplete, so they are replaced too.
-fn without_words(text: &str, words: &HashSet<String>) -> String {
+fn without_words(text: &str, is_lost: &impl Fn(&String) -> bool) -> String {
     let mut clean = String::new();
     let mut rest = text;
     let mut follows_removed = false;
@@ -75,8 +72,11 @@ fn without_words(text: &str, words: &HashSet<String>) -> String {
         let (gap, from_word) = rest.split_at(start);
         let (word, after) =
             from_word.split_at(from_word.find(is_separator).unwrap_or(from_word.len()));
+        let lower_case = word.to_lowercase();
+        let is_cut = gap.ends_with('…') || after.starts_with('…');
+        let is_mark = word == "old" && gap == "-" && clean.ends_with("(removed");
         let is_removed =
-            words.contains(&word.to_lowercase()) || gap.ends_with('…') || after.starts_with('…');
+            !is_always_kept(&lower_case) && !is_mark && (is_cut || is_lost(&lower_case));
         match (is_removed, follows_removed && !gap.contains(": ")) {
             (true, true) => {}
             (true, false) => clean.extend([gap, REMOVED]),

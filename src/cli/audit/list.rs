@@ -55,7 +55,7 @@ pub(super) struct Args {
 enum Output {
     /// One row for each record, which continues on the next line in a narrow terminal
     Table,
-    /// One line for each record, with everything but the manifest
+    /// One row for each record, with everything but the manifest
     Wide,
     /// One JSON object per line, as in the log
     Json,
@@ -173,7 +173,7 @@ const WIDE_COLUMNS: &[Column] = &[
     OPERATION,
     Column::new("DRY-RUN"),
     OBJECT,
-    USER,
+    Column::new("USER"),
     Column::new("DURATION"),
     RULES,
 ];
@@ -183,7 +183,7 @@ impl Printer {
         let out = BufWriter::new(io::stdout().lock());
         match output {
             Output::Table => Self::Table(Table::new(out, TABLE_COLUMNS, terminal_width())),
-            Output::Wide => Self::Wide(Table::new(out, WIDE_COLUMNS, None)),
+            Output::Wide => Self::Wide(Table::new(out, WIDE_COLUMNS, terminal_width())),
             Output::Json => Self::Json(out),
             Output::Yaml => Self::Yaml(out),
         }

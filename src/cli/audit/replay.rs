@@ -83,12 +83,14 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     written(printer.begin())?;
 
     while let Some(recorded) = reader.next_by_time()? {
-        let now = decide_again(&recorded.entry, recorded.evidence(), &settings);
+        let levels = recorded.levels();
+        let decide =
+            |settings| decide_again(&recorded.entry, recorded.evidence(), &levels, settings);
+        let now = decide(&settings);
         if let Some(difference) = counts.add(&recorded, now) {
             written(printer.print(&difference))?;
             if settings.rules.controller_user.is_none() {
-                let verdict = decide_again(&recorded.entry, recorded.evidence(), &for_controller);
-                same_for_controller.add(&recorded, verdict);
+                same_for_controller.add(&recorded, decide(&for_controller));
             }
         }
     }

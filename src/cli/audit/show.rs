@@ -103,7 +103,14 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
     let mut out = io::stdout().lock();
     for recorded in found.kept() {
-        let recorded = &*recorded.without_credentials();
+        let shown = recorded.without_credentials();
+        if shown.line() != recorded.line() {
+            telemetry::warn(
+                "this record has a credential, and the log has values that are hidden here",
+            );
+        }
+
+        let recorded = &*shown;
         let is_by_crd =
             recorded.entry.decision == Decision::Found && by_crd.contains(&recorded.entry.time.at);
         let text = match args.output {

@@ -6,6 +6,18 @@ use super::{REMOVED, REMOVED_OLD, names_credential};
 /// What stands around a URL in a sentence or in a list.
 const PUNCTUATION: [char; 11] = ['"', '\'', '`', '(', ')', '<', '>', '[', ']', '.', '!'];
 
+/// Whether each byte can be in a host name. The audit log checks each URL of a record.
+#[allow(clippy::indexing_slicing, reason = "evaluated at compile time")]
+const HOST_BYTES: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0_u8;
+    while byte.is_ascii() {
+        table[byte as usize] = is_of_host(byte as char);
+        byte += 1;
+    }
+    table
+};
+
 /// Returns where the suspect part of a value begins. The credentials of well-formed URLs must be
 /// removed already. `is_url_field` is whether the value's field takes only a URL.
 pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> {
@@ -41,12 +53,13 @@ pub(crate) fn is_plain_url(text: &str) -> bool {
         return false;
     };
 
-    let host_bytes = rest.bytes().take_while(|byte| is_of_host(char::from(*byte))).count();
-    let (_, port) = rest.split_at(host_bytes);
-    port.is_empty() || port.strip_prefix(':').is_some_and(is_port)
+    let colon = rest.bytes().rposition(|byte| byte == b':');
+    let (host, port) = rest.split_at(colon.unwrap_or(rest.len()));
+    let is_host = host.bytes().all(|byte| HOST_BYTES.get(usize::from(byte)) == Some(&true));
+    is_host && is_port(port.trim_start_matches(':'))
 }
 
-fn is_of_host(character: char) -> bool {
+const fn is_of_host(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '.' | '-')
 }
 

@@ -22,8 +22,12 @@ pub(crate) fn is_mark(text: &str) -> bool {
 
 /// Whether a key says that its value is a credential.
 pub(crate) fn names_credential(key: &str) -> bool {
-    let key = key.to_ascii_lowercase();
-    ["passw", "passphrase", "token", "secret", "credential"].iter().any(|word| key.contains(word))
+    const WORDS: [&str; 8] =
+        ["pass", "pwd", "token", "secret", "credential", "apikey", "accesskey", "privatekey"];
+
+    let mut key = key.to_ascii_lowercase();
+    key.retain(|character| !matches!(character, '-' | '_'));
+    WORDS.iter().any(|word| key.contains(word))
 }
 
 /// Replaces the credentials of the URLs in a manifest's value by `mark`. Returns `None` if there

@@ -169,7 +169,12 @@ fn list_strings(value: &Value, schema: &Value, path: &Path, at: &str, found: &mu
         Value::Object(fields) => {
             for (name, field) in fields.iter().filter(|(name, _)| *name != "generateName") {
                 let known = schema["properties"].get(name);
-                descend(name, name, field, known.unwrap_or(&schema["additionalProperties"]));
+                descend(
+                    name,
+                    name,
+                    field,
+                    known.unwrap_or_else(|| &schema["additionalProperties"]),
+                );
             }
         }
         _ => {}
@@ -325,4 +330,16 @@ async fn values_of_the_manuals_table_are_recorded() {
     let record = log.records().remove(0);
     assert_eq!(record["manifest"], object);
     assert!(!record.to_string().contains("(removed"), "{record}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn key_that_names_a_credential_removes_a_valid_value() {
+    let mut object = etcd();
+    object["metadata"]["labels"] = json!({"db-pass": MARK, "API_KEY": MARK, "a.io/token": MARK});
+    object["spec"]["selector"] =
+        json!({"matchExpressions": [{"key": "password", "operator": "In", "values": [MARK]}]});
+    object["spec"]["schedulingConstraints"] =
+        json!({"tolerations": [{"key": "pwd", "value": MARK}]});
+    object["spec"]["security"] = json!({"authentication": {"passwordKey": MARK}});
+    assert_nothing_is_recorded(&["--controller-user", "jane"], vec![create(&object); 4]).await;
 }

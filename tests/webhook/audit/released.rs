@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::logs::Logged;
 
@@ -71,4 +71,14 @@ fn log_of_580a9374_is_printed_as_that_release_printed_it() {
 #[test]
 fn log_of_eac4e661_is_printed_as_that_release_printed_it() {
     assert_printed_as_by("eac4e661");
+}
+
+#[test]
+fn harmless_record_of_a_release_is_listed_unchanged() {
+    let text = include_str!("../../compat/eac4e661/audit.log");
+    let mut record: Value = serde_json::from_str(text.lines().next().unwrap()).unwrap();
+    record["manifest"]["metadata"]["annotations"] = json!({"env": "prod", "options": "fast"});
+    record["manifest"]["spec"]["etcd"]["env"] =
+        json!([{"name": "a b", "valueFrom": {"fieldRef": {"fieldPath": "spec.foo_bar"}}}]);
+    assert_eq!(Logged::of(&format!("{record}\n")).records(), [record]);
 }

@@ -178,3 +178,15 @@ async fn empty_list_and_missing_log_exit_with_2() {
     assert_eq!(run.status, 2, "{}", run.err);
     assert!(run.err.contains("nowhere.log"), "{}", run.err);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rule_that_was_off_gives_no_verdict_on_a_removed_value() {
+    let mut object = etcd();
+    object["spec"]["backup"]["store"] =
+        json!({"provider": "aws", "container": "backups", "prefix": "Shop/../Main"});
+    let flags = ["--audit=all", "--with-controller", "--rule-levels=backup-store=off"];
+    let log = Logged::new(&flags, &[("/validate", create(&object).to_string().into_bytes())]).await;
+
+    let run = log.audit(&["replay", "--with-controller", "--output=json", "audit.log"]);
+    assert_eq!(summary(&run.out)["notValidated"], json!({"valueRemoved": 1}));
+}

@@ -53,6 +53,7 @@ async fn list_show_and_replay_fit_and_cut_no_name() {
     let log = Logged::new(&["--audit", "all"], &reviews.collect::<Vec<_>>()).await;
 
     let list = without_spaces(&on_terminal(&log, &["list", "audit.log"]));
+    assert!(on_terminal(&log, &["list", "--output=wide", "audit.log"]).contains(USER));
     let replay = on_terminal(&log, &["replay", "--rule-levels=require-tls=reject", "audit.log"]);
     assert!(replay.contains("+require-tls"), "{replay}");
 
