@@ -221,6 +221,16 @@ mod tests {
     }
 
     #[test]
+    fn shortened_value_is_removed_without_its_quotation_marks() {
+        let spec = json!({"storageClass": "One!Two!Three!Four!Five"});
+        for message in [r#"it was "One!Tw…; write "One!Two!Th…ur!Five""#, "to One!Two!Th…ur!Five"]
+        {
+            let clean = clean(&spec, "spec.storageClass", message).to_string();
+            assert!(!clean.contains("One") && !clean.contains("Five"), "{clean}");
+        }
+    }
+
+    #[test]
     fn number_in_another_spelling_is_removed() {
         let message = "Invalid value: 7391000000000000000000000000000: this is a number [type]";
         assert_eq!(

@@ -38,8 +38,13 @@ fn is_always_kept(word: &str) -> bool {
     ["", "http", "https", "removed"].contains(&word)
 }
 
-/// Removes words between quotation marks.
+/// Removes words between quotation marks. A message that is shortened may lack a mark, or have a
+/// value that can't be found whole, so such a message loses the words everywhere.
 pub(super) fn without_quoted_words(message: &str, is_lost: impl Fn(&String) -> bool) -> String {
+    if message.contains('…') {
+        return without_words(message, &is_lost);
+    }
+
     let mut clean = String::new();
     let mut is_quoted = false;
     for part in message.split_inclusive('"') {
