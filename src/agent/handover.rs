@@ -32,16 +32,15 @@ impl Agent {
 
     /// Returns the new leader, or `None` if this member keeps leading.
     async fn transfer_leadership(&mut self, own: MemberId, config: &Config) -> Option<MemberId> {
-        let (seen, pods) = tokio::join!(
-            self.observer.observe(),
-            timeout(API_SERVER_TIMEOUT, read_pods(&self.context.api))
-        );
+        let api = self.context.api.clone();
+        let (seen, pods) =
+            tokio::join!(self.observe_cluster(), timeout(API_SERVER_TIMEOUT, read_pods(&api)));
         let pods = match pods {
             Ok(Some(pods)) => pods,
             Ok(None) | Err(_) => Pods { config: config.clone(), created: BTreeMap::new() },
         };
 
-        let mut live = seen.ok()?.live;
+        let mut live = seen.ok()?.live.clone();
         live.members.sort_by_key(|member| Reverse(pods.created.get(&member.name)));
         let transferee = leave::transferee(&live, own, &pods.config)?;
 

@@ -11,6 +11,7 @@ use crate::member::{TlsFiles, WaitReason};
 use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
+use crate::agent::decide::origin::Evidence;
 use crate::agent::membership::comparison::Comparer;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::join::has_foreign_voter;
@@ -59,6 +60,7 @@ impl Agent {
         }
 
         self.log_end = None;
+        self.note_member(&record);
         tracing::info!(release = %binary.release, starts = record.starts, ?begin, "starts etcd");
         let authorities = self.context.mounted.authorities(&facts.config);
         let child = match Child::start_hiding(&binary, &file, hidden_levels(&self.settings)) {
@@ -144,6 +146,7 @@ impl Agent {
         let private = PRIVATE_URL_DELAY.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
         let copy = CopyWatch::start(
             self.observer.clone(),
+            Evidence::Member(id, live.cluster),
             self.context.volume.clone(),
             has_foreign_voter(facts, live),
         );

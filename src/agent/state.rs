@@ -8,7 +8,8 @@ use tokio::sync::oneshot;
 
 use crate::agent::background::VolumeTask;
 use crate::agent::copy::WriteCount;
-use crate::agent::decide::facts::Facts;
+use crate::agent::decide::facts::{Facts, Unseen};
+use crate::agent::decide::origin::{Checked, Evidence};
 use crate::agent::decide::{Blocked, Step};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::observe::{Observer, Seen};
@@ -17,6 +18,7 @@ use crate::agent::process::child::Binary;
 use crate::agent::report::api::ApiServer;
 use crate::agent::report::reporter::Reporter;
 use crate::agent::volume::Volume;
+use crate::agent::volume::record::Record;
 use crate::data_dir::wal;
 use crate::etcd::settings::Settings;
 use crate::kubernetes::Backoff;
@@ -57,6 +59,8 @@ pub struct Context {
 pub struct Agent {
     pub(super) context: Context,
     pub(super) observer: Observer,
+    /// The member that etcd was last started as, once its ids are known.
+    pub(super) started_as: Option<Evidence<'static>>,
     pub(super) reporter: Option<Reporter>,
     pub(super) backoff: Backoff,
     pub(super) first_start: Option<FirstStart>,
@@ -86,7 +90,7 @@ pub struct Agent {
 /// What the agent observed before a decision, with the endpoints for the next step.
 pub(super) struct Observation {
     pub(super) facts: Facts,
-    pub(super) seen: Option<Seen>,
+    pub(super) seen: Result<Checked<Seen>, Unseen>,
 }
 
 /// A step, and the row of the table that has chosen the step.
@@ -152,11 +156,13 @@ pub struct FirstStart {
 impl Agent {
     /// Creates an agent that has observed nothing yet.
     pub fn new(context: Context) -> Self {
-        let observer = Observer::new(context.endpoints.clone(), context.mounted.clone());
+        let mut observer = Observer::new(context.endpoints.clone(), context.mounted.clone());
+        observer.set_asks_source(false);
         let backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));
         Self {
             context,
             observer,
+            started_as: None,
             reporter: None,
             backoff,
             first_start: None,
@@ -177,6 +183,21 @@ impl Agent {
 
     pub(crate) fn with_settings(self, settings: Settings) -> Self {
         Self { settings, ..self }
+    }
+
+    /// Notes the member that etcd runs as.
+    pub(super) fn note_member(&mut self, record: &Record) {
+        let ids = record.membership.id().zip(record.membership.cluster());
+        self.started_as = ids.map(|(member, cluster)| Evidence::Member(member, cluster));
+    }
+
+    /// Observes the cluster of the member that runs.
+    pub(super) async fn observe_cluster(&mut self) -> Result<Checked<Seen>, Unseen> {
+        let Some(evidence) = self.started_as else {
+            let message = "waits for etcd to write its ids".to_owned();
+            return Err(Unseen { why: WaitReason::CatchingUp, message });
+        };
+        self.observer.observe_own(evidence).await
     }
 
     /// Reports what the agent waits for, if anything. If the report can't be written, a later

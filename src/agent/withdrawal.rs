@@ -39,7 +39,7 @@ impl Agent {
         }
 
         if self.is_closed() && status.leader != 0 {
-            let seen = self.observer.observe().await.ok()?;
+            let seen = self.observe_cluster().await.ok()?;
             if must_stay_closed(&seen.live, &facts.config, own) {
                 return None;
             }
@@ -117,7 +117,7 @@ impl Agent {
     }
 
     async fn has_substitutes(&mut self, facts: &Facts, own: MemberId) -> bool {
-        self.observer.observe().await.is_ok_and(|seen| can_withdraw(&seen.live, &facts.config, own))
+        self.observe_cluster().await.is_ok_and(|seen| can_withdraw(&seen.live, &facts.config, own))
     }
 }
 

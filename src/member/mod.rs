@@ -81,6 +81,9 @@ pub const BACKUP_REPORT: &str = "etcd-warden.dev/backup-report";
 pub(crate) const DRAIN_KEY: &str = "drain-seconds";
 /// The default drain time. kube-proxy takes about a second to follow.
 pub(crate) const DRAIN_SECONDS: u64 = 5;
+/// Key in the members' ConfigMap that exists once the source has left. Agents then ignore the
+/// source's endpoints, which a pod keeps until it is replaced.
+pub(crate) const SOURCES_LEFT_KEY: &str = "sources-left";
 /// Key in the members' ConfigMap: the name of the volume claim template, with which the names of
 /// the PVCs begin.
 pub(crate) const CLAIM_TEMPLATE_KEY: &str = "claim-template";

@@ -57,6 +57,12 @@ pub(crate) struct Stamp {
     /// Since when the agent hasn't reached the peer port of each otherwise healthy voter.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) unreached_since: BTreeMap<MemberId, String>,
+    /// The quota in bytes of each member of another owner that has raised an alarm.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) quotas: BTreeMap<MemberId, u64>,
+    /// Whether the member that the agent is to remove isn't the one that the request describes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rejects_eviction: bool,
     /// Whether the member's storage is read-only or returns I/O errors.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) disk_fails: bool,

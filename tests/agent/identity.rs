@@ -4,7 +4,8 @@
 use std::fs;
 use std::time::Duration;
 
-use etcd_warden::member::{ClusterRecord, Report, WaitReason};
+use etcd_warden::member::format::encode;
+use etcd_warden::member::{ClusterRecord, REMOVAL_REQUEST, RemovalRequest, Report, WaitReason};
 use rustix::process::Signal;
 
 use super::network::Node;
@@ -162,6 +163,29 @@ async fn member_without_data_waits_for_new_pods_next_to_a_recreated_source() {
     }
 
     start_with_empty_volume_first(&mut shop).await;
+}
+
+/// While the Etcd's own Service fails, only the other cluster could answer.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn list_of_a_recreated_source_is_no_proof_that_a_voter_has_left() {
+    let mut shop = replace_source(Traits::default()).await;
+    let member = shop.report(2).unwrap().id.unwrap();
+    shop.service = Some(shop.source_address(3));
+    shop.names_have_changed();
+
+    shop.api.annotate("main-2", REMOVAL_REQUEST, &encode(&RemovalRequest { member }));
+
+    let has_decided = |report: &Report| {
+        report.left || report.waiting.as_ref().is_some_and(|it| it.message.contains("is to leave"))
+    };
+    assert!(!shop.until(2, "waited or left", has_decided).await.left);
+    assert_eq!(count_members(&shop, &shop.client_url(0)), 3);
+
+    shop.service = None;
+    shop.names_have_changed();
+    shop.until(2, "left", |report| report.left).await;
+    assert_eq!(count_members(&shop, &shop.client_url(0)), 2);
 }
 
 fn count_members(shop: &Shop, url: &str) -> usize {

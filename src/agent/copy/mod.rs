@@ -11,7 +11,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::agent::decide::Blocked;
-use crate::agent::etcd::observe::Observer;
+use crate::agent::decide::origin::{Checked, Evidence};
+use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::volume::Volume;
 use crate::etcd_client::Endpoint;
 use crate::member::WaitReason;
@@ -35,11 +36,17 @@ pub(in crate::agent) struct CopyWatch {
 impl CopyWatch {
     /// Starts the watch. Without `spares_sender`, the watch only follows the progress, and never
     /// raises the alarm.
-    pub(in crate::agent) fn start(observer: Observer, volume: Volume, spares_sender: bool) -> Self {
+    pub(in crate::agent) fn start(
+        observer: Observer,
+        own: Evidence<'static>,
+        volume: Volume,
+        spares_sender: bool,
+    ) -> Self {
         let (publish, state) = watch::channel(None);
         let alarm = CancellationToken::new();
         let task = tokio::spawn(follow_snapshots(
             observer,
+            own,
             volume,
             publish,
             spares_sender.then(|| alarm.clone()),
@@ -71,8 +78,8 @@ struct SnapshotSender {
 }
 
 impl SnapshotSender {
-    async fn find(observer: &Observer) -> Option<Self> {
-        let client = observer.find_leader().await?;
+    async fn find(observer: &Observer, own: Evidence<'_>) -> Option<Self> {
+        let client = observer.find_leader(own).await?;
         Some(Self { quota: client.quota().await.map(i64::unsigned_abs), endpoint: client.endpoint })
     }
 
@@ -97,6 +104,7 @@ impl SnapshotSender {
 
 async fn follow_snapshots(
     observer: Observer,
+    own: Evidence<'static>,
     volume: Volume,
     publish: watch::Sender<Option<Transfer>>,
     alarm: Option<CancellationToken>,
@@ -106,7 +114,7 @@ async fn follow_snapshots(
 
     // A snapshot can saturate the link, so the leader is looked up before the first snapshot
     // begins.
-    let mut sender = SnapshotSender::find(&observer).await;
+    let mut sender = SnapshotSender::find(&observer, own).await;
     let mut idle_at = Instant::now();
     let mut earlier = 0;
     loop {
@@ -128,14 +136,14 @@ async fn follow_snapshots(
         if let Some(known) = &sender
             && known.is_outdated().await
         {
-            sender = SnapshotSender::find(&observer).await.or(sender);
+            sender = SnapshotSender::find(&observer, own).await.or(sender);
         }
 
         loop {
             match &sender {
                 Some(sender) if let Some(reading) = sender.read().await => transfer.note(reading),
                 Some(_) => {}
-                None => sender = SnapshotSender::find(&observer).await,
+                None => sender = SnapshotSender::find(&observer, own).await,
             }
 
             let Ok(file) = path.metadata() else { break };
@@ -178,9 +186,12 @@ impl WriteCount {
     pub(in crate::agent) async fn shows_room(
         &mut self,
         observer: &Observer,
+        seen: &Checked<Seen>,
         shortage: Shortage,
     ) -> bool {
-        let Some(sender) = SnapshotSender::find(observer).await else { return false };
+        let Some(leader) = seen.leader() else { return false };
+        let own = Evidence::Member(leader, seen.live.cluster);
+        let Some(sender) = SnapshotSender::find(observer, own).await else { return false };
         let Some(now) = sender.read().await else { return false };
         let earlier = *self.0.get_or_insert(now);
         if now.at - earlier.at < WRITE_COUNT_DURATION {

@@ -127,6 +127,11 @@ pub fn is_sibling(config: &Config, member: &Member) -> bool {
     ordinal_of(config, member).is_some_and(|ordinal| is_of(config, ordinal, member))
 }
 
+/// Whether the cluster has a member that doesn't belong to this Etcd.
+pub(crate) fn has_other_members(config: &Config, live: &Live) -> bool {
+    !live.members.iter().all(|member| is_sibling(config, member))
+}
+
 /// Whether an entry belongs to a member of this Etcd that is to leave the cluster.
 pub fn is_to_leave(config: &Config, member: &Member) -> bool {
     ordinal_of(config, member)

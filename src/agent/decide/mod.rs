@@ -8,12 +8,12 @@ mod data;
 pub mod entry;
 pub mod facts;
 mod join;
+pub(crate) mod origin;
 pub(in crate::agent) mod peer;
 pub(in crate::agent) mod record;
 mod removal;
 pub(crate) mod restored;
 mod rollback;
-mod stranger;
 
 use std::time::Duration;
 
@@ -26,7 +26,6 @@ use facts::Facts;
 pub(crate) use removal::note_of_removal;
 pub use rollback::note_of_rollback;
 pub(crate) use rollback::was_rolled_back;
-pub(crate) use stranger::find_stranger;
 
 /// How long the API server must have failed to answer before the agent starts etcd on existing data
 /// anyway. The API server may need this very cluster.

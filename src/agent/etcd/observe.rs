@@ -6,9 +6,11 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 
-use crate::member::{Alarm, ClusterId, MemberId, WaitReason};
+use crate::member::{Alarm, ClusterId, Config, MemberId, Scheme, WaitReason};
 
+use crate::agent::decide::entry::has_other_members;
 use crate::agent::decide::facts::{Live, Member, Unseen};
+use crate::agent::decide::origin::{Answer, Checked, Evidence};
 use crate::agent::etcd::contact::{AtClientPort, AtPeerPort};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::peer::Peer;
@@ -22,13 +24,15 @@ use crate::pb::etcdserverpb::StatusResponse;
 #[derive(Clone, Debug)]
 pub struct Observer {
     endpoints: Vec<String>,
+    /// Whether the endpoints of the source are contacted.
+    asks_source: bool,
     mounted: Mounted,
     healthy_since: BTreeMap<MemberId, Instant>,
     /// Since when each member has been in the member list.
     listed_since: BTreeMap<MemberId, Instant>,
     /// Whether this pod has been a member before.
     has_past: bool,
-    /// The cluster that this member is known to belong to.
+    /// The cluster that a caller of the released [`Self::observe`] has named.
     cluster: Option<ClusterId>,
     /// The namespace that this pod's volume was copied from.
     copied_from: Option<String>,
@@ -80,13 +84,21 @@ impl Seen {
     /// Whether a member's entry has changed since the cluster was observed. The observation may
     /// have taken seconds.
     pub async fn has_changed(&self, id: MemberId) -> Result<bool, Fault> {
-        let oldest = self.live.members.iter().filter_map(|member| member.release).min();
-        let list = self.ask_in_turn(async |endpoint| endpoint.list(oldest).await).await?;
-
+        let list = self.list_again().await?;
         let now = list.members.iter().find(|member| member.id == id.0);
         let Some(before) = self.live.member(id) else { return Ok(now.is_some()) };
         let Some(now) = now else { return Ok(true) };
         Ok(now.name != before.name || now.is_learner != before.learner)
+    }
+
+    /// Whether a member was added or removed since the cluster was observed.
+    pub(in crate::agent) async fn has_other_size(&self) -> Result<bool, Fault> {
+        Ok(self.list_again().await?.members.len() != self.live.members.len())
+    }
+
+    async fn list_again(&self) -> Result<List, Fault> {
+        let oldest = self.live.members.iter().filter_map(|member| member.release).min();
+        self.ask_in_turn(async |endpoint| endpoint.list(oldest).await).await
     }
 
     /// Promotes a learner to a voter.
@@ -132,11 +144,14 @@ impl Seen {
     }
 }
 
-/// The answer of one endpoint.
-struct EndpointAnswer {
+/// What an endpoint has returned, next to its answer for the check of the origin.
+struct Reply {
     client: AtClientPort,
     list: List,
 }
+
+/// What the endpoints have returned. Only [`Observer::complete`] can read it.
+pub(in crate::agent) struct Replies(Vec<Result<Answer<Reply>, Fault>>);
 
 /// How a member answered.
 enum Probe {
@@ -173,6 +188,7 @@ impl Observer {
     pub const fn new(endpoints: Vec<String>, mounted: Mounted) -> Self {
         Self {
             endpoints,
+            asks_source: true,
             mounted,
             healthy_since: BTreeMap::new(),
             listed_since: BTreeMap::new(),
@@ -182,9 +198,8 @@ impl Observer {
         }
     }
 
-    /// Sets the cluster that this member is known to belong to. From then on, the observer ignores
-    /// endpoints of other clusters: a new cluster at the address of a source cluster that is long
-    /// gone says nothing about this member's. Returns whether the cluster is news to the observer.
+    /// Sets the cluster that [`Self::observe`] prefers to others. Returns whether the cluster is
+    /// news to the observer.
     pub fn belongs_to(&mut self, cluster: Option<ClusterId>) -> bool {
         let is_news = cluster.is_some() && self.cluster != cluster;
         self.cluster = cluster.or(self.cluster);
@@ -204,9 +219,75 @@ impl Observer {
         self.copied_from = namespace.map(str::to_owned);
     }
 
-    /// Observes the cluster once. For a member that is unhealthy now, the healthy time begins
-    /// again.
+    /// Sets whether the endpoints of the source are contacted. Once the source has left, another
+    /// cluster may have its address.
+    pub(in crate::agent) const fn set_asks_source(&mut self, asks_source: bool) {
+        self.asks_source = asks_source;
+    }
+
+    /// Stops contacting the source if the list of this pod's own etcd shows that it has left. The
+    /// controller concludes the same from the report of this list.
+    pub(in crate::agent) fn note_own_list(&mut self, config: &Config, list: &List) {
+        self.asks_source &= has_other_members(config, &self.describe(list, &BTreeMap::new(), &[]));
+    }
+
+    /// Returns a member's quota in bytes, if the member answers at a client URL.
+    pub(in crate::agent) async fn quota_of(
+        &self,
+        cluster: ClusterId,
+        member: &etcdserverpb::Member,
+    ) -> Option<u64> {
+        let client = AtClientPort::find(&self.mounted, cluster, member, &[]).await.ok()?;
+        client.quota().await.map(i64::unsigned_abs)
+    }
+
+    /// Whether any endpoint is not the Etcd's own Service.
+    pub(in crate::agent) fn has_source(&self) -> bool {
+        self.endpoints.iter().any(|url| !self.is_own_service(url))
+    }
+
+    /// The Service may be listed with both schemes.
+    fn is_own_service(&self, url: &str) -> bool {
+        let place = |url: &str| Scheme::Http.applied_to(url);
+        self.endpoints.first().is_some_and(|own| place(own) == place(url))
+    }
+
+    /// Observes whichever cluster answers, once.
+    #[deprecated = "another cluster may answer at an endpoint: run an `Agent`, which checks that"]
     pub async fn observe(&mut self) -> Result<Seen, Unseen> {
+        self.observe_own(Evidence::Id(self.cluster)).await.map(|seen| Seen::clone(&seen))
+    }
+
+    /// Observes the agent's own cluster once.
+    pub(in crate::agent) async fn observe_own(
+        &mut self,
+        evidence: Evidence<'_>,
+    ) -> Result<Checked<Seen>, Unseen> {
+        let replies = self.ask_all().await;
+        self.complete(replies, evidence).await
+    }
+
+    /// Asks the endpoints for their member lists.
+    pub(in crate::agent) async fn ask_all(&self) -> Replies {
+        let is_asked = |url: &&String| {
+            self.copied_from.is_none() && (self.asks_source || self.is_own_service(url))
+        };
+        Replies(join_all(self.endpoints.iter().filter(is_asked).map(|url| self.ask(url))).await)
+    }
+
+    async fn ask(&self, url: &str) -> Result<Answer<Reply>, Fault> {
+        let client = AtClientPort::ask(self.dial(url)?).await?;
+        let list = client.endpoint.list(client.status.version.parse().ok()).await?;
+        let live = self.describe(&list, &BTreeMap::new(), &[]);
+        Ok(Answer { url: client.endpoint.url().to_owned(), live, endpoint: Reply { client, list } })
+    }
+
+    /// Returns the first member list of the agent's own cluster, and the endpoints with that list.
+    fn select(
+        &self,
+        Replies(replies): Replies,
+        evidence: Evidence<'_>,
+    ) -> Result<Checked<(List, Vec<AtClientPort>)>, Unseen> {
         if let Some(origin) = &self.copied_from {
             return Err(Unseen {
                 why: WaitReason::ForeignData,
@@ -214,84 +295,53 @@ impl Observer {
             });
         }
 
-        let (known, list) = self.answers().await?;
-        let mut probes = self.probe_all(&list).await;
+        let faults = replies.iter().filter_map(|reply| reply.as_ref().err().cloned()).collect();
+        let selected = evidence.select(replies.into_iter().flatten().collect());
+        let own = selected.unwrap_or_else(|| Err(explain_no_answer(faults, self.has_past)))?;
+        let list = own.first().ok_or_else(|| combine_faults(&[]))?.endpoint.list.clone();
+        Ok(own.map(|own| (list, own.into_iter().map(|answer| answer.endpoint.client).collect())))
+    }
+
+    /// Asks the members of the agent's own cluster for their status. For a member that is unhealthy
+    /// now, the healthy time begins again.
+    pub(in crate::agent) async fn complete(
+        &mut self,
+        replies: Replies,
+        evidence: Evidence<'_>,
+    ) -> Result<Checked<Seen>, Unseen> {
+        let own = self.select(replies, evidence)?;
+        let (list, known) = &*own;
+        let mut probes = self.probe_all(list).await;
         let endpoints: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
         let Some(endpoint) = endpoints.first() else { return Err(combine_faults(&[])) };
 
         for known in known {
             // The members that returned a list are reachable, even if their advertised client URLs
             // aren't.
-            insert_status(&mut probes, known.status);
+            insert_status(&mut probes, known.status.clone());
         }
 
         let alarms = endpoint.alarms().await.map_err(|fault| combine_faults(&[fault]))?;
-        self.remember(&probes, &list);
+        self.remember(&probes, list);
 
-        let members = list.members.into_iter().map(|member| self.member(member, &probes)).collect();
+        let live = self.describe(list, &probes, &alarms);
         let answers = probes.into_iter().filter_map(|(id, probe)| match probe {
             Probe::Answers(status) => Some((id, *status)),
             Probe::PeerOnly(_) | Probe::Silent(_) => None,
         });
-
-        Ok(Seen {
-            live: Live {
-                cluster: list.cluster,
-                members,
-                alarms: alarms.iter().map(describe_alarm).collect(),
-            },
-            endpoints,
-            statuses: answers.collect(),
-        })
-    }
-
-    /// Returns the endpoints that answered and the first member list, if all these endpoints lead
-    /// to the same cluster.
-    async fn answers(&self) -> Result<(Vec<AtClientPort>, List), Unseen> {
-        let answers = join_all(self.endpoints.iter().map(|url| self.ask(url))).await;
-        let faults: Vec<Fault> =
-            answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect();
-        let mut found: Vec<EndpointAnswer> = answers.into_iter().flatten().collect();
-
-        let is_known = |answer: &EndpointAnswer| Some(answer.list.cluster) == self.cluster;
-        if found.iter().any(is_known) {
-            found.retain(is_known);
-        }
-
-        let clusters: BTreeMap<ClusterId, &str> = found
-            .iter()
-            .map(|answer| (answer.list.cluster, answer.client.endpoint.url()))
-            .collect();
-        if clusters.len() > 1 {
-            let each: Vec<String> =
-                clusters.iter().map(|(id, url)| format!("{id} at {url}")).collect();
-            let message = format!(
-                "the endpoints lead to several clusters: {}: correct them",
-                each.join(", ")
-            );
-            return Err(Unseen { why: WaitReason::SourceMismatch, message });
-        }
-
-        let list = found
-            .first()
-            .map(|answer| answer.list.clone())
-            .ok_or_else(|| explain_no_answer(faults, self.has_past))?;
-        let clients = found.into_iter().map(|answer| answer.client).collect();
-        Ok((without_unlisted(clients, &list), list))
-    }
-
-    async fn ask(&self, url: &str) -> Result<EndpointAnswer, Fault> {
-        let client = AtClientPort::ask(self.dial(url)?).await?;
-        let list = client.endpoint.list(client.status.version.parse().ok()).await?;
-        Ok(EndpointAnswer { client, list })
+        Ok(own.map(|_| Seen { live, endpoints, statuses: answers.collect() }))
     }
 
     /// Returns a client of the leader, or `None` if the leader answers at no client URL.
-    pub(in crate::agent) async fn find_leader(&self) -> Option<AtClientPort> {
-        let (known, list) = self.answers().await.ok()?;
+    pub(in crate::agent) async fn find_leader(
+        &self,
+        evidence: Evidence<'_>,
+    ) -> Option<AtClientPort> {
+        let own = self.select(self.ask_all().await, evidence).ok()?;
+        let (list, known) = &*own;
         let id = known.first()?.status.leader;
-        let leader = list.members.into_iter().find(|member| member.id == id)?;
-        AtClientPort::find(&self.mounted, list.cluster, &leader, &known).await.ok()
+        let leader = list.members.iter().find(|member| member.id == id)?;
+        AtClientPort::find(&self.mounted, list.cluster, leader, known).await.ok()
     }
 
     fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
@@ -409,13 +459,21 @@ impl Observer {
         self.healthy_since = healthy.map(since).collect();
     }
 
-    fn member(&self, member: etcdserverpb::Member, probes: &BTreeMap<MemberId, Probe>) -> Member {
+    fn describe(&self, list: &List, probes: &BTreeMap<MemberId, Probe>, alarms: &[Alarm]) -> Live {
+        Live {
+            cluster: list.cluster,
+            members: list.members.iter().map(|member| self.member(member, probes)).collect(),
+            alarms: alarms.iter().map(describe_alarm).collect(),
+        }
+    }
+
+    fn member(&self, member: &etcdserverpb::Member, probes: &BTreeMap<MemberId, Probe>) -> Member {
         let id = MemberId(member.id);
         let probe = probes.get(&id);
         Member {
             id,
-            name: member.name,
-            peer_urls: member.peer_urls,
+            name: member.name.clone(),
+            peer_urls: member.peer_urls.clone(),
             learner: member.is_learner,
             healthy_for: self.healthy_since.get(&id).map(Instant::elapsed),
             unhealthy: probe.and_then(Probe::fault),
@@ -423,18 +481,6 @@ impl Observer {
             listed_for: self.listed_since.get(&id).map(Instant::elapsed).unwrap_or_default(),
         }
     }
-}
-
-/// Drops the endpoints whose members aren't in the first endpoint's member list. etcd derives a
-/// cluster's id from URLs and a token, so a source that was created again has this cluster's id,
-/// but another leader.
-fn without_unlisted(mut clients: Vec<AtClientPort>, list: &List) -> Vec<AtClientPort> {
-    let others = clients.split_off(clients.len().min(1));
-    clients.extend(others.into_iter().filter(|client| {
-        let id = client.status.header.as_ref().map(|header| header.member_id);
-        list.members.iter().any(|member| Some(member.id) == id)
-    }));
-    clients
 }
 
 /// Stores a status as its member's answer, unless the member has answered at a client URL already.
@@ -517,7 +563,8 @@ mod tests {
             Observer::new(vec![url], Mounted::below(std::path::Path::new("/nonexistent")));
         observer.set_copied_from(Some("shop"));
 
-        assert_eq!(observer.observe().await.unwrap_err().why, WaitReason::ForeignData);
+        let unseen = observer.observe_own(Evidence::Id(None)).await.unwrap_err();
+        assert_eq!(unseen.why, WaitReason::ForeignData);
         assert_eq!(original.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     }
 
@@ -534,22 +581,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn endpoint_of_an_unlisted_member_is_ignored() {
-        let client = |member_id| {
-            let header = Some(etcdserverpb::ResponseHeader { member_id, ..Default::default() });
-            AtClientPort {
-                endpoint: Endpoint::new(&format!("http://member-{member_id}:2379"), None, None)
-                    .unwrap(),
-                status: StatusResponse { header, ..StatusResponse::default() },
-            }
-        };
-        let members = [7, 8].map(|id| etcdserverpb::Member { id, ..Default::default() }).to_vec();
-        let list = List { cluster: ClusterId(1), members };
+    async fn source_that_has_left_is_not_contacted() {
+        let source = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        source.set_nonblocking(true).unwrap();
+        let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let urls =
+            [closed, source.local_addr().unwrap()].map(|address| format!("http://{address}"));
+        let mut observer =
+            Observer::new(urls.into(), Mounted::below(std::path::Path::new("/nonexistent")));
+        observer.set_asks_source(false);
 
-        let kept = without_unlisted([7, 3, 8].map(client).into(), &list);
-
-        let urls: Vec<_> = kept.iter().map(|client| client.endpoint.url()).collect();
-        assert_eq!(urls, ["http://member-7:2379", "http://member-8:2379"]);
+        assert!(observer.observe_own(Evidence::Id(None)).await.is_err());
+        assert_eq!(source.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     }
 
     #[tokio::test]

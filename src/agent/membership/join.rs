@@ -9,6 +9,7 @@ use crate::member::{MemberId, Owner, WaitReason};
 
 use crate::agent::copy;
 use crate::agent::decide::facts::{Facts, Live};
+use crate::agent::decide::origin::Checked;
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::preflight::{Candidate, Room};
@@ -37,7 +38,7 @@ impl Agent {
     pub(in crate::agent) async fn add(
         &mut self,
         facts: &Facts,
-        seen: Option<Seen>,
+        seen: Option<Checked<Seen>>,
     ) -> io::Result<Next> {
         let Some(seen) = seen else { return Ok(self.no_binary()) };
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
@@ -46,7 +47,7 @@ impl Agent {
             return Ok(blocked.into());
         }
         if has_foreign_voter(facts, &seen.live)
-            && let Some(blocked) = self.blocker_of_copy(facts).await
+            && let Some(blocked) = self.blocker_of_copy(facts, &seen).await
         {
             return Ok(blocked.into());
         }
@@ -56,7 +57,7 @@ impl Agent {
             tracing::info!(voters = private.join(", "), "not seen at their client URLs");
         }
 
-        if let Some(next) = self.wait_for_pods_before(facts, &seen.live).await {
+        if let Some(next) = wait_for_pods_before(facts, &seen).await {
             return Ok(next);
         }
 
@@ -92,7 +93,7 @@ impl Agent {
     async fn run_preflight(
         &self,
         facts: &Facts,
-        seen: &Seen,
+        seen: &Checked<Seen>,
         own: Release,
     ) -> io::Result<Option<Blocked>> {
         let room = Room { database: seen.database_bytes(), free: self.context.volume.free()? };
@@ -126,7 +127,7 @@ impl Agent {
     pub(in crate::agent) fn set_aside(
         &self,
         facts: &Facts,
-        seen: Option<&Seen>,
+        seen: Option<&Checked<Seen>>,
     ) -> io::Result<Next> {
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
         if let Some(seen) = seen
@@ -141,7 +142,7 @@ impl Agent {
     }
 
     /// Returns the room once the data that was set aside earlier is deleted.
-    pub(in crate::agent) fn room_without_aside(&self, seen: &Seen) -> io::Result<Room> {
+    pub(in crate::agent) fn room_without_aside(&self, seen: &Checked<Seen>) -> io::Result<Room> {
         let volume = &self.context.volume;
         Ok(Room {
             database: seen.database_bytes(),
@@ -152,7 +153,7 @@ impl Agent {
     pub(in crate::agent) async fn remove_own(
         &mut self,
         facts: &Facts,
-        seen: Option<Seen>,
+        seen: Option<Checked<Seen>>,
         id: MemberId,
     ) -> io::Result<Next> {
         let Some(cluster) = seen.as_ref().map(|seen| seen.live.cluster) else {
@@ -161,22 +162,6 @@ impl Agent {
         let record = facts.next_record(MembershipState::Rejoining { id, cluster });
         self.context.volume.record().write(&record)?;
         Ok(remove(seen, id).await)
-    }
-
-    /// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft
-    /// drops the second of two simultaneous changes, whose sender then waits in vain until the
-    /// timeout.
-    async fn wait_for_pods_before(&mut self, facts: &Facts, live: &Live) -> Option<Next> {
-        let before = pods_before(facts, live);
-        if before == 0 {
-            return None;
-        }
-
-        sleep(TURN_DURATION * before).await;
-        match self.observer.observe().await {
-            Ok(seen) if seen.live.members.len() == live.members.len() => None,
-            Ok(_) | Err(_) => Some(Next::Now),
-        }
     }
 
     /// Whether etcd repeatedly exits on the data of a member that was never promoted. That data is
@@ -196,7 +181,7 @@ impl Agent {
         &self,
         record: &mut Record,
         id: MemberId,
-        seen: &Seen,
+        seen: &Checked<Seen>,
     ) -> io::Result<Removal> {
         if !seen.live.is_learner(id) {
             return Ok(Removal::NotDone);
@@ -222,7 +207,7 @@ impl Agent {
 
     /// Returns why no copy may begin: this member's or another member's copy was withdrawn, and
     /// would be withdrawn again.
-    async fn blocker_of_copy(&mut self, facts: &Facts) -> Option<Blocked> {
+    async fn blocker_of_copy(&mut self, facts: &Facts, seen: &Checked<Seen>) -> Option<Blocked> {
         let Some(shortage) = self.reporter.as_mut()?.stamp().shortage else {
             let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
                 Ok(siblings) => siblings,
@@ -236,7 +221,7 @@ impl Agent {
             return Some(Blocked::new(WaitReason::OtherLearner, message));
         };
 
-        if !self.write_count.shows_room(&self.observer, shortage).await {
+        if !self.write_count.shows_room(&self.observer, seen, shortage).await {
             return Some(copy::explain_shortage(shortage));
         }
         self.reporter.as_mut()?.stamp().shortage = None;
@@ -250,6 +235,18 @@ pub(in crate::agent) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
     live.voters().any(|voter| !entry::is_sibling(&facts.config, voter))
 }
 
+/// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft drops
+/// the second of two simultaneous changes, whose sender then waits in vain until the timeout.
+async fn wait_for_pods_before(facts: &Facts, seen: &Checked<Seen>) -> Option<Next> {
+    let before = pods_before(facts, &seen.live);
+    if before == 0 {
+        return None;
+    }
+
+    sleep(TURN_DURATION * before).await;
+    seen.has_other_size().await.unwrap_or(true).then_some(Next::Now)
+}
+
 /// Counts the pods with lower ordinals whose members are not listed.
 fn pods_before(facts: &Facts, live: &Live) -> u32 {
     let listed =
@@ -261,7 +258,7 @@ fn pods_before(facts: &Facts, live: &Live) -> u32 {
 /// Removes a member by id, unless the member has started or was promoted since the observation: a
 /// namesake in another Kubernetes cluster may run the member now. The next observation shows
 /// whether the removal worked.
-pub(in crate::agent) async fn remove(seen: Option<Seen>, id: MemberId) -> Next {
+pub(in crate::agent) async fn remove(seen: Option<Checked<Seen>>, id: MemberId) -> Next {
     let Some(seen) = seen else { return Next::Now };
     match seen.has_changed(id).await {
         Ok(false) => {}

@@ -11,26 +11,44 @@ use crate::agent::etcd::observe::Seen;
 use crate::etcd::source_names::needs_alias;
 use crate::etcd_client::{Fault, Kind};
 
+/// What shows that a member is out of the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::agent) enum Removal {
+    Unlisted,
+    /// The cluster has committed the removal.
+    Acknowledged,
+}
+
 /// Removes a member whose removal was requested. Returns `Ok` once the member is no longer listed.
 pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
+    match remove(seen, id).await? {
+        Removal::Unlisted => Ok(()),
+        Removal::Acknowledged => Err(awaits_list()),
+    }
+}
+
+/// Removes a member whose removal was requested, while the other members keep quorum.
+pub(in crate::agent) async fn remove(seen: &Seen, id: MemberId) -> Result<Removal, Blocked> {
     if let Some(blocked) = blocker_of_leave(&seen.live, id) {
         return Err(blocked);
     }
     if !seen.live.lists(id) {
-        return Ok(());
+        return Ok(Removal::Unlisted);
     }
 
     match seen.remove(id).await {
-        Err(fault) if fault.kind != Kind::NotFound => Err(blocked_by(&fault)),
-        // The removal counts only once the next observation no longer lists the member.
-        Ok(()) | Err(_) => {
+        Ok(()) => {
             tracing::info!(member = %id, "removed");
-            Err(Blocked::new(
-                WaitReason::Removed,
-                "was removed, and waits for the list that shows it",
-            ))
+            Ok(Removal::Acknowledged)
         }
+        // A member that lags gives this answer too.
+        Err(fault) if fault.kind == Kind::NotFound => Err(awaits_list()),
+        Err(fault) => Err(blocked_by(&fault)),
     }
+}
+
+fn awaits_list() -> Blocked {
+    Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it")
 }
 
 /// Returns the entry of the member that this agent is asked to remove, or `None` if the member is

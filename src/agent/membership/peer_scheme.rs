@@ -12,7 +12,7 @@ use crate::agent::etcd::peer::PeerMember;
 use crate::agent::membership::handshake::dial;
 use crate::agent::state::Agent;
 use crate::etcd_client::{Endpoint, Fault, Kind, List};
-use crate::member::{ClusterId, Config, MemberId, Scheme};
+use crate::member::{Config, MemberId, Scheme};
 
 /// Returns the scheme of the pod's own URL among these peer URLs.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
@@ -108,14 +108,9 @@ impl Agent {
     /// Whether the other members list this member with the wanted scheme. The leader uses a new URL
     /// at once, so a member that can't connect to the leader may never learn that the update was
     /// committed.
-    pub(in crate::agent) async fn has_registered_peer_scheme(
-        &mut self,
-        facts: &Facts,
-        cluster: Option<ClusterId>,
-    ) -> bool {
-        let Ok(seen) = self.observer.observe().await else { return false };
-        Some(seen.live.cluster) == cluster
-            && scheme_in_member_list(facts, &seen.live) == Some(self.wanted_peer_scheme)
+    pub(in crate::agent) async fn has_registered_peer_scheme(&mut self, facts: &Facts) -> bool {
+        let Ok(seen) = self.observe_cluster().await else { return false };
+        scheme_in_member_list(facts, &seen.live) == Some(self.wanted_peer_scheme)
     }
 
     /// Says what the spec lacks for the cluster in a member's data, if that cluster has no quorum:

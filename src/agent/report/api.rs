@@ -14,8 +14,8 @@ use crate::member::users::Users;
 use crate::member::{
     ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord,
     Config, DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef,
-    REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts, TASK_REQUEST, TooLong, WaitReason,
-    format,
+    REMOVAL_REQUEST, RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TASK_REQUEST,
+    TooLong, WaitReason, format,
 };
 
 use crate::agent::decide::Blocked;
@@ -42,6 +42,13 @@ pub struct ApiServer {
     claims: Api<PersistentVolumeClaim>,
     secrets: Api<Secret>,
     identity: Identity,
+}
+
+/// What a decision needs from the members' ConfigMap.
+pub(in crate::agent) struct Configuration {
+    pub(in crate::agent) config: Config,
+    pub(in crate::agent) starts: Starts,
+    pub(in crate::agent) has_source_left: bool,
 }
 
 impl From<ApiFault> for Blocked {
@@ -119,6 +126,11 @@ impl ApiServer {
 
     /// Reads the member's configuration, and how often the controller has seen each member start.
     pub async fn config(&self) -> Result<(Config, Starts), ApiFault> {
+        self.configuration().await.map(|read| (read.config, read.starts))
+    }
+
+    /// Reads what a decision needs from the members' ConfigMap.
+    pub(in crate::agent) async fn configuration(&self) -> Result<Configuration, ApiFault> {
         let (name, map) = self.config_map().await?;
         let text = map.data.as_ref().and_then(|data| data.get(Config::KEY));
         let unusable = |fault: String| unusable_content("configmap", &name, fault);
@@ -128,7 +140,8 @@ impl ApiServer {
 
         let starts = map.data.as_ref().and_then(|data| data.get(Starts::KEY));
         let starts = starts.map(|text| Starts::read(text)).transpose().map_err(unusable)?;
-        Ok((config, starts.unwrap_or_default()))
+        let has_source_left = map.data.is_some_and(|data| data.contains_key(SOURCES_LEFT_KEY));
+        Ok(Configuration { config, starts: starts.unwrap_or_default(), has_source_left })
     }
 
     /// Reads the recorded cluster, or returns `None` if there is none.

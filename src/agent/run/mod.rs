@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::origin::Checked;
 use crate::agent::decide::{Blocked, Step, decide, note_of_removal, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::{join, leave};
@@ -121,8 +122,10 @@ impl Agent {
 
         // A member that was asked to remove itself does so even if etcd has failed since.
         let request = pod.as_ref().and_then(OwnPod::eviction_request);
-        if !self.is_closed() && request.is_some_and(|request| request.name == facts.name()) {
-            self.evict_on_request(facts, pod.as_ref()).await;
+        if let Some(request) = request.filter(|request| request.name == facts.name())
+            && !self.is_closed()
+        {
+            self.evict_on_request(&facts.config, request, observation.seen.as_ref()).await;
         }
 
         if let Some(next) = self.follow_succession(facts, pod.as_ref()).await? {
@@ -203,6 +206,7 @@ impl Agent {
         shutdown: &CancellationToken,
     ) -> io::Result<Next> {
         let Observation { facts, seen } = observation;
+        let seen = seen.ok();
         let is_listed = |id| facts.live().is_some_and(|live| live.lists(id));
         let has_log = matches!(facts.data, Data::Log { .. });
 
@@ -239,7 +243,7 @@ impl Agent {
     async fn start(
         &mut self,
         facts: &Facts,
-        seen: Option<Seen>,
+        seen: Option<Checked<Seen>>,
         shutdown: &CancellationToken,
     ) -> io::Result<Next> {
         let Data::Log { member, cluster } = facts.data else { return Ok(Next::Now) };
@@ -254,7 +258,7 @@ impl Agent {
     async fn leave_while_stopped(
         &mut self,
         facts: &Facts,
-        seen: Option<Seen>,
+        seen: Option<Checked<Seen>>,
         id: MemberId,
     ) -> io::Result<Next> {
         let Some(seen) = seen else {

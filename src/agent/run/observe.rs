@@ -5,12 +5,12 @@ use std::fs::TryLockError;
 use std::time::{Duration, Instant};
 
 use crate::agent::decide::Blocked;
-use crate::agent::decide::facts::{ControllerView, Data, Facts};
-use crate::agent::decide::find_stranger;
-use crate::agent::etcd::observe::Seen;
+use crate::agent::decide::facts::{ControllerView, Data, Facts, Unseen};
+use crate::agent::decide::origin::{Checked, Evidence};
+use crate::agent::etcd::observe::{Replies, Seen};
 use crate::agent::etcd::source::with_port_hint;
 use crate::agent::membership::reach;
-use crate::agent::report::api::ApiFault;
+use crate::agent::report::api::{ApiFault, Configuration};
 use crate::agent::report::reporter::Reporter;
 use crate::agent::state::{Agent, Observation};
 use crate::agent::volume::access::Denied;
@@ -24,19 +24,15 @@ impl Agent {
         let blocked_by_lock = self.lock_volume();
         let stored = self.context.volume.record().read();
         self.observer.has_past(stored != RecordState::None);
-        if let RecordState::Record(record) = &stored {
-            self.observer.belongs_to(record.membership.cluster());
-        }
 
         let origin = stored.copied_from(self.context.api.namespace());
         let is_copy = origin.is_some();
         self.observer.set_copied_from(origin);
 
-        let ((config, config_time), seen) =
-            tokio::join!(timed(self.context.api.config()), self.observer.observe());
+        let ((config, config_time), replies) = self.read_config_and_lists().await;
         let last_config = stored.readable().and_then(|record| record.config.clone());
         let (config, starts) = match (config, last_config) {
-            (Ok((config, starts)), _) => (config, Ok(starts)),
+            (Ok(Configuration { config, starts, .. }), _) => (config, Ok(starts)),
             (Err(fault), Some(config)) => (config, Err(fault.to_string())),
             (Err(fault), None) => return Err(fault.into()),
         };
@@ -58,16 +54,6 @@ impl Agent {
             self.unanswered_since = Instant::now().checked_sub(config_time + view_time);
         }
 
-        let formed =
-            controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
-        // If the volume is empty, the first observation doesn't know yet which endpoints still lead
-        // to the member's cluster.
-        let mut seen = if self.observer.belongs_to(formed) && seen.is_err() {
-            self.observer.observe().await
-        } else {
-            seen
-        };
-
         let denied = self.context.volume.denied();
         let disk_fails = denied.as_ref().is_some_and(Denied::is_fault_of_disk);
         let denied = match denied {
@@ -78,10 +64,6 @@ impl Agent {
         let data = match &denied {
             Some(why) => Data::Unreadable(why.clone()),
             None => self.context.volume.observe(),
-        };
-        let cluster = match &seen {
-            Ok(seen) => Ok(seen.live.clone()),
-            Err(unseen) => Err(with_port_hint(&config, unseen.clone())),
         };
 
         let has_log = matches!(data, Data::Log { .. });
@@ -97,18 +79,24 @@ impl Agent {
             data,
             last_entry: self.log_end.map(|end| end.last),
             record: stored,
-            cluster,
+            cluster: Err(Unseen { why: WaitReason::Unreachable, message: String::new() }),
             peers: Vec::new(),
             controller_view,
             unanswered_for: self.unanswered_since.map_or(Duration::ZERO, |since| since.elapsed()),
             patience: self.context.patience,
         };
 
-        let is_removed = |id| self.context.volume.has_removed(id);
-        if let Some(unseen) = find_stranger(&facts, &starts.unwrap_or_default(), is_removed) {
-            facts.cluster = Err(unseen.clone());
-            seen = Err(unseen);
-        }
+        let volume = &self.context.volume;
+        let evidence = Evidence::Volume {
+            facts: &facts,
+            starts: &starts.unwrap_or_default(),
+            is_removed: &|id| volume.has_removed(id),
+        };
+        let seen = self.observer.complete(replies, evidence).await;
+        facts.cluster = match &seen {
+            Ok(seen) => Ok(seen.live.clone()),
+            Err(unseen) => Err(with_port_hint(&facts.config, unseen.clone())),
+        };
 
         self.choose_peer_scheme(&mut facts);
         if self.context.mounted.modes.clients.is_plain {
@@ -131,7 +119,24 @@ impl Agent {
         if let Some(blocked_by_lock) = blocked_by_lock {
             return Err(blocked_by_lock);
         }
-        Ok(Observation { facts, seen: seen.ok() })
+        Ok(Observation { facts, seen })
+    }
+
+    /// Reads the configuration, and asks the endpoints. The source is asked only once a
+    /// configuration has shown that it hasn't left.
+    async fn read_config_and_lists(
+        &mut self,
+    ) -> ((Result<Configuration, ApiFault>, Duration), Replies) {
+        let read = timed(self.context.api.configuration());
+        if !self.observer.has_source() {
+            return tokio::join!(read, self.observer.ask_all());
+        }
+
+        let (config, time) = read.await;
+        if let Ok(config) = &config {
+            self.observer.set_asks_source(!config.has_source_left);
+        }
+        ((config, time), self.observer.ask_all().await)
     }
 
     /// Locks the volume. Returns why the agent must wait if another process uses the volume:
@@ -187,7 +192,7 @@ impl Agent {
         Ok(view)
     }
 
-    fn report_volume_health(&mut self, disk_fails: bool, seen: Option<&Seen>) {
+    fn report_volume_health(&mut self, disk_fails: bool, seen: Option<&Checked<Seen>>) {
         let room = seen.and_then(|seen| self.room_without_aside(seen).ok());
         let Some(reporter) = &mut self.reporter else { return };
         reporter.stamp().disk_fails = disk_fails;

@@ -69,7 +69,7 @@ impl Agent {
         let status = match status {
             Some(Ok(status)) => status,
             Some(Err(fault)) if fault.kind == Kind::Authentication => {
-                return Ok(self.supervise_without_user().await);
+                return Ok(self.supervise_without_user(facts).await);
             }
             // The member keeps its role, so that the controller doesn't take the request for the
             // comparison back.
@@ -123,7 +123,7 @@ impl Agent {
         let is_switching = facts.config.endpoints.peer_scheme != self.wanted_peer_scheme;
         if is_switching
             && run.started.elapsed() > REACHED_WITHIN
-            && self.has_registered_peer_scheme(facts, run.record.membership.cluster()).await
+            && self.has_registered_peer_scheme(facts).await
         {
             return self
                 .restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme)
@@ -169,10 +169,11 @@ impl Agent {
         let Some(cluster) = run.record.membership.cluster() else { return false };
 
         let former = self.context.api.former_clusters().await;
-        let config = self.context.api.config().await;
-        run.is_unconfirmed = former.is_err() || config.is_err();
-        if let Ok((config, _)) = config {
-            self.want_peer_scheme(&config);
+        let read = self.context.api.configuration().await;
+        run.is_unconfirmed = former.is_err() || read.is_err();
+        if let Ok(read) = read {
+            self.want_peer_scheme(&read.config);
+            self.observer.set_asks_source(!read.has_source_left);
         }
         former.is_ok_and(|former| former.contains(&cluster))
     }
@@ -185,6 +186,7 @@ impl Agent {
             && let Data::Log { member, cluster } = data
         {
             record.membership = MembershipState::Running { id: member, cluster };
+            self.note_member(record);
             self.context.volume.record().write(record)?;
         }
 
@@ -216,7 +218,7 @@ impl Agent {
 
     /// Checks an etcd that requires a user, which the agent doesn't have. What etcd answers without
     /// a user is enough to serve and to report.
-    async fn supervise_without_user(&mut self) -> CheckOutcome {
+    async fn supervise_without_user(&mut self, facts: &Facts) -> CheckOutcome {
         self.report_authentication(Some(Authentication::Denied));
         match self.context.local.role_without_user().await {
             Ok(Role::Learner) => {
@@ -235,7 +237,7 @@ impl Agent {
             }
             Ok(role) => {
                 let list = self.context.local.list_without_user().await;
-                self.report_voter(role, list).await
+                self.report_voter(&facts.config, role, list).await
             }
             Err(fault) => {
                 let message =

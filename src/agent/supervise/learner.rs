@@ -10,6 +10,7 @@ use super::{EtcdRun, PROMOTION, REACHED_WITHIN, RESOLVED_WITHIN};
 use crate::agent::copy::{self, CopyWatch};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
+use crate::agent::decide::origin::Checked;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::membership::join::Removal;
@@ -37,10 +38,10 @@ impl Agent {
         run: &mut EtcdRun,
         status: &StatusResponse,
     ) -> io::Result<CheckOutcome> {
-        let cluster = self.observer.observe().await;
+        let cluster = self.observe_cluster().await;
         if let Some(reporter) = &mut self.reporter {
             reporter.role(Some(Role::Learner));
-            reporter.progress(status, cluster.as_ref().ok().and_then(Seen::reference));
+            reporter.progress(status, cluster.as_ref().ok().and_then(|seen| seen.reference()));
         }
 
         let blocked = match &cluster {
@@ -76,7 +77,7 @@ impl Agent {
         facts: &Facts,
         run: &mut EtcdRun,
         status: &StatusResponse,
-        seen: &Seen,
+        seen: &Checked<Seen>,
     ) -> Option<Blocked> {
         let own = MemberId(status.header.as_ref()?.member_id);
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
@@ -168,7 +169,7 @@ impl Agent {
     }
 
     /// Returns the members that an earlier learner has found equal. That learner comes first.
-    async fn find_proved(&self, facts: &Facts, seen: &Seen) -> Option<Vec<MemberId>> {
+    async fn find_proved(&self, facts: &Facts, seen: &Checked<Seen>) -> Option<Vec<MemberId>> {
         let siblings = self.context.api.siblings(&facts.config, facts.ordinal).await.ok()?;
         let proofs = siblings.into_iter().filter_map(|(sibling, stamp)| {
             let Some(Volume::Data { member, .. }) = sibling.volume else { return None };
@@ -188,7 +189,7 @@ impl Agent {
         facts: &Facts,
         run: &mut EtcdRun,
         own: MemberId,
-        seen: &Seen,
+        seen: &Checked<Seen>,
     ) -> Option<Comparison> {
         run.comparer.note_members(&seen.live.members.iter().map(Listed::from).collect::<Vec<_>>());
         let comparison = run.comparer.result(None);
@@ -232,7 +233,7 @@ impl Agent {
         let stage =
             if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
         if let Some(id) = failed_join(run, stage)
-            && let Ok(seen) = self.observer.observe().await
+            && let Ok(seen) = self.observe_cluster().await
             && self.give_up(&mut run.record, id, &seen).await? == Removal::Presumed
         {
             return Ok(CheckOutcome::Failed(explain_failed_join(&blocked, id)));
@@ -248,7 +249,7 @@ impl Agent {
 }
 
 /// Returns how far the cluster is now. The observation may be several timeouts old.
-async fn read_reference(seen: &Seen) -> Option<StatusResponse> {
+async fn read_reference(seen: &Checked<Seen>) -> Option<StatusResponse> {
     let mut reference = seen.reference()?.clone();
     let fresh = seen.endpoints.first()?.status().await.ok()?;
     reference.raft_applied_index = reference.raft_applied_index.max(fresh.raft_applied_index);

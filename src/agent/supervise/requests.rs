@@ -5,6 +5,7 @@ use std::io;
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Unseen};
+use crate::agent::decide::origin::Checked;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::{ComparedMembers, Comparer};
 use crate::agent::membership::leave;
@@ -51,7 +52,7 @@ impl Agent {
             return Ok(Departure::Stays);
         }
 
-        let seen = match self.observer.observe().await {
+        let seen = match self.observe_cluster().await {
             Ok(seen) => seen,
             Err(unseen) => {
                 self.report_wait(Some(&Blocked::new(
@@ -67,8 +68,8 @@ impl Agent {
             self.hand_over(own, &facts.config).await;
         }
 
-        match leave::out(&seen, own).await {
-            Ok(()) => {
+        match leave::remove(&seen, own).await {
+            Ok(_) => {
                 record.membership = MembershipState::Left { id: own, cluster: seen.live.cluster };
                 self.context.volume.record().write(record)?;
                 tracing::info!(member = %own, etcd = %facts.config.owner.name, "left the cluster");
@@ -81,49 +82,59 @@ impl Agent {
         }
     }
 
-    /// Removes another member at the controller's request, and reports the progress. Returns
-    /// whether the removal is still pending.
+    /// Removes a member at the controller's request, and reports the progress. Returns whether the
+    /// removal is still pending.
     pub(in crate::agent) async fn evict_on_request(
-        &mut self,
-        facts: &Facts,
-        pod: Option<&OwnPod>,
-    ) -> bool {
-        let Some(pod) = pod else { return false };
-        let eviction = match pod.eviction_request() {
-            None => None,
-            Some(request) => {
-                let waiting =
-                    self.evict(&facts.config, request).await.err().map(|why| why.to_string());
-                Some(Eviction { member: request.member, waiting })
-            }
-        };
-
-        let waits = eviction.as_ref().is_some_and(|eviction| eviction.waiting.is_some());
-        if let Some(reporter) = &mut self.reporter {
-            reporter.report().eviction = eviction;
-        }
-        waits
-    }
-
-    /// Removes another member while the others keep quorum. Returns `Ok` once the member is no
-    /// longer listed.
-    async fn evict(
         &mut self,
         config: &Config,
         request: &EvictionRequest,
+        seen: Result<&Checked<Seen>, &Unseen>,
+    ) -> bool {
+        let error = self.evict(config, request, seen).await.err();
+        if let Some(reporter) = &mut self.reporter {
+            let waiting = error.as_ref().map(ToString::to_string);
+            reporter.report().eviction = Some(Eviction { member: request.member, waiting });
+            reporter.stamp().rejects_eviction =
+                matches!(error, Some(EvictionError::OtherMember(_)));
+        }
+        error.is_some()
+    }
+
+    /// Follows the pod's request to remove a member, if it has one. Returns whether a removal is
+    /// pending.
+    pub(super) async fn follow_eviction_request(&mut self, config: &Config, pod: &OwnPod) -> bool {
+        let Some(request) = pod.eviction_request() else {
+            if let Some(reporter) = &mut self.reporter {
+                reporter.report().eviction = None;
+                reporter.stamp().rejects_eviction = false;
+            }
+            return false;
+        };
+
+        let seen = self.observe_cluster().await;
+        self.evict_on_request(config, request, seen.as_ref()).await
+    }
+
+    /// Removes a member while the others keep quorum. Returns `Ok` once the member is no longer
+    /// listed.
+    async fn evict(
+        &self,
+        config: &Config,
+        request: &EvictionRequest,
+        seen: Result<&Checked<Seen>, &Unseen>,
     ) -> Result<(), EvictionError> {
-        let seen = self.observer.observe().await.map_err(EvictionError::NoMemberList)?;
+        let seen = seen.map_err(|unseen| EvictionError::NoMemberList(unseen.clone()))?;
         let member = leave::evicted(&seen.live, request).map_err(EvictionError::OtherMember)?;
         let Some(member) = member else { return Ok(()) };
 
         if seen.leader() == Some(member.id)
             && let Some(transferee) = leave::transferee(&seen.live, member.id, config)
-            && let Err(fault) = self.observer.move_leader(&seen, member.id, transferee).await
+            && let Err(fault) = self.observer.move_leader(seen, member.id, transferee).await
         {
             tracing::warn!(%fault, leader = member.title(), "is removed while it leads: writes wait for an election");
         }
 
-        let removal = leave::out(&seen, member.id).await;
+        let removal = leave::out(seen, member.id).await;
         removal.map_err(|blocked| EvictionError::Blocked { name: member.name.clone(), blocked })
     }
 
@@ -144,7 +155,7 @@ impl Agent {
         reporter.stamp().comparing = comparer.percent();
 
         if comparer.is_due()
-            && let Ok(seen) = self.observer.observe().await
+            && let Ok(seen) = self.observe_cluster().await
         {
             let subject =
                 self.members_to_compare(&seen, seen.live.voters().map(|voter| voter.id).collect());
@@ -157,7 +168,7 @@ impl Agent {
 
     pub(in crate::agent) fn members_to_compare(
         &self,
-        seen: &Seen,
+        seen: &Checked<Seen>,
         members: Vec<MemberId>,
     ) -> ComparedMembers {
         let mut endpoints = seen.endpoints.clone();

@@ -1,5 +1,6 @@
 //! Checks a voter, and reports the voter with the member list.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use crate::agent::membership::handshake::find_unreached;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::etcd_client::{Fault, Kind, List};
-use crate::member::{MemberId, Role, Scheme, WaitReason};
+use crate::member::{Alarm, Config, MemberId, Role, Scheme, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// A new cluster is open to all clients until authentication is enabled, which normally happens
@@ -28,8 +29,9 @@ impl Agent {
     ) -> io::Result<CheckOutcome> {
         self.report_v2(&mut run.v2).await;
         self.report_usage(&mut run.meter, status).await;
-        let evicts = self.evict_on_request(facts, pod).await;
+        let mut evicts = false;
         if let Some(pod) = pod {
+            evicts = self.follow_eviction_request(&facts.config, pod).await;
             self.compare_on_request(&mut run.comparer, pod).await;
         }
 
@@ -85,7 +87,9 @@ impl Agent {
 
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
-            Some(Err(fault)) => return Ok(self.report_voter(role, Err(fault)).await),
+            Some(Err(fault)) => {
+                return Ok(self.report_voter(&facts.config, role, Err(fault)).await);
+            }
             None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };
         let list = match endpoint.list(status.version.parse().ok()).await {
@@ -100,7 +104,7 @@ impl Agent {
         run.is_without_quorum = list.is_err();
         let list = match list {
             Ok(list) => list,
-            Err(fault) => return Ok(self.report_voter(role, Err(fault)).await),
+            Err(fault) => return Ok(self.report_voter(&facts.config, role, Err(fault)).await),
         };
         self.check_authentication(&endpoint, &mut run.logins).await;
 
@@ -121,10 +125,8 @@ impl Agent {
             return self.restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme);
         }
 
-        if let Ok(alarms) = endpoint.alarms().await
-            && let Some(reporter) = &mut self.reporter
-        {
-            reporter.report().alarms = alarms;
+        if let Ok(alarms) = endpoint.alarms().await {
+            self.report_alarms(&facts.config, &list, alarms).await;
         }
 
         let mut awaits_handshake = false;
@@ -137,13 +139,32 @@ impl Agent {
                 reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
         }
 
-        let outcome = self.report_voter(role, Ok(list)).await;
+        let outcome = self.report_voter(&facts.config, role, Ok(list)).await;
         Ok(if awaits_handshake { CheckOutcome::Again(BUSY_INTERVAL) } else { outcome })
+    }
+
+    /// Reports the alarms, and the quotas of the members of others that have raised them.
+    async fn report_alarms(&mut self, config: &Config, list: &List, alarms: Vec<Alarm>) {
+        let mut quotas = BTreeMap::new();
+        for member in &list.members {
+            let id = MemberId(member.id);
+            if config.ordinal_of(&member.name).is_none()
+                && alarms.iter().any(|alarm| alarm.member == id)
+                && let Some(quota) = self.observer.quota_of(list.cluster, member).await
+            {
+                quotas.insert(id, quota);
+            }
+        }
+
+        let Some(reporter) = &mut self.reporter else { return };
+        reporter.report().alarms = alarms;
+        reporter.stamp().quotas = quotas;
     }
 
     /// Reports a voter with the member list, or with the reason why there is no list.
     pub(super) async fn report_voter(
         &mut self,
+        config: &Config,
         role: Role,
         list: Result<List, Fault>,
     ) -> CheckOutcome {
@@ -152,6 +173,7 @@ impl Agent {
 
         let blocked = match list {
             Ok(list) => {
+                self.observer.note_own_list(config, &list);
                 let (unhealthy, unreached) = tokio::join!(
                     self.observer.unhealthy(&self.context.local, &list),
                     find_unreached(&self.context.mounted, &list, reporter.report().id),

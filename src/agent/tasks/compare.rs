@@ -39,7 +39,7 @@ impl Agent {
         &mut self,
         without: Option<MemberId>,
     ) -> Result<ComparedMembers, NoMemberList> {
-        let seen = self.observe_cluster().await?;
+        let seen = self.observe_for_task().await?;
         let voters = seen.live.voters().map(|voter| voter.id).filter(|id| Some(*id) != without);
         // The alarm has stopped all writes already, and etcd would raise the alarm again if the
         // hashes differ.

@@ -6,6 +6,7 @@ use futures_util::FutureExt as _;
 
 use super::{Failure, TaskOutcome, Work, finished_work};
 use crate::agent::decide::facts::{Facts, Live};
+use crate::agent::decide::origin::Checked;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
 use crate::member::{MemberId, quorum};
@@ -40,6 +41,10 @@ impl Agent {
         seconds: u64,
     ) -> Result<Work, Failure> {
         let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
+        if is_full && self.has_only_orphaned_alarms(facts).await {
+            return Ok(finished_work("the member whose database was full has left".to_owned()));
+        }
+
         let total = size(status.db_size.unsigned_abs());
         let used = size(status.db_size_in_use.unsigned_abs());
         if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
@@ -58,7 +63,7 @@ impl Agent {
         }
 
         // The request may be old, and evictions don't wait for ever.
-        if !is_full && !can_pause(&self.observe_cluster().await?.live, own) {
+        if !is_full && !can_pause(&self.observe_for_task().await?.live, own) {
             return Err("wasn't defragmented: the cluster has no quorum without it now".into());
         }
 
@@ -76,6 +81,16 @@ impl Agent {
         Ok(work.boxed())
     }
 
+    /// Whether all members that have raised an alarm have left, and the others have room.
+    async fn has_only_orphaned_alarms(&mut self, facts: &Facts) -> bool {
+        let Ok(endpoint) = self.own_etcd() else { return false };
+        let Ok(alarms) = endpoint.alarms().await else { return false };
+        self.observe_cluster().await.is_ok_and(|seen| {
+            alarms.iter().all(|alarm| !seen.live.lists(alarm.member))
+                && have_room(&seen, facts.config.etcd.quota_bytes)
+        })
+    }
+
     /// Clears the alarms `NOSPACE` once all databases have room again, and adds that to the result
     /// `done`.
     pub(super) async fn after_defragmentation(
@@ -91,7 +106,7 @@ impl Agent {
             .filter(|alarm| alarm.kind == "NOSPACE")
             .map(|alarm| alarm.member)
             .collect();
-        if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
+        if full.is_empty() || !have_room(&self.observe_for_task().await?, quota) {
             return Ok(done);
         }
 
@@ -121,7 +136,7 @@ const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
 /// Whether every running voter has a database well below the quota. A voter whose size is unknown
 /// may be full. A voter that is down may wait for this very alarm to clear, and raises the alarm
 /// again on returning with a full database.
-fn have_room(seen: &Seen, quota: u64) -> bool {
+fn have_room(seen: &Checked<Seen>, quota: u64) -> bool {
     let mut voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
     voters.all(|voter| {
         let size = seen.statuses.get(&voter.id).map(|status| status.db_size.unsigned_abs());

@@ -30,7 +30,7 @@ impl Agent {
     pub(super) async fn enable_downgrade(&mut self, minor: &str) -> Result<Work, Failure> {
         let minor =
             Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
-        let members = self.observe_cluster().await?.live.members;
+        let members = self.observe_for_task().await?.live.members.clone();
         let mut peers = Vec::new();
         for member in members {
             if let Some(url) = member.peer_urls.first() {

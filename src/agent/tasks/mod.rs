@@ -15,6 +15,7 @@ use futures_util::FutureExt as _;
 
 use crate::agent::background::{Failure, RunningTask, TaskOutcome, Work};
 use crate::agent::decide::facts::{Facts, Unseen};
+use crate::agent::decide::origin::Checked;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
 use crate::etcd_client::Endpoint;
@@ -114,8 +115,8 @@ impl Agent {
         }
     }
 
-    async fn observe_cluster(&mut self) -> Result<Seen, NoMemberList> {
-        self.observer.observe().await.map_err(NoMemberList)
+    async fn observe_for_task(&mut self) -> Result<Checked<Seen>, NoMemberList> {
+        self.observe_cluster().await.map_err(NoMemberList)
     }
 
     fn own_etcd(&self) -> Result<Endpoint, Failure> {
@@ -123,7 +124,7 @@ impl Agent {
     }
 
     async fn lead(&mut self, own: MemberId) -> TaskOutcome {
-        let seen = self.observe_cluster().await?;
+        let seen = self.observe_for_task().await?;
         let leader = seen.leader().ok_or("no member leads the cluster now")?;
         if leader == own {
             return Ok("leads already".to_owned());
