@@ -57,6 +57,8 @@ pub(super) enum Safeguard {
     SkipUnresponsive,
     /// Health and evictions depend on the links between members.
     CountLinks,
+    /// The budget counts the voters that the cluster lists, and not those of the join.
+    CountListedVoters,
 }
 
 #[cfg(test)]

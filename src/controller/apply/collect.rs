@@ -184,20 +184,31 @@ impl Collector<'_> {
             pod.set_claim(inputs.claims.get(&pod.name).cloned());
         }
         if inputs.cluster_record().is_none() {
-            inputs.last_claimed_ordinal = self.find_last_claimed_ordinal(&inputs.etcd);
+            inputs.bound_claims = self.read_bound_claims(inputs).await?;
         }
         Ok(())
     }
 
-    fn find_last_claimed_ordinal(&self, etcd: &Etcd) -> Option<u32> {
-        (0..u32::try_from(REPLICAS_MAX).ok()?).rfind(|ordinal| self.has_volume(etcd, *ordinal))
-    }
-
-    fn has_volume(&self, etcd: &Etcd, ordinal: u32) -> bool {
-        let name = claim_name(etcd, &etcd.pod_name(ordinal));
-        let claim =
-            self.watches.claims.get(&etcd.namespace, &name).and_then(|claim| Claim::read(&claim));
-        claim.is_some_and(|claim| claim.capacity.is_some() && !claim.is_deleted)
+    /// Reads the bound PVCs of all possible members. Those without the controller's label are
+    /// looked up only before the first attempt to bootstrap, until two in a row are missing.
+    async fn read_bound_claims(&self, inputs: &Inputs) -> Result<BTreeMap<u32, Claim>, CallError> {
+        let etcd = &inputs.etcd;
+        let may_bootstrap = etcd.spec.source().is_none() && etcd.status.bootstrap_attempt.is_none();
+        let mut bound: BTreeMap<u32, Claim> = BTreeMap::new();
+        for ordinal in (0..).take(usize::try_from(REPLICAS_MAX).unwrap_or_default()) {
+            let pod = etcd.pod_name(ordinal);
+            let after_last = bound.last_key_value().map_or(0, |(last, _)| last + 1);
+            let unproved = etcd.spec.replicas..etcd.spec.replicas.max(after_last).saturating_add(2);
+            let claim = if self.is_fresh && may_bootstrap && unproved.contains(&ordinal) {
+                self.read_claim(etcd, &pod).await?
+            } else {
+                let known = self.watches.claims.get(&etcd.namespace, &claim_name(etcd, &pod));
+                known.and_then(|claim| Claim::read(&claim))
+            };
+            let claim = claim.filter(|claim| claim.capacity.is_some() && !claim.is_deleted);
+            bound.extend(claim.map(|claim| (ordinal, claim)));
+        }
+        Ok(bound)
     }
 
     /// Reads a pod's PVC. The watch doesn't have a PVC that a person has created, without the

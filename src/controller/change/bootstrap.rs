@@ -10,6 +10,8 @@
 use jiff::SignedDuration;
 
 use super::record::record_write;
+use super::size::earlier_claims;
+use crate::controller::etcd::Etcd;
 use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::render::{restore_request, selector};
@@ -50,7 +52,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         Progress::Done
     } else if let Some(why) = &observed.awaited_source {
         Progress::Stalled(why.clone())
-    } else if let Some(why) = incomplete_bootstrap(observed) {
+    } else if let Some(why) =
+        incomplete_bootstrap(observed).or_else(|| explain_earlier_claims(observed))
+    {
         Progress::Stalled(why)
     } else if observed.security.is_pending {
         Progress::Waits("no cluster is formed before its Secrets are issued".to_owned())
@@ -134,7 +138,8 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         Err(why) => return BootstrapPlan::Waits(vec![why.to_string()]),
     };
 
-    let waits = explain_unready_members(observed);
+    let mut waits = explain_unready_members(observed);
+    waits.extend(explain_earlier_claims(observed));
     if !waits.is_empty() {
         return BootstrapPlan::Waits(waits);
     }
@@ -265,6 +270,28 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
             None
         }
     })
+}
+
+/// Explains why members with empty volumes form no cluster: further PVCs may have an earlier one.
+fn explain_earlier_claims(observed: &Observed) -> Option<String> {
+    let (last, _) = earlier_claims(observed).last()?;
+    let is_next = may_bootstrap(observed)
+        && !has_begun(observed)
+        && explain_unready_members(observed).is_empty();
+    if !is_next {
+        return None;
+    }
+
+    let Etcd { name, namespace, .. } = &observed.etcd;
+    let claims: Vec<&str> =
+        earlier_claims(observed).map(|(_, claim)| claim.name.as_str()).collect();
+    Some(format!(
+        "further members' PVCs exist, and may have the data of an earlier Etcd. To keep that data: \
+         kubectl scale etcd {name} -n {namespace} --replicas={}. To start empty instead: kubectl \
+         delete pvc -n {namespace} {}",
+        last + 1,
+        claims.join(" ")
+    ))
 }
 
 /// Explains why a bootstrap can't reach a quorum any more: which PVCs were replaced meanwhile, and

@@ -154,7 +154,8 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
         };
         let why = explain_eviction_wait(pod, request.member)
             .unwrap_or_else(|| format!("{} is being removed", request.name));
-        return Progress::Waits(format!("{}: {why}", pod.name));
+        let wait = if pod.stamp.rejects_eviction { Progress::Stalled } else { Progress::Waits };
+        return wait(format!("{}: {why}", pod.name));
     }
 
     let Some(Eviction { request, .. }) = evictions.first() else { return Progress::Done };

@@ -119,13 +119,10 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     if observed.record.is_some() {
         return None;
     }
-    if let Some(join) = observed.join()
-        && !observed.is_joined()
-    {
-        return match join {
-            Join::Complete(cluster) => Some(cluster),
-            Join::Waits { .. } => None,
-        };
+    match observed.join() {
+        Some(Join::Unrecorded(cluster)) => return Some(cluster),
+        Some(Join::Waits { .. } | Join::Proved) => return None,
+        Some(Join::Done) | None => {}
     }
 
     let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();

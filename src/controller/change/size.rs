@@ -3,9 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+
 use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
-use crate::controller::observe::{Derived, LiveObject, Pod, ReportState};
+use crate::controller::observe::{Claim, Derived, LiveObject, Pod, ReportState};
 use crate::etcd::MemberNames;
+use crate::etcd::raw::at;
 use crate::member::{MemberId, Volume, WaitReason, quorum};
 
 pub(super) fn shape(observed: &mut Derived) {
@@ -83,7 +86,22 @@ fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
     if observed.cluster_record().is_some() || observed.pods.iter().any(reads_data) {
         return None;
     }
-    Some(observed.last_claimed_ordinal? + 1).filter(|pods| *pods > observed.target.pods)
+    earlier_claims(observed).last().map(|(ordinal, _)| ordinal + 1)
+}
+
+/// Lists the PVCs of members beyond the present pods, with their ordinals. A PVC that this very
+/// StatefulSet has created before it was scaled in has no data of an earlier Etcd.
+pub(super) fn earlier_claims(observed: &Derived) -> impl Iterator<Item = (u32, &Claim)> {
+    let set = observed.stateful_set().map(|set| &set.object);
+    let changed = set.filter(|set| at(set, "metadata.generation").as_i64() > Some(1));
+    let set_created: Option<Timestamp> =
+        changed.and_then(|set| at(set, "metadata.creationTimestamp").as_str()?.parse().ok());
+    let is_of_set = move |claim: &Claim| {
+        !claim.is_unlabelled && set_created.is_some() && claim.created >= set_created
+    };
+
+    let further = observed.bound_claims.range(observed.target.pods..);
+    further.map(|(ordinal, claim)| (*ordinal, claim)).filter(move |(_, claim)| !is_of_set(claim))
 }
 
 /// Another `spec.replicas`, without which the cluster can't return with all its data.

@@ -1,26 +1,17 @@
 //! Derives from the agents' reports whether the members have the same keys, and so which source
 //! members may leave.
 
+use super::compat::read_clearances;
 use super::derived::Derived;
 use super::membership::{is_dead, is_down, is_own, listed};
 use super::pod::Pod;
-use super::source_set::leaving;
+use super::source_set::{SourceSet, leaving};
+use crate::controller::render::{Clearance, Clearances, Cleared};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::MEMBERS_AGREE;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, member_names};
 use crate::member::comparison::{Comparison, SEE_PAGE, Scope, Verdict};
 use crate::member::{Listed, MemberId};
-
-/// Why a source voter may leave after its removal from the spec.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Clearance {
-    /// A current comparison has found the member equal to the voters that stay.
-    Equal,
-    /// A person has named the member in the annotation.
-    Named,
-    /// The member is dead, and no difference is known.
-    Dead,
-}
 
 impl Derived {
     fn listed_members(&self) -> impl Iterator<Item = &Listed> {
@@ -173,20 +164,47 @@ impl Derived {
     /// Decides whether a source voter may leave. The first row that matches counts.
     fn clearance(&self, source: &Listed) -> Option<Clearance> {
         let is_undisputed = self.difference().is_none();
+        let is_equal = self.is_found_equal(source) || self.was_stopped_as_equal(source);
         let rows = [
-            (Clearance::Equal, is_undisputed && self.is_found_equal(source)),
+            (Clearance::Equal, is_undisputed && is_equal),
             (Clearance::Named, self.is_allowed_by_name(source)),
             (Clearance::Dead, is_undisputed && is_dead(self, source.id)),
         ];
         rows.into_iter().find_map(|(clearance, matches)| matches.then_some(clearance))
     }
 
-    fn retired_voters_with(&self, clearance: Option<Clearance>) -> impl Iterator<Item = &Listed> {
+    /// Whether a member was equal when its StatefulSet stopped it. It can't be compared again.
+    fn was_stopped_as_equal(&self, source: &Listed) -> bool {
+        let equal = Cleared { id: Some(source.id), why: Clearance::Equal };
+        self.target.clearances.members.get(&source.name) == Some(&equal)
+            && self.source_set(&source.name).is_some_and(SourceSet::has_dropped)
+    }
+
+    /// Adds the present clearances to the stored ones. The gate stops or removes no member before
+    /// the ConfigMap has them.
+    pub(super) fn shape_clearances(&mut self) {
+        if !self.is_joined() {
+            return;
+        }
+        let stored = self.config_map().and_then(|map| Clearances::read(&map.object));
+        self.target.clearances = stored.unwrap_or_else(|| read_clearances(&self.etcd.status));
+
+        let cleared = self.retired_voters().filter_map(|source| {
+            let why = self.clearance(source)?;
+            Some((source.name.clone(), Cleared { id: Some(source.id), why }))
+        });
+        let cleared: Vec<_> = cleared.collect();
+        self.target.clearances.members.extend(cleared);
+    }
+
+    fn retired_voters(&self) -> impl Iterator<Item = &Listed> {
         let is_checked = !self.pods_lack_comparisons && Safeguard::CompareBeforeRemoval.is_on();
-        let retired = self
-            .listed_members()
-            .filter(move |member| is_checked && !member.learner && self.is_retired(member));
-        retired.filter(move |source| self.clearance(source) == clearance)
+        self.listed_members()
+            .filter(move |member| is_checked && !member.learner && self.is_retired(member))
+    }
+
+    fn retired_voters_with(&self, clearance: Option<Clearance>) -> impl Iterator<Item = &Listed> {
+        self.retired_voters().filter(move |source| self.clearance(source) == clearance)
     }
 
     /// Names the source members that would leave, if their data were known to be on the other
@@ -218,22 +236,15 @@ impl Derived {
             .collect()
     }
 
-    /// Names the source members that leave without a comparison, and without a person's consent.
-    pub(in crate::controller) fn dead_sources(&self) -> Vec<&str> {
-        self.retired_voters_with(Some(Clearance::Dead)).map(|source| source.name.as_str()).collect()
-    }
-
-    /// Whether the cluster is known to have every source member of the join still.
-    pub(in crate::controller) fn has_all_sources(&self) -> bool {
-        let mut joined = self
-            .etcd
-            .status
-            .bootstrap_with_existing_cluster
-            .iter()
-            .flat_map(|joined| &joined.members);
-        joined.all(|source| {
-            self.listed_members().any(|member| member.name == source.name && !member.unhealthy)
-        })
+    /// Names the source members that leave or have left without a comparison, and without a
+    /// person's consent.
+    pub(in crate::controller) fn uncompared_sources(&self) -> impl Iterator<Item = &str> {
+        let is_uncompared = |(name, cleared): &(&String, &Cleared)| {
+            let entry = self.retired_voters().find(|source| source.name == **name);
+            let now = entry.map_or(Some(cleared.why), |source| self.clearance(source));
+            now == Some(Clearance::Dead)
+        };
+        self.target.clearances.members.iter().filter(is_uncompared).map(|(name, _)| name.as_str())
     }
 
     /// Whether the annotation names a source member. Messages show a member's name in etcd, so that

@@ -14,12 +14,11 @@ use super::succession::Succession;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::render::{
-    Frozen, Target, current_revision, is_spread, role_name, source_endpoints, storage,
-    storage_class,
+    Frozen, Target, current_revision, is_spread, role_name, storage, storage_class,
 };
 use crate::controller::safeguard::Safeguard;
+use crate::etcd::RESTORE;
 use crate::etcd::raw::{at, items_of};
-use crate::etcd::{RESTORE, SOURCES_LEFT};
 use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts, Volume};
 
 /// The inputs, the facts that are derived from them, and the target that the mechanisms shape.
@@ -116,7 +115,11 @@ impl Derived {
             frozen: registered,
             ..initial_target(&inputs, has_members)
         };
-        Self { inputs, target, record, is_new, has_members, unreadable_config: frozen.err() }
+        let unreadable_config = frozen.err();
+        let mut derived = Self { inputs, target, record, is_new, has_members, unreadable_config };
+        derived.shape_join();
+        derived.shape_clearances();
+        derived
     }
 
     pub(in crate::controller) fn into_etcd(self) -> Etcd {
@@ -136,11 +139,6 @@ impl Derived {
     /// Whether no member runs, because `spec.replicas` is 0.
     pub(in crate::controller) fn is_hibernated(&self) -> bool {
         self.etcd.spec.replicas == 0 && self.target.pods == 0
-    }
-
-    /// Whether the members have yet to join the source cluster that the spec names.
-    pub(in crate::controller) fn is_joining(&self) -> bool {
-        self.etcd.spec.source().is_some() && !self.is_joined()
     }
 
     /// Lists who waits for what: each wanted member without a pod, and each member for whose pod
@@ -287,19 +285,9 @@ fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
     let last = inputs.last_set();
     let pod = last.as_deref().map(|set| at(set, "spec.template"));
 
-    // A restored Etcd has no status that would show a completed migration.
-    let may_have_moved = has_members && etcd.spec.source().is_none() && !inputs.is_joined();
     Target {
-        is_joined: inputs.is_joined(),
         storage: set.and_then(storage),
         storage_class: set.map(|set| storage_class(set).unwrap_or_default().to_owned()),
-        source_endpoints: if etcd.status.is_true(SOURCES_LEFT) || may_have_moved {
-            Some(Vec::new())
-        } else if inputs.is_joined() {
-            last.as_deref().and_then(source_endpoints)
-        } else {
-            None
-        },
         related_members: inputs
             .related_etcds
             .iter()

@@ -24,7 +24,6 @@ use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{ETCD_IMAGE, Installation, annotation, current_revision, image};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::secret::Secret;
-use crate::etcd::BOOTSTRAPPED;
 use crate::etcd::raw::at;
 use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Report, SeenStarts};
 
@@ -45,8 +44,8 @@ pub(in crate::controller) struct Inputs {
     /// The PVCs, by pod. The PVC of a spare member, and during a deletion every member's PVC, is
     /// listed even without a pod.
     pub(in crate::controller) claims: BTreeMap<String, Claim>,
-    /// The highest ordinal with a bound PVC. Looked up until the cluster is recorded.
-    pub(in crate::controller) last_claimed_ordinal: Option<u32>,
+    /// The bound PVCs of all possible members, by ordinal. Looked up until the cluster is recorded.
+    pub(in crate::controller) bound_claims: BTreeMap<u32, Claim>,
     /// The last reports of pods that are gone, by pod.
     pub(in crate::controller) last_reports: Vec<(String, SeenStarts)>,
     /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible
@@ -327,11 +326,5 @@ impl Inputs {
     /// Whether another member has removed `member` at the controller's request.
     pub(in crate::controller) fn is_evicted(&self, member: MemberId) -> bool {
         self.pods.iter().any(|pod| pod.has_evicted(member))
-    }
-
-    /// Whether the join is complete, now or once.
-    pub(in crate::controller) fn is_joined(&self) -> bool {
-        let status = &self.etcd.status;
-        status.bootstrap_with_existing_cluster.is_some() || status.is_true(BOOTSTRAPPED)
     }
 }

@@ -1,25 +1,41 @@
-//! Derives the progress of a join from the members' own reports.
+//! The controller's part of a join: what the pods are told, when the join is complete, and what the
+//! status says about it. The agents add and promote their own members.
+//!
+//! | stage | the pods are told | `BootstrappedWithExistingCluster` | snapshot |
+//! |---|---|---|---|
+//! | [`Join::Waits`] | the source's members and endpoints | `False` | none |
+//! | [`Join::Unrecorded`] | the same, while the cluster's id is recorded | `False` | none |
+//! | [`Join::Proved`] | the same | `True` | is written, with `joinedAt` |
+//! | [`Join::Done`] | the endpoints that they have, whatever the spec says | `True` | never changes |
+//! | the source has left | to ignore those endpoints | `True` | never changes |
 
 use std::collections::BTreeSet;
 
 use super::derived::Derived;
+use super::inputs::Inputs;
+use super::membership::has_only_own_members;
 use super::pod::Pod;
-use crate::etcd::OwnedBootstrap;
+use crate::controller::render::source_endpoints;
+use crate::etcd::{OwnedBootstrap, OwnedSnapshot, SOURCES_LEFT};
 use crate::member::{ClusterId, Report, Volume};
 
 /// How far a join is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) enum Join {
-    /// Every member is a started voter of the source's cluster, and the cluster still lists every
-    /// source member.
-    Complete(ClusterId),
-    /// The join isn't complete yet.
+    /// Not every member is a started voter of the source's cluster yet.
     Waits {
         /// Own members that vote.
         joined: usize,
         /// Who waits for what.
         why: Vec<String>,
     },
+    /// Every member votes in this cluster, which still lists every source member. The cluster has
+    /// yet to be recorded as the Etcd's.
+    Unrecorded(ClusterId),
+    /// The same holds, and the cluster is recorded.
+    Proved,
+    /// The status has the snapshot. No later failure of a member undoes the join.
+    Done,
 }
 
 /// Why a join isn't complete although all members vote.
@@ -31,9 +47,50 @@ enum IncompleteJoin {
     UnlistedMembers { missing: Vec<String> },
 }
 
+impl Inputs {
+    /// Whether the join is done. Only the snapshot shows that, since it is written on proof.
+    pub(in crate::controller) const fn is_joined(&self) -> bool {
+        self.etcd.status.bootstrap_with_existing_cluster.is_some()
+    }
+}
+
 impl Derived {
-    /// Returns how far the join is. `None` unless the spec names a source cluster.
+    /// Whether the members have yet to join the source cluster that the spec names.
+    pub(in crate::controller) fn is_joining(&self) -> bool {
+        self.etcd.spec.source().is_some() && !self.is_joined()
+    }
+
+    /// Whether the source has left. A member that joins the cluster later doesn't belong to it.
+    pub(in crate::controller) fn has_source_left(&self) -> bool {
+        self.etcd.status.is_true(SOURCES_LEFT) || (self.is_joined() && has_only_own_members(self))
+    }
+
+    /// Decides what the pods are told about the source. Until the join is done, that is what the
+    /// spec says.
+    pub(in crate::controller) fn shape_join(&mut self) {
+        let in_pods = self.last_set().as_deref().and_then(source_endpoints);
+        // A restored Etcd may have no status that would show a completed migration.
+        let may_have_moved =
+            self.has_members && self.etcd.spec.source().is_none() && !self.is_joined();
+        let has_moved_unrecorded = may_have_moved
+            && self.etcd.status.other_voters.is_empty()
+            && in_pods.as_ref().is_some_and(|endpoints| !endpoints.is_empty());
+
+        self.target.is_joined = self.is_joined();
+        self.target.has_source_left = self.has_source_left() || has_moved_unrecorded;
+        self.target.source_endpoints = if self.target.has_source_left || may_have_moved {
+            Some(Vec::new())
+        } else {
+            in_pods.filter(|_| self.is_joined())
+        };
+    }
+
+    /// Returns how far the join is. `None` if the Etcd has no source.
     pub(in crate::controller) fn join(&self) -> Option<Join> {
+        if self.is_joined() {
+            return Some(Join::Done);
+        }
+
         let source = self.etcd.spec.source()?;
         let wanted = self.target.pods;
         let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| self.pod(ordinal)).collect();
@@ -47,13 +104,57 @@ impl Derived {
         } else if why.is_empty()
             && let Some(reports) = reports
         {
-            match joined_cluster(&reports, source) {
-                Ok(cluster) => return Some(Join::Complete(cluster)),
-                Err(incomplete) => why.push(incomplete.to_string()),
+            match (joined_cluster(&reports, source), self.cluster()) {
+                (Ok(cluster), None) => return Some(Join::Unrecorded(cluster)),
+                (Ok(cluster), Some(recorded)) if cluster == recorded => return Some(Join::Proved),
+                (Ok(cluster), Some(recorded)) => {
+                    why.push(format!("they are in cluster {cluster}, but {recorded} is recorded"));
+                }
+                (Err(incomplete), _) => why.push(incomplete.to_string()),
             }
         }
 
         Some(Join::Waits { joined, why })
+    }
+
+    /// Returns `status.bootstrapWithExistingCluster`, which is written once.
+    pub(in crate::controller) fn snapshot(&self, now: String) -> Option<OwnedSnapshot> {
+        match self.join()? {
+            Join::Waits { .. } | Join::Unrecorded(_) => None,
+            Join::Proved => {
+                let members = self.etcd.spec.source()?.members.clone();
+                Some(OwnedSnapshot { joined_at: now, members })
+            }
+            Join::Done => self.etcd.status.bootstrap_with_existing_cluster.clone(),
+        }
+    }
+}
+
+impl Join {
+    /// Whether the condition `BootstrappedWithExistingCluster` is `True`.
+    pub(in crate::controller) const fn is_complete(&self) -> bool {
+        matches!(self, Self::Proved | Self::Done)
+    }
+
+    /// Returns `status.join`, for so many wanted members.
+    pub(in crate::controller) fn summary(&self, wanted: u32) -> String {
+        match self {
+            Self::Waits { joined, .. } => format!("{joined}/{wanted} joined"),
+            Self::Unrecorded(_) => format!("{wanted}/{wanted} joined"),
+            Self::Proved | Self::Done => "joined".to_owned(),
+        }
+    }
+
+    /// Returns the message of the condition.
+    pub(in crate::controller) fn message(&self, wanted: u32) -> String {
+        let summary = self.summary(wanted);
+        match self {
+            Self::Waits { why, .. } => format!("{summary}; {}", why.join("; ")),
+            Self::Unrecorded(_) => format!("{summary}; the cluster is being recorded"),
+            Self::Proved | Self::Done => {
+                "All members have successfully joined the existing cluster".to_owned()
+            }
+        }
     }
 }
 

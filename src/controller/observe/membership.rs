@@ -8,6 +8,7 @@ use jiff::SignedDuration;
 use super::derived::Derived;
 use super::pod::Pod;
 use crate::controller::render::Others;
+use crate::controller::safeguard::Safeguard;
 use crate::etcd::OwnedMemberStatus;
 use crate::member::{Listed, MemberId, quorum};
 
@@ -74,12 +75,34 @@ pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
 /// unhealthy.
 pub(in crate::controller) fn others(observed: &Derived) -> Others {
     let all = match listed(observed) {
-        Some(listed) => {
+        Some(listed) if Safeguard::CountListedVoters.is_on() => {
             listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count()
         }
-        None => observed.etcd.status.other_voters.len(),
+        _ if observed.is_joining() || !Safeguard::CountListedVoters.is_on() => {
+            observed.etcd.status.other_voters.len().max(observed.etcd.sources())
+        }
+        _ => observed.etcd.status.other_voters.len(),
     };
-    Others { all: all.max(observed.etcd.sources()), dead: unhealthy_others(observed).len() }
+    Others { all, dead: unhealthy_others(observed).len() }
+}
+
+/// Lists the voters that belong to no known Etcd, and that the join didn't name. The source's owner
+/// has added or renamed such a member since, so no change of the spec removes it.
+pub(in crate::controller) fn unnamed_voters(observed: &Derived) -> Vec<&Listed> {
+    let Some(joined) = &observed.etcd.status.bootstrap_with_existing_cluster else {
+        return Vec::new();
+    };
+    if observed.has_source_left() {
+        return Vec::new();
+    }
+
+    let is_known = |member: &Listed| {
+        is_own(observed, member)
+            || joined.members.iter().any(|source| source.name == member.name)
+            || observed.related_etcds.iter().any(|related| related.names.contains(&member.name))
+    };
+    let voters = listed(observed).unwrap_or_default().iter().filter(|member| !member.learner);
+    voters.filter(|voter| !is_known(voter)).collect()
 }
 
 /// Returns the names, by id, of the voters of other owners that any voter of this Etcd finds
@@ -97,23 +120,41 @@ pub(in crate::controller) fn is_down(observed: &Derived, id: MemberId) -> bool {
         && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
 }
 
-/// Whether a member is dead: every observer has found the member down for longer than a machine
-/// needs to restart.
+/// Whether a member list lacks this member. etcd raises an alarm for the id 0 if it can't tell the
+/// member.
+pub(in crate::controller) fn has_departed(observed: &Derived, id: MemberId) -> bool {
+    id != MemberId(0) && listed(observed).is_some_and(|list| list.iter().all(|it| it.id != id))
+}
+
+/// Whether a member is dead: every voter of this Etcd has missed the member for longer than a
+/// machine needs to restart, or has itself been down for that long.
 pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
+
+    let has_missed = |pod: &Pod, id: MemberId| {
+        let since = pod.stamp.unhealthy_since.get(&id);
+        since.is_some_and(|since| observed.is_older(since, RESTARTS_WITHIN))
+    };
 
     // An observer that has seen the member's removal no longer reports since when the member is
     // unhealthy.
     let lists_member = |pod: &&Pod| {
         pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id))
     };
-    let observers = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_member);
-    let times: Vec<_> = observers.map(|pod| pod.stamp.unhealthy_since.get(&id)).collect();
+    let observers = || observed.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_member);
+
+    // A voter that is no observer now may have reached the member a moment ago.
+    let may_have_reached = |voter: &Listed| {
+        let pod = observed.pod_of(&voter.name);
+        !pod.is_some_and(|pod| pod.proves_quorum() || has_missed(pod, id))
+            && !observers().any(|observer| has_missed(observer, voter.id))
+    };
+    let voters = listed(observed).unwrap_or_default().iter().filter(|member| !member.learner);
+
     is_down(observed, id)
-        && !times.is_empty()
-        && times
-            .iter()
-            .all(|since| since.is_some_and(|since| observed.is_older(since, RESTARTS_WITHIN)))
+        && observers().next().is_some()
+        && observers().all(|pod| has_missed(pod, id))
+        && !voters.filter(|voter| is_own(observed, voter)).any(may_have_reached)
 }
 
 /// Whether no member of this Etcd is in the cluster any more: each left, or was removed.
@@ -141,9 +182,10 @@ pub(in crate::controller) fn seen_in_cluster(
     answering.map(|report| report.members.as_slice())
 }
 
-/// Returns the cluster's members, according to the first voter that reports a member list.
+/// Returns the cluster's members. The list of a voter without a quorum may be old, so it counts only
+/// if no other voter reports a list.
 pub(in crate::controller) fn listed(observed: &Derived) -> Option<&[Listed]> {
-    lists(observed).next()
+    seen_in_cluster(observed).find(|list| !list.is_empty()).or_else(|| lists(observed).next())
 }
 
 /// Counts all voters, and the available voters apart from `without`. An own voter counts by its

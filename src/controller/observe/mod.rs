@@ -8,6 +8,7 @@ pub(super) mod agreement;
 pub(super) mod attendance;
 mod broken;
 mod claim;
+pub(super) mod compat;
 pub(super) mod condition;
 mod connection;
 pub(super) mod copies;

@@ -9,14 +9,15 @@ use super::names::template;
 use super::target::Target;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Level, Protection, Side};
-use crate::controller::render::{ETCD_IMAGE, Kind, Part, Render, RenderError};
+use crate::controller::render::{Clearances, ETCD_IMAGE, Kind, Part, Render, RenderError};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
 use crate::member::format::encode_pretty;
 use crate::member::users::Users;
 use crate::member::{
-    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts,
+    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, SOURCES_LEFT_KEY,
+    Scheme, Source, Starts,
 };
 
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before the
@@ -37,6 +38,8 @@ pub(super) fn build(render: Render<'_>) -> Part {
         (CLAIM_TEMPLATE_KEY, Some(template(render.etcd).to_owned())),
         (DRAIN_KEY, render.installation.platform.drain_seconds.map(|seconds| seconds.to_string())),
         (Protection::KEY, protection.text()),
+        (SOURCES_LEFT_KEY, render.target.has_source_left.then(|| true.to_string())),
+        (Clearances::KEY, render.target.clearances.text()),
     ];
     let data =
         entries.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();

@@ -58,7 +58,7 @@ impl Hold {
 }
 
 pub(super) fn build(render: Render<'_>) -> Part {
-    let least = min_available(render.target.pods, render.target.others);
+    let least = min_available(render.target.pods, render.target.others, render.etcd.sources());
     // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under
     // `IfHealthyBudget`, a budget of 0 would allow the eviction of a ready pod, and forbid the
     // eviction of an unready pod.
@@ -74,10 +74,11 @@ pub(super) fn build(render: Render<'_>) -> Part {
 
 /// Returns how many of this Etcd's members must stay available. The cluster's other members have a
 /// budget of their own, which is computed as if they were alone, so the evictions that their budget
-/// allows are subtracted. A voter that doesn't answer counts as evicted. One member may always be
-/// evicted if the cluster survives the loss of one more: otherwise that member's node could never
-/// be drained.
-fn min_available(own: u32, others: Others) -> usize {
+/// allows are subtracted. That budget may still be the one for all `named` members of the source.
+///
+/// A voter that doesn't answer counts as evicted. One member may always be evicted if the cluster
+/// survives the loss of one more: otherwise that member's node could never be drained.
+fn min_available(own: u32, others: Others, named: usize) -> usize {
     let own = usize::try_from(own).unwrap_or(usize::MAX);
     let all = own.saturating_add(others.all);
     if all < 2 || own == 0 {
@@ -85,7 +86,8 @@ fn min_available(own: u32, others: Others) -> usize {
     }
 
     let spare = fault_tolerance(all).saturating_sub(others.dead);
-    let spare_of_others = fault_tolerance(others.all).saturating_sub(others.dead);
+    let spare_of_others =
+        fault_tolerance(others.all.max(named)).min(others.all).saturating_sub(others.dead);
     own.saturating_sub(spare.saturating_sub(spare_of_others).max(spare.min(1)))
 }
 
@@ -113,10 +115,18 @@ mod tests {
             (1, 1, 1),
         ] {
             assert_eq!(
-                min_available(own, Others { all: sources, dead: 0 }),
+                min_available(own, Others { all: sources, dead: 0 }, sources),
                 expected,
                 "{own} own, {sources} sources"
             );
+        }
+    }
+
+    #[test]
+    fn source_of_three_that_has_shrunk_may_still_allow_an_eviction() {
+        for (own, all, dead, expected) in [(3, 2, 0, 2), (3, 1, 0, 2), (3, 1, 1, 3), (1, 1, 0, 1)] {
+            let least = min_available(own, Others { all, dead }, 3);
+            assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
         }
     }
 
@@ -125,7 +135,7 @@ mod tests {
         for (own, all, dead, expected) in
             [(3, 1, 1, 3), (3, 3, 1, 2), (3, 3, 2, 3), (5, 1, 1, 4), (3, 0, 0, 2)]
         {
-            let least = min_available(own, Others { all, dead });
+            let least = min_available(own, Others { all, dead }, all);
             assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
             let gone = own as usize - least + dead;
             assert!(

@@ -6,6 +6,7 @@
 //! combined cluster.
 
 mod backup;
+mod clearances;
 mod client_service;
 mod compat;
 mod config_map;
@@ -50,6 +51,7 @@ pub use crate::etcd::desired::{MANAGED_BY, PART_OF};
 pub(super) use backup::has_local_store;
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, can_restore, restore_request};
+pub(crate) use clearances::{Clearance, Clearances, Cleared};
 #[allow(deprecated)]
 pub use compat::{RenderInputs, render};
 pub(super) use config_map::config;

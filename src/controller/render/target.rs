@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde_json::Value;
 
-use super::NeededClaims;
 use super::protection::Protection;
+use super::{Clearances, NeededClaims};
 use crate::controller::etcd::Etcd;
 use crate::etcd::IntOrText;
 use crate::member::users::Users;
@@ -59,6 +59,9 @@ pub(crate) struct Target {
     /// The source's client endpoints once the join is complete. The spec has no effect on these
     /// endpoints any more.
     pub(crate) source_endpoints: Option<Vec<String>>,
+    /// Whether the agents ignore the source's endpoints.
+    pub(crate) has_source_left: bool,
+    pub(crate) clearances: Clearances,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub(crate) related_members: BTreeMap<String, Vec<String>>,
     /// The highest number of starts that each member has reported.
@@ -93,6 +96,8 @@ impl Target {
             has_voter: false,
             is_joined: false,
             source_endpoints: None,
+            has_source_left: false,
+            clearances: Clearances::default(),
             related_members: BTreeMap::new(),
             starts: Starts::default(),
             departed: BTreeMap::new(),

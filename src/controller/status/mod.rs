@@ -1,7 +1,6 @@
 //! How the controller fills in `status`.
 //!
-//! This file assembles the status. `record_joined_at` writes `joinedAt`, and `is_ready` decides
-//! `status.ready`.
+//! This file assembles the status. `is_ready` decides `status.ready`.
 
 mod conditions;
 mod events;
@@ -12,6 +11,7 @@ mod phase;
 mod reasons;
 mod recommendations;
 mod takeover;
+mod unnamed;
 mod unsupported;
 
 use jiff::Timestamp;
@@ -25,9 +25,7 @@ use super::render::protection::Level;
 use super::render::selector;
 use super::safeguard::Safeguard;
 use crate::etcd::desired::OwnSecret;
-use crate::etcd::{
-    BOOTSTRAPPED, Binding, CrossVersionRef, MEMBERS_AGREE, OwnedSnapshot, OwnedStatus,
-};
+use crate::etcd::{Binding, CrossVersionRef, MEMBERS_AGREE, OwnedStatus};
 use crate::member::Authentication;
 #[cfg(test)]
 pub(super) use recommendations::recommend;
@@ -70,46 +68,20 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.last_errors = last_operation::last_errors(observed, plan);
     status.last_operation = Some(last_operation::last_operation(observed, plan));
 
-    let is_joined = observed.is_joined() || status.is_true(BOOTSTRAPPED);
-    let phase = Phase::now(observed, plan, is_joined);
+    let join = observed.join();
+    let phase = Phase::now(observed, plan, join.as_ref().is_some_and(Join::is_complete));
     status.phase = Some(phase.to_string());
     status.health = Some(health(&status, phase).to_owned());
-    status.join = describe_join(observed, is_joined);
+    status.join = join.map(|join| join.summary(observed.target.pods));
+    status.bootstrap_with_existing_cluster = observed.snapshot(time(observed.now));
 
     // Flux reads no condition of an earlier generation.
     if plan.is_applied || status.is_true(STALLED) {
         status.observed_generation = Some(etcd.generation);
     }
-    record_joined_at(observed, &mut status);
     record_replicas(observed, &mut status);
     status.ready = Some(is_ready(observed, plan, &status, phase));
     status
-}
-
-/// Writes `status.bootstrapWithExistingCluster`: `joinedAt` and the source's members. The field is
-/// written once, when the condition `BootstrappedWithExistingCluster` turns `True`.
-fn record_joined_at(observed: &Observed, status: &mut OwnedStatus) {
-    if !status.is_true(BOOTSTRAPPED) || status.bootstrap_with_existing_cluster.is_some() {
-        return;
-    }
-    let Some(source) = observed.etcd.spec.source() else { return };
-
-    let joined_at = time(observed.now);
-    status.bootstrap_with_existing_cluster =
-        Some(OwnedSnapshot { joined_at, members: source.members.clone() });
-}
-
-/// Returns `status.join`.
-fn describe_join(observed: &Observed, is_joined: bool) -> Option<String> {
-    if is_joined {
-        return Some("joined".to_owned());
-    }
-
-    let wanted = observed.target.pods;
-    Some(match observed.join()? {
-        Join::Complete(_) => format!("{wanted}/{wanted} joined"),
-        Join::Waits { joined, .. } => format!("{joined}/{wanted} joined"),
-    })
 }
 
 /// Writes which users and passwords the cluster has, and since when.

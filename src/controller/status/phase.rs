@@ -1,8 +1,8 @@
 //! The phase: what the controller is doing with an Etcd, in one word.
 
 use crate::controller::change::operation::is_maintenance;
-use crate::controller::observe::Observed;
 use crate::controller::observe::membership::new_members;
+use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::etcd::OwnedStatus;
 
@@ -96,7 +96,7 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
 }
 
 /// Says what is next for the members that leave a cluster which goes on.
-pub(super) fn departure<'p>(observed: &Observed, plan: &'p Plan) -> Option<&'p str> {
+pub(super) fn departure<'p>(observed: &Derived, plan: &'p Plan) -> Option<&'p str> {
     let mut steps = vec![Mechanism::SourceStop, Mechanism::Departure];
     // A comparison that a person has requested lets no member leave.
     if observed.wished_comparison().is_none() || !observed.held_sources().is_empty() {

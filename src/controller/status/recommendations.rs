@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
+use super::unnamed::UnnamedVoters;
 use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
@@ -44,13 +45,14 @@ struct Advice {
 type RecommendationCheck = (&'static str, fn(AdviceInputs<'_>) -> Option<Advice>);
 
 /// All types, the most urgent first.
-const CHECKS: [RecommendationCheck; 14] = [
+const CHECKS: [RecommendationCheck; 15] = [
     ("QuorumLost", quorum_lost),
     ("NodeLost", node_lost),
     ("KnownDataFault", known_data_fault),
     ("UsersNotIsolated", users_not_isolated),
     ("CertificateExpires", certificate_expires),
     ("QuotaNearlyFull", quota_nearly_full),
+    ("UnnamedVoter", unnamed_voter),
     ("VotersOnOneNode", voters_on_one_node),
     ("EvenVoters", even_voters),
     ("NoBackup", no_backup),
@@ -409,6 +411,12 @@ fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
         ),
         command: facts.patch(&json!({"schedulingConstraints": {"topologySpreadConstraints": all}})),
     })
+}
+
+fn unnamed_voter(facts: AdviceInputs<'_>) -> Option<Advice> {
+    let UnnamedVoters { evidence, command } = UnnamedVoters::find(facts.observed?)?;
+    let action = format!("when the source leaves, and {}", UnnamedVoters::ACTION);
+    Some(Advice { action, evidence, command })
 }
 
 fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {

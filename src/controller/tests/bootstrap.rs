@@ -472,3 +472,33 @@ fn peer_urls_stay_once_a_permit_is_granted() {
         );
     }
 }
+
+#[test]
+fn no_cluster_is_bootstrapped_next_to_further_pvcs() {
+    let mut world = World::new(&json!({"replicas": 1}));
+    world.bound_claims = [0, 1, 2].map(|ordinal| (ordinal, claim(&ordinal.to_string()))).into();
+
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.etcd.status.bootstrap_attempt, None);
+    let message = world.condition("Stalled").message;
+    let (keep, empty) = message.split_once("--replicas=3").unwrap();
+    assert!(!keep.contains("delete"), "{message}");
+    assert!(empty.ends_with("kubectl delete pvc -n shop main-1 main-2"), "{message}");
+
+    world.bound_claims.retain(|ordinal, _| *ordinal == 0);
+    assert_eq!(given(&world.settle()).len(), 1);
+}
+
+#[test]
+fn pvc_of_a_scale_in_before_the_bootstrap_delays_nothing() {
+    for (created, attempt) in [("2026-11-29T19:59:59Z", None), ("2026-11-29T20:00:00Z", Some(1))] {
+        let mut world = World::new(&json!({"replicas": 1}));
+        let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
+        set.object["metadata"]["creationTimestamp"] = json!("2026-11-29T20:00:00Z");
+        set.object["metadata"]["generation"] = json!(2);
+        set.object["status"]["observedGeneration"] = json!(2);
+        world.bound_claims.insert(1, Claim { created: created.parse().ok(), ..claim("1") });
+
+        assert_eq!(world.decide().status.bootstrap_attempt, attempt, "{created}");
+    }
+}

@@ -154,6 +154,7 @@ fn difference_lasts_until_the_members_are_found_equal() {
     world.settle();
     world.pods[2].set_task(None);
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(3));
+    world.make();
 
     assert_eq!(world.condition("MembersAgree").status, "False");
     world.find_members_equal();
@@ -545,5 +546,74 @@ fn later_difference_does_not_hide_an_uncompared_member() {
 
     unlist(&mut world, "src-1");
     answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2]]);
+    assert_eq!(world.condition("MembersAgree").reason, "LeftUncompared");
+}
+
+#[test]
+fn source_is_not_dead_while_a_member_that_reached_it_has_just_failed() {
+    let mut world = compared(&["src-1"], Verdict::Undecided, &[]);
+    report_mut(&mut world.pods[0]).members[3].unhealthy = true;
+    world.pods[0].stamp.unhealthy_since.insert(MemberId(3), world.now.to_string());
+    world.pass(360);
+    for frozen in [1, 2] {
+        world.pods[frozen].is_ready = false;
+        report_mut(&mut world.pods[0]).members[frozen].unhealthy = true;
+        world.pods[0].stamp.unhealthy_since.insert(MemberId(frozen as u64), world.now.to_string());
+    }
+
+    let is_dead = |world: &World| Derived::new(world.clone()).held_sources().is_empty();
+    world.pass(290);
+    assert!(!is_dead(&world));
+    world.pass(20);
+    assert!(is_dead(&world));
+}
+
+#[test]
+fn member_that_was_stopped_as_equal_leaves_after_an_edit() {
+    let mut world = compared(&[], Verdict::Equal, ALL_EQUAL);
+    let metadata =
+        json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
+    let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
+    world.source_sets = vec![SourceSet { member: "src-1".to_owned(), ordinal: 1, object }];
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
+
+    world.source_sets[0].object["spec"]["replicas"] = json!(1);
+    go_down(&mut world, 4);
+    world.etcd.generation += 1;
+    world.pods[2].set_task(None);
+
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
+    assert_eq!(world.condition("MembersAgree").status, "True");
+}
+
+#[test]
+fn dead_member_that_returns_and_is_compared_counts_as_compared() {
+    let mut world = compared(&[], Verdict::Equal, ALL_EQUAL);
+    world.settle();
+    unlist(&mut world, "src-1");
+    answer(&mut world.pods[2], Verdict::Undecided, &[]);
+    go_down(&mut world, 3);
+    world.pass(310);
+    world.settle();
+    assert_eq!(world.condition("MembersAgree").reason, "LeftUncompared");
+
+    set_unhealthy(&mut world, 3, false);
+    answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 3]]);
+    assert_eq!(world.next_to_go().unwrap(), "src-0");
+    unlist(&mut world, "src-0");
+    world.settle();
+
+    assert_eq!(world.condition("MembersAgree").status, "True");
+}
+
+#[test]
+fn member_that_only_the_message_of_0_6_0_names_stays_uncompared() {
+    let mut world = without_dead_source(&[]);
+    let map =
+        world.objects.iter_mut().find(|map| map.object["data"]["source-clearances"] != Value::Null);
+    map.unwrap().object["data"].as_object_mut().unwrap().remove("source-clearances");
+    answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
+
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
     assert_eq!(world.condition("MembersAgree").reason, "LeftUncompared");
 }

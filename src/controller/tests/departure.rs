@@ -294,6 +294,7 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     report_mut(&mut world.pods[0]).eviction =
         Some(Eviction { member: request.member, waiting: None });
     unlist(&mut world, request.member);
+    world.make();
     assert!(
         matches!(&world.settle()[..], [Write::RevokeRequests(pod), Write::RevokeTask(_)] if pod.name == "main-0")
     );

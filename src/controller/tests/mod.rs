@@ -12,6 +12,7 @@ mod departure;
 mod effects;
 mod gate;
 mod hibernation;
+mod join;
 mod model;
 mod needed_objects;
 mod operations;

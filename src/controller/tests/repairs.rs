@@ -448,7 +448,7 @@ fn scale_in_onto_a_dead_disk_is_first_taken_back() {
 fn further_pvcs_are_tried_before_a_backup() {
     for (last_claimed_ordinal, command) in [(2, "--replicas=3"), (0, "docs/recover.md")] {
         let mut world = World::new(&json!({"replicas": 1}));
-        world.last_claimed_ordinal = Some(last_claimed_ordinal);
+        world.bound_claims.insert(last_claimed_ordinal, claim("last"));
         let pod = &mut world.pods[0];
         pod.stamp.disk_fails = true;
         report_mut(pod).volume = Volume::Unreadable("Input/output error".to_owned());

@@ -59,6 +59,27 @@ fn too_many_replicas_lose_nothing_by_the_advised_command() {
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
+fn empty_volume_forms_no_cluster_next_to_the_pvcs_with_the_data() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    main.until_ready();
+    main.etcdctl(0, &["put", "kept", "yes"]).ok();
+    shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
+    create_again(&main, &spec(1, IMAGE_3_6));
+
+    let advice = eventually(ROLLOUTS, "a command is advised", || {
+        assert_ne!(main.condition("Ready").0, "True", "an empty cluster is ready");
+        let (_, message) = main.condition("Stalled");
+        Some(message.split_once("To keep that data: kubectl ")?.1.split_once(". ")?.0.to_owned())
+    });
+    shop.kubectl(&advice.split(' ').collect::<Vec<_>>()).ok();
+
+    main.until_ready();
+    assert_eq!(main.get(0, "kept"), "yes");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn too_few_replicas_are_named_with_the_number_to_write() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));

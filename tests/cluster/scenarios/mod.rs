@@ -32,6 +32,7 @@ mod evidence;
 mod faults;
 mod fixtures;
 mod footprint;
+mod former_source;
 mod forming;
 mod gardener;
 mod helm_wait;

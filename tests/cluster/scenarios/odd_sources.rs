@@ -125,6 +125,12 @@ fn join_that_580a9374_began_completes_after_an_upgrade() {
     complete_join_of("580a9374");
 }
 
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn join_that_eac4e661_began_completes_after_an_upgrade() {
+    complete_join_of("eac4e661");
+}
+
 fn complete_join_of(commit: &str) {
     let installed = install_release(commit);
     let shop = installed.namespace();

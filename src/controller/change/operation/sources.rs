@@ -11,6 +11,7 @@ use crate::controller::change::autoscaling::wants_defragmentation;
 use crate::controller::change::image::downgrade_target;
 use crate::controller::change::source_stop::{LeadershipTransfer, transfer};
 use crate::controller::etcd::Etcd;
+use crate::controller::observe::membership::has_departed;
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
 use crate::etcd::checks::Schedule;
@@ -149,8 +150,8 @@ fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
 }
 
 /// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile. Also asks
-/// after pods were replaced, since new pods may have a higher quota. A failed defragmentation is
-/// repeated once.
+/// after pods were replaced, since new pods may have a higher quota, and after the full members have
+/// left, since etcd keeps their alarms. A failed defragmentation is repeated once.
 fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     let hour = observed
         .now
@@ -171,6 +172,10 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
         sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
     pods.truncate(6);
     let mut id = format!("the database is full at {hour}, pods {pods}");
+    let alarms = observed.reports().flat_map(|report| &report.alarms);
+    if alarms.filter(|alarm| alarm.kind == NOSPACE).all(|it| has_departed(observed, it.member)) {
+        id += ", of members that have left";
+    }
     let again = format!("again, {id}");
 
     let mut known = observed.etcd.status.operations.iter();

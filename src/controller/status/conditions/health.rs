@@ -7,12 +7,15 @@ use super::reason::Reason;
 use super::{Finding, finding, stopped};
 use crate::controller::change::bootstrap::incomplete_bootstrap;
 use crate::controller::change::operation::DEFRAGMENTATION;
-use crate::controller::observe::membership::{has_quorum, missing_quorum, unhealthy_others};
+use crate::controller::observe::membership::{
+    has_departed, has_quorum, is_own, listed, missing_quorum, unhealthy_others,
+};
 use crate::controller::observe::{CORRUPT, Observed, Pod, clusters};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::State;
-use crate::member::{Alarm, ClusterId, Volume, WaitReason, quorum};
+use crate::member::{Alarm, ClusterId, Listed, MemberId, Volume, WaitReason, quorum};
+use crate::text::size;
 
 /// A member is ready only as a voter that answers a linearizable read, so one ready member proves a
 /// quorum. A member that reports no quorum proves nothing, even if the kubelet hasn't noticed yet.
@@ -100,7 +103,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let voters = observed.pods.iter().filter(|pod| pod.is_voter());
     let alarms: BTreeSet<&Alarm> =
         voters.filter_map(Pod::report).flat_map(|report| &report.alarms).collect();
-    let raised = alarms.iter().map(|alarm| format!("{} by member {}", alarm.kind, alarm.member));
+    let raised = alarms.iter().map(|alarm| describe_alarm(observed, alarm));
     let raised = raised.collect::<Vec<_>>().join(", ");
     let name = &observed.etcd.name;
     let namespace = &observed.etcd.namespace;
@@ -114,8 +117,14 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
         );
         finding(Reason::MembersDiffer, message)
     } else if !alarms.is_empty() {
+        let raise = if alarms.iter().any(|alarm| find_other(observed, alarm.member).is_some()) {
+            "spec.etcd.quota doesn't apply to another owner's member: raise that member's \
+             --quota-backend-bytes, or let it leave"
+        } else {
+            "Raise spec.etcd.quota"
+        };
         let advice = format!(
-            "Raise spec.etcd.quota; or delete keys, run etcd-warden compact {name} -n {namespace}, \
+            "{raise}; or delete keys, run etcd-warden compact {name} -n {namespace}, \
              and then etcd-warden defragment {name} -n {namespace}"
         );
         let next = match plan.status.latest_operation(DEFRAGMENTATION) {
@@ -139,6 +148,24 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     } else {
         finding(Reason::NotQuorate, "no member reports that it answers linearizable reads")
     })
+}
+
+/// Finds a listed member that doesn't belong to this Etcd.
+fn find_other(observed: &Observed, id: MemberId) -> Option<&Listed> {
+    listed(observed)?.iter().find(|member| member.id == id && !is_own(observed, member))
+}
+
+fn describe_alarm(observed: &Observed, Alarm { kind, member }: &Alarm) -> String {
+    let quota = observed.pods.iter().find_map(|pod| pod.stamp.quotas.get(member));
+    let detail = match (find_other(observed, *member), quota) {
+        (Some(other), Some(quota)) => {
+            format!(" ({}, whose own quota is {})", other.name, size(*quota))
+        }
+        (Some(other), None) => format!(" ({}, which isn't this Etcd's)", other.name),
+        (None, _) if has_departed(observed, *member) => " (which has left)".to_owned(),
+        (None, _) => String::new(),
+    };
+    format!("{kind} by member {member}{detail}")
 }
 
 fn no_cluster_yet(plan: &Plan) -> &str {

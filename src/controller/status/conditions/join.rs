@@ -1,44 +1,20 @@
 //! The conditions about a migration: the join, the comparison of the members' keys, and the removal
 //! of the source.
 
-use std::collections::BTreeSet;
-
-use super::compat::{OF_THE_OTHERS, UNCOMPARED, uncompared_members, without_uncompared_members};
+use super::compat::without_uncompared_members;
 use super::reason::Reason;
 use super::{Finding, finding};
-use crate::controller::observe::membership::has_only_own_members;
-use crate::controller::observe::{Join, Observed};
+use crate::controller::observe::Observed;
+use crate::controller::observe::compat::{OF_THE_OTHERS, UNCOMPARED};
 use crate::controller::plan::Plan;
-use crate::etcd::{MEMBERS_AGREE, SOURCES_LEFT};
+use crate::etcd::MEMBERS_AGREE;
 use crate::member::comparison::Verdict;
 
-/// `True` only on proof, and after the cluster is recorded. The condition stays `True` once the
-/// record of the join exists.
 pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
-    let done = || {
-        finding(
-            Reason::BootstrapSucceeded,
-            "All members have successfully joined the existing cluster",
-        )
-    };
-    if observed.is_joined() {
-        return Some(done());
-    }
-
-    let progress = |message: String| finding(Reason::BootstrapInProgress, message);
-    let wanted = observed.target.pods;
-    Some(match (observed.join()?, observed.cluster()) {
-        (Join::Complete(cluster), Some(recorded)) if recorded == cluster => done(),
-        (Join::Complete(cluster), Some(recorded)) => progress(format!(
-            "{wanted}/{wanted} joined cluster {cluster}, but {recorded} is recorded"
-        )),
-        (Join::Complete(_), None) => {
-            progress(format!("{wanted}/{wanted} joined; the cluster is being recorded"))
-        }
-        (Join::Waits { joined, why }, _) => {
-            progress(format!("{joined}/{wanted} joined; {}", why.join("; ")))
-        }
-    })
+    let join = observed.join()?;
+    let reason =
+        if join.is_complete() { Reason::BootstrapSucceeded } else { Reason::BootstrapInProgress };
+    Some(finding(reason, join.message(observed.target.pods)))
 }
 
 /// Keeps the last comparison of a migration, which a pod reports only for a while.
@@ -91,22 +67,11 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
 
 /// Names the dead source members that leave or have left. No later comparison covers these members.
 fn explain_uncompared(observed: &Observed) -> Option<String> {
-    let mut names = observed.dead_sources();
-    if let Some(before) = observed.etcd.status.condition(MEMBERS_AGREE)
-        && !observed.has_all_sources()
-    {
-        names.extend(uncompared_members(&before.message));
-    }
-
-    let sentences: BTreeSet<String> =
-        names.iter().map(|name| format!("{name}{UNCOMPARED}")).collect();
-    sentences.into_iter().reduce(|all, sentence| format!("{all}; {sentence}"))
+    let sentences = observed.uncompared_sources().map(|name| format!("{name}{UNCOMPARED}"));
+    sentences.reduce(|all, sentence| format!("{all}; {sentence}"))
 }
 
-/// Stays `True`: a member that joins the cluster later doesn't belong to the source.
 pub(super) fn sources_left(observed: &Observed, _: &Plan) -> Option<Finding> {
-    let is_known = observed.etcd.status.is_true(SOURCES_LEFT);
-    let have_left = is_known || (observed.is_joined() && has_only_own_members(observed));
     let message = "the source's members were removed: the cluster belongs to this Etcd alone";
-    have_left.then(|| finding(Reason::SourceMembersRemoved, message))
+    observed.has_source_left().then(|| finding(Reason::SourceMembersRemoved, message))
 }

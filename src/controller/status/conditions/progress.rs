@@ -10,6 +10,7 @@ use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
 use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
+use crate::controller::status::unnamed::UnnamedVoters;
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.stateful_set().is_none() {
@@ -63,8 +64,12 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
     }
 
     let keeps_failing = plan.waits.keeps_failing();
-    let partition = observed.explain_partition();
-    if let Some(why) = stall_messages(plan).next().or(partition.as_deref()) {
+    let obstacle = observed.explain_partition().or_else(|| {
+        // The members that the controller removes go first.
+        let is_leaving = departure(observed, plan).is_some();
+        UnnamedVoters::explain_stall(observed).filter(|_| !is_leaving)
+    });
+    if let Some(why) = stall_messages(plan).next().or(obstacle.as_deref()) {
         let is_lasting =
             has_outlasted_patience(observed) || keeps_failing || plan.overdue.is_some();
         return finding(if is_lasting { Reason::NoProgress } else { Reason::Hindered }, why);

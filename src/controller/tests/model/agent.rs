@@ -2,10 +2,11 @@
 //! fail, in a process that may be killed before each of them. The work of `src/agent` around a
 //! decision is repeated here in short.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Sibling, Unseen};
+use crate::agent::decide::entry::has_other_members;
+use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Sibling, Unseen};
+use crate::agent::decide::origin::Evidence;
 use crate::agent::decide::restored::{Restored, Voters};
 use crate::agent::decide::{
     Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
@@ -21,11 +22,12 @@ use crate::agent::withdrawal::{can_withdraw, must_stay_closed};
 use crate::member::stamp::RestoredVolume;
 use crate::member::{
     Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed,
-    MemberId, RemovalRequest, Report, Role, SeenStarts, Starts, Task, TaskResult, WaitReason,
-    Waiting,
+    MemberId, RemovalRequest, Report, Role, SOURCES_LEFT_KEY, SeenStarts, Starts, Task, TaskResult,
+    WaitReason, Waiting,
 };
 use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
+use super::endpoints::{Endpoints, Reply};
 use super::etcd::{Answer, Log, StartMode};
 use super::namespace::memory;
 use super::obstacles::Obstacle;
@@ -49,9 +51,7 @@ pub(super) struct Agent {
     pod: String,
     container: u64,
     volume: String,
-    healthy_since: BTreeMap<MemberId, Duration>,
-    listed_since: BTreeMap<MemberId, Duration>,
-    cluster: Option<ClusterId>,
+    endpoints: Endpoints,
     first_start: Option<FirstStart>,
     report: Option<Report>,
     unanswered_since: Option<Duration>,
@@ -68,6 +68,10 @@ struct OwnPod {
     eviction_request: Option<EvictionRequest>,
     task_request: Option<ActionRequest>,
     report: Option<Report>,
+}
+
+fn awaits_list() -> Blocked {
+    Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it")
 }
 
 fn unanswered() -> Blocked {
@@ -94,9 +98,7 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
         pod: pod.uid,
         container: pod.container,
         volume: pod.claim,
-        healthy_since: BTreeMap::new(),
-        listed_since: BTreeMap::new(),
-        cluster: None,
+        endpoints: Endpoints::default(),
         first_start: None,
         report: None,
         unanswered_since: None,
@@ -380,16 +382,12 @@ impl Agent {
 
     async fn observe(&mut self) -> Result<Facts, Blocked> {
         let record = self.volume(|volume| volume.record.clone());
-        if let RecordState::Record(record) = &record {
-            self.cluster = record.membership.cluster().or(self.cluster);
-        }
-
-        let mut cluster = self.observe_cluster();
+        let (read, replies) = self.read_config_and_lists().await;
         let last_config = match &record {
             RecordState::Record(record) => record.config.clone(),
             RecordState::None | RecordState::Unreadable(_) => None,
         };
-        let (config, starts) = match (self.config().await, last_config) {
+        let (config, starts) = match (read, last_config) {
             (Ok((config, starts)), _) => (config, Ok(starts)),
             (Err(blocked), Some(config)) => (config, Err(blocked)),
             (Err(blocked), None) => return Err(blocked),
@@ -399,42 +397,66 @@ impl Agent {
             return Err(Blocked::new(WaitReason::Configuration, "its configuration is a copy"));
         }
 
-        let view = match starts {
+        let view = match &starts {
             Ok(starts) => {
-                self.controller_view(&config, &starts).await.map_err(|blocked| blocked.message)
+                self.controller_view(&config, starts).await.map_err(|blocked| blocked.message)
             }
-            Err(blocked) => Err(blocked.message),
+            Err(blocked) => Err(blocked.message.clone()),
         };
-
-        if let Some(formed) = view.as_ref().ok().and_then(|view| view.formed) {
-            let is_news = self.cluster.replace(formed) != Some(formed);
-            if is_news && cluster.is_err() {
-                cluster = self.observe_cluster();
-            }
-        }
 
         let data = self.volume(|volume| match volume.log {
             Some(log) => Data::Log { member: log.member, cluster: log.cluster },
             None => Data::None,
         });
         let last_entry = self.log().map(|log| log.length as u64);
-        let peers = self.peers(&cluster);
         let now = self.world.borrow().now;
         self.unanswered_since = view.is_err().then(|| self.unanswered_since.unwrap_or(now));
 
         let unanswered_for = now.saturating_sub(self.unanswered_since.unwrap_or(now));
-        Ok(Facts {
+        let mut facts = Facts {
             config,
             ordinal: self.ordinal,
             data,
             last_entry,
             record,
-            cluster,
-            peers,
+            cluster: Err(Unseen { why: WaitReason::Unreachable, message: String::new() }),
+            peers: Vec::new(),
             controller_view: view,
             unanswered_for,
             patience: PATIENCE,
-        })
+        };
+
+        let removed =
+            self.log().map(|log| self.world.borrow().clusters[&log.cluster].removed(log.length));
+        let evidence = Evidence::Volume {
+            facts: &facts,
+            starts: &starts.unwrap_or_default(),
+            is_removed: &|id| removed.iter().flatten().any(|removed| *removed == id),
+        };
+        facts.cluster = self.endpoints.select(&self.world.borrow(), replies, evidence);
+        facts.peers = self.peers(&facts.cluster);
+        Ok(facts)
+    }
+
+    /// A pod with a source reads first whether the source has left.
+    async fn read_config_and_lists(&mut self) -> (Result<(Config, Starts), Blocked>, Vec<Reply>) {
+        if !self.world.borrow().sites[self.site].has_source() {
+            let replies = self.endpoints.ask(&mut self.world.borrow_mut(), self.site);
+            return (self.config().await, replies);
+        }
+
+        let read = self.config().await;
+        if read.is_ok() {
+            self.learn_of_source();
+        }
+        (read, self.endpoints.ask(&mut self.world.borrow_mut(), self.site))
+    }
+
+    fn learn_of_source(&mut self) {
+        let world = self.world.borrow();
+        let site = &world.sites[self.site];
+        self.endpoints.asks_source = site.has_source()
+            && site.text(&Config::name(&site.etcd.name), SOURCES_LEFT_KEY).is_none();
     }
 
     fn peers(&self, cluster: &Result<Live, Unseen>) -> Vec<crate::agent::etcd::peer::Peer> {
@@ -512,68 +534,22 @@ impl Agent {
         })
     }
 
-    /// Returns the linearizable member list that the Etcd's own Service, or an endpoint of the
-    /// source, gives.
+    /// Returns the member list that the endpoints give a running member.
     fn observe_cluster(&mut self) -> Result<Live, Unseen> {
+        let log = self.log().unwrap();
         let world = &mut *self.world.borrow_mut();
-        let mut clusters: Vec<ClusterId> = Vec::new();
-        for endpoint in world.endpoints(self.site) {
-            let Some(log) = world.volumes[&endpoint].log else { continue };
-            let view = world.clusters[&log.cluster].members(log.length);
-            let votes = view.iter().any(|member| member.id == log.member && !member.learner);
-            if votes && (world.lacks("linearizable_read") || world.leader(log.cluster).is_some()) {
-                clusters.push(log.cluster);
-            }
+        let replies = self.endpoints.ask(world, self.site);
+        self.endpoints.select(world, replies, Evidence::Member(log.member, log.cluster))
+    }
+
+    /// Returns the member list of a running voter. Unlike here, the product always asks its own etcd.
+    fn list_members(&mut self, log: Log) -> Result<Live, Unseen> {
+        if !self.world.borrow().has_broken_service {
+            return self.observe_cluster();
         }
-
-        if let Some(known) = self.cluster.filter(|known| clusters.contains(known)) {
-            clusters = vec![known];
-        }
-
-        clusters.dedup();
-        let cluster = match clusters[..] {
-            [cluster] => cluster,
-            [] => {
-                return Err(Unseen {
-                    why: WaitReason::Unreachable,
-                    message: "no endpoint answers".to_owned(),
-                });
-            }
-            _ => {
-                let message = "the endpoints lead to several clusters".to_owned();
-                return Err(Unseen { why: WaitReason::SourceMismatch, message });
-            }
-        };
-
-        let running: Vec<MemberId> =
-            world.running_in(cluster).iter().map(|(_, log)| log.member).collect();
-        self.healthy_since.retain(|id, _| running.contains(id));
-        for id in running {
-            self.healthy_since.entry(id).or_insert(world.now);
-        }
-
-        let member = |member: super::etcd::Member| Member {
-            healthy_for: self
-                .healthy_since
-                .get(&member.id)
-                .map(|since| world.now.saturating_sub(*since)),
-            unhealthy: None,
-            release: self.healthy_since.get(&member.id).and_then(|_| "3.6.16".parse().ok()),
-            listed_for: world
-                .now
-                .saturating_sub(*self.listed_since.entry(member.id).or_insert(world.now)),
-            id: member.id,
-            name: member.name,
-            peer_urls: member.urls,
-            learner: member.learner,
-        };
-
-        let members = world.members(cluster).into_iter().map(member).collect();
-        Ok(Live {
-            cluster,
-            members,
-            alarms: world.upkeep.alarms.iter().map(|alarm| alarm.kind.clone()).collect(),
-        })
+        let world = &mut *self.world.borrow_mut();
+        let replies = Reply::of(world, &self.volume).into_iter().collect();
+        self.endpoints.select(world, replies, Evidence::Member(log.member, log.cluster))
     }
 
     fn prepare_report(&mut self, facts: &Facts) {
@@ -723,6 +699,11 @@ impl Agent {
 
     async fn add(&mut self, facts: &Facts) -> Option<Blocked> {
         let live = facts.live()?;
+        if self.endpoints.sees_foreign {
+            self.world.borrow_mut().violation("a member joins a foreign cluster".to_owned());
+            return None;
+        }
+
         pause().await;
         self.write(&facts.next_record(MembershipState::Asked { cluster: live.cluster }));
         pause().await;
@@ -745,17 +726,34 @@ impl Agent {
         }
     }
 
-    fn leave(&self, live: &Live, id: MemberId) -> Option<Blocked> {
+    /// Returns whether the cluster has acknowledged a removal, or `false` if the list lacks the
+    /// member.
+    fn remove(&self, live: &Live, id: MemberId) -> Result<bool, Blocked> {
         if let Some(blocked) = blocker_of_leave(live, id) {
-            return Some(blocked);
+            return Err(blocked);
         }
         if live.members.iter().all(|member| member.id != id) {
-            return None;
+            self.check_has_left(id);
+            return Ok(false);
         }
 
         self.world.borrow_mut().note_removal(live.cluster, id);
-        let _ = self.world.borrow_mut().remove(live.cluster, id, true);
-        Some(Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it"))
+        match self.world.borrow_mut().remove(live.cluster, id, true) {
+            Answer::Done(()) => Ok(true),
+            Answer::Rejected(_) | Answer::None => Err(awaits_list()),
+        }
+    }
+
+    fn leave(&self, live: &Live, id: MemberId) -> Option<Blocked> {
+        self.remove(live, id).map_or_else(Some, |is_acknowledged| is_acknowledged.then(awaits_list))
+    }
+
+    fn check_has_left(&self, id: MemberId) {
+        let world = &mut *self.world.borrow_mut();
+        let own = world.sites[self.site].formed().filter(|_| self.endpoints.sees_foreign);
+        if own.is_some_and(|own| world.members(own).iter().any(|member| member.id == id)) {
+            world.violation(format!("a foreign list counts as proof that {id} has left"));
+        }
     }
 
     async fn etcd(
@@ -846,8 +844,13 @@ impl Agent {
     /// Watches etcd until it ends.
     async fn supervise(&mut self, facts: &Facts, mut record: Record) -> Option<Blocked> {
         let (mut promotion, mut promoted) = (PromotionCheck::default(), None);
+        let mut is_unconfirmed = facts.controller_view.is_err();
         loop {
             pause().await;
+            if is_unconfirmed && !self.is_mute() {
+                is_unconfirmed = false;
+                self.learn_of_source();
+            }
             if !self.world.borrow().running.contains_key(&self.volume) {
                 return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd has ended"));
             }
@@ -896,15 +899,16 @@ impl Agent {
             }
             if leave.is_some_and(|leave| leave.member == log.member) {
                 match self.observe_cluster() {
-                    Ok(live) => match self.leave(&live, log.member) {
-                        None => {
+                    Ok(live) => match self.remove(&live, log.member) {
+                        Ok(_) => {
+                            pause().await;
                             record.membership =
                                 MembershipState::Left { id: log.member, cluster: log.cluster };
                             self.write(&record);
                             self.world.borrow_mut().stop(&self.volume);
                             return None;
                         }
-                        Some(blocked) => self.report_wait(Some(&blocked)).await,
+                        Err(blocked) => self.report_wait(Some(&blocked)).await,
                     },
                     Err(unseen) => {
                         self.report_wait(Some(&Blocked::new(unseen.why, unseen.message))).await;
@@ -916,7 +920,7 @@ impl Agent {
             let own = self.world.borrow().clusters[&log.cluster].members(log.length);
             let is_learner = own.iter().any(|member| member.id == log.member && member.learner);
             if !is_learner {
-                self.supervise_voter(log).await;
+                self.supervise_voter(&facts.config, log).await;
                 continue;
             }
             if let Some(failed) =
@@ -1032,7 +1036,7 @@ impl Agent {
         }
     }
 
-    async fn supervise_voter(&mut self, log: Log) {
+    async fn supervise_voter(&mut self, config: &Config, log: Log) {
         self.world.borrow_mut().check_security(self.site, log.cluster);
         self.world.borrow_mut().check_minor(self.site, self.ordinal, log.cluster);
         if let Ok(pod) = self.own_pod().await {
@@ -1054,8 +1058,9 @@ impl Agent {
             self.world.borrow().upkeep.alarms.iter().cloned().collect();
         let leader = self.world.borrow_mut().leader(log.cluster);
         let role = if leader.as_ref() == Some(&self.volume) { Role::Leader } else { Role::Voter };
-        let blocked = match self.observe_cluster() {
+        let blocked = match self.list_members(log) {
             Ok(live) if live.cluster == log.cluster => {
+                self.endpoints.asks_source &= has_other_members(config, &live);
                 self.report.as_mut().unwrap().members =
                     live.members.iter().map(Listed::from).collect();
                 self.world.borrow_mut().note_unhealthy(

@@ -80,7 +80,15 @@ impl Cluster {
 
     /// Whether one of so many entries removes a member.
     pub(super) fn has_removed(&self, id: MemberId, length: usize) -> bool {
-        self.changes.iter().any(|(at, entry)| *at <= length && *entry == Entry::Remove(id))
+        self.removed(length).contains(&id)
+    }
+
+    /// Lists the members that so many entries remove.
+    pub(super) fn removed(&self, length: usize) -> Vec<MemberId> {
+        let changes = self.changes.iter().take_while(|(at, _)| *at <= length);
+        changes
+            .filter_map(|(_, it)| if let Entry::Remove(id) = it { Some(*id) } else { None })
+            .collect()
     }
 
     /// Returns the members after so many entries.
@@ -365,7 +373,7 @@ impl World {
     }
 
     fn ask(&mut self, cluster: ClusterId, entry: Entry) -> Answer<()> {
-        match self.choices.choose(4) {
+        match self.choices.choose(4).max(self.loses_answers.into()) {
             0 if self.change(cluster, entry.clone()) => Answer::Done(()),
             1 => {
                 self.event(format!("{entry:?} is committed, and its answer is lost"));

@@ -7,6 +7,7 @@ use strum::IntoEnumIterator;
 use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, REPLACE, RESTORE};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
+use super::former_source::drain_next_to_the_last_source;
 use super::incidents::{Act, Incident};
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
@@ -195,6 +196,10 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     Change::Drain,
                     "can't reach each other",
                 );
+            }
+            Safeguard::CountListedVoters => {
+                let found = drain_next_to_the_last_source(guard.into());
+                assert!(found.contains("has lost its quorum"), "{found}");
             }
             Safeguard::RecallStatus => {
                 find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed");

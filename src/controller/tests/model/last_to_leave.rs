@@ -17,6 +17,7 @@ fn form(scenario: &Scenario, without: &'static str) -> Run {
 
 fn delete_all_and_freeze_the_joiner(run: &mut Run) {
     let joiner = run.world.borrow().sites.len() - 1;
+    run.world.borrow_mut().loses_answers = true;
     for site in (0..=joiner).rev() {
         assert!(run.world.borrow_mut().delete(site));
     }

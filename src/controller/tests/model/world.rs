@@ -50,6 +50,7 @@ impl Volume {
 }
 
 /// The whole state of a run.
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct World {
     pub(super) choices: Choices,
     pub(super) now: Duration,
@@ -97,6 +98,12 @@ pub(super) struct World {
     pub(super) editing: Option<Editing>,
     /// The replicas of the source's StatefulSet, if it has one.
     pub(super) source_replicas: Option<u64>,
+    /// The id of another cluster that answers at the source's endpoints.
+    pub(super) foreign: Option<ClusterId>,
+    /// Whether the agents can't reach their Etcd's own Service.
+    pub(super) has_broken_service: bool,
+    /// Whether the answer to each membership change is lost.
+    pub(super) loses_answers: bool,
     /// What a person has yet to correct.
     pub(super) obstacles: Vec<Obstacle>,
     /// For how many checks in a row each statement in a status has been untrue.
@@ -162,6 +169,9 @@ impl World {
             admission: Admission::default(),
             editing: None,
             source_replicas: (scenario.wish == Some(Wish::StopSource)).then_some(sources + 1),
+            foreign: None,
+            has_broken_service: false,
+            loses_answers: false,
             obstacles: Vec::new(),
             untrue: BTreeMap::new(),
             seen: BTreeSet::new(),
@@ -293,23 +303,21 @@ impl World {
 
     /// Returns the volumes of the members behind the endpoints that an agent of this Etcd asks: one
     /// ready member behind the Etcd's own Service, and the source's members.
-    pub(super) fn endpoints(&mut self, site: usize) -> Vec<String> {
+    pub(super) fn endpoints(&mut self, site: usize, asks_source: bool) -> Vec<String> {
         let pods = self.sites[site].pods.values();
         let pods = pods.filter(|pod| pod.ready && self.running.contains_key(&pod.claim));
         let own: Vec<String> = pods.map(|pod| pod.claim.clone()).collect();
-        let behind_service = own.get(self.choices.choose(own.len())).cloned();
+        let behind_service =
+            own.get(self.choices.choose(own.len())).filter(|_| !self.has_broken_service).cloned();
 
         // A restore that doesn't know of the source forgets its endpoints, too.
         let is_forgotten =
             self.lacks("other_voters") && !self.sites[site].etcd.status.former_clusters.is_empty();
-        let etcd = &self.sites[site].etcd;
-        let has_source =
-            etcd.spec.source().is_some() || etcd.status.bootstrap_with_existing_cluster.is_some();
         let of_etcd = self.editing.as_ref().and_then(|editing| editing.source);
         let of_etcd = of_etcd.into_iter().flat_map(|source| self.sites[source].pods.values());
         let source = self.source.iter().chain(of_etcd.map(|pod| &pod.claim));
         let source = source
-            .filter(|member| has_source && !is_forgotten && self.running.contains_key(*member));
+            .filter(|member| asks_source && !is_forgotten && self.running.contains_key(*member));
         behind_service.into_iter().chain(source.cloned()).collect()
     }
 

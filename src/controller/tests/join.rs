@@ -1,0 +1,211 @@
+//! Tests the stages of a join, and a source that changes afterwards.
+
+use super::*;
+use crate::controller::change::shape;
+use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
+use crate::member::{Alarm, Eviction, SOURCES_LEFT_KEY};
+
+const OWN: [&str; 3] = ["main-0", "main-1", "main-2"];
+
+fn set_list(world: &mut World, others: &[&str]) {
+    let names = [&OWN, others].concat();
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&names));
+}
+
+fn complete(world: &mut World) {
+    world.record("9");
+    world.settle();
+}
+
+fn drop_source(world: &mut World) {
+    world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
+}
+
+fn joined() -> World {
+    let mut world = World::running(&joining());
+    complete(&mut world);
+    world
+}
+
+/// What the pods are told about the source.
+#[derive(Debug, PartialEq, Eq)]
+enum Told {
+    Join,
+    KeepEndpoints,
+    IgnoreEndpoints,
+}
+
+fn told(world: &World) -> Told {
+    let rendered = shape(Derived::new(world.clone())).rendered.unwrap();
+    let object = |kind| &rendered.iter().find(|object| object.kind == kind).unwrap().object;
+    let set = object(Kind::StatefulSet).to_string();
+    assert!(set.contains(",http://10.0.0.1:2379"), "the pods restart for their endpoints");
+
+    let data = &object(Kind::ConfigMap)["data"];
+    if Config::read(data[Config::KEY].as_str().unwrap()).unwrap().source.is_some() {
+        Told::Join
+    } else if data.get(SOURCES_LEFT_KEY).is_none() {
+        Told::KeepEndpoints
+    } else {
+        Told::IgnoreEndpoints
+    }
+}
+
+#[test]
+fn each_stage_has_its_condition_snapshot_and_orders() {
+    fn learn(world: &mut World) {
+        report_mut(&mut world.pods[2]).role = Some(Role::Learner);
+    }
+
+    let stages: [(&str, Change, &str, bool, Told); 9] = [
+        ("a learner", learn, "2/3 joined", false, Told::Join),
+        (
+            "a source member is missing",
+            |world| set_list(world, &[]),
+            "3/3 joined",
+            false,
+            Told::Join,
+        ),
+        ("the cluster isn't recorded", |_| {}, "3/3 joined", false, Told::Join),
+        ("another cluster is recorded", |world| world.record("8"), "3/3 joined", false, Told::Join),
+        (
+            "a condition without proof",
+            |world| {
+                complete(world);
+                world.etcd.status.bootstrap_with_existing_cluster = None;
+                learn(world);
+            },
+            "2/3 joined",
+            false,
+            Told::Join,
+        ),
+        ("proved", |world| world.record("9"), "joined", true, Told::KeepEndpoints),
+        (
+            "a member fails later",
+            |world| {
+                complete(world);
+                learn(world);
+            },
+            "joined",
+            true,
+            Told::KeepEndpoints,
+        ),
+        (
+            "the source is about to leave",
+            |world| {
+                complete(world);
+                drop_source(world);
+            },
+            "joined",
+            true,
+            Told::KeepEndpoints,
+        ),
+        (
+            "the source has left",
+            |world| {
+                complete(world);
+                drop_source(world);
+                set_list(world, &[]);
+            },
+            "joined",
+            true,
+            Told::IgnoreEndpoints,
+        ),
+    ];
+
+    for (stage, change, summary, is_complete, orders) in stages {
+        let mut world = World::running(&joining());
+        change(&mut world);
+        world.etcd.status = world.decide().status;
+
+        let status = &world.etcd.status;
+        assert_eq!(status.join.as_deref(), Some(summary), "{stage}");
+        assert_eq!(status.is_true(BOOTSTRAPPED), is_complete, "{stage}");
+        assert_eq!(status.bootstrap_with_existing_cluster.is_some(), is_complete, "{stage}");
+        assert_eq!(status.is_true(SOURCES_LEFT), orders == Told::IgnoreEndpoints, "{stage}");
+        assert_eq!(told(&world), orders, "{stage}");
+    }
+}
+
+#[test]
+fn joined_at_never_changes() {
+    let mut world = joined();
+    let snapshot = world.etcd.status.bootstrap_with_existing_cluster.clone();
+    world.pass(3600);
+    drop_source(&mut world);
+    world.settle();
+
+    assert!(snapshot.is_some());
+    assert_eq!(world.etcd.status.bootstrap_with_existing_cluster, snapshot);
+}
+
+#[test]
+fn voter_that_replaced_a_source_member_is_named_with_its_command() {
+    let mut world = joined();
+    set_list(&mut world, &["src-9"]);
+    world.settle();
+    let advice = &world.etcd.status.recommendations;
+    let advice = advice.iter().find(|advice| advice.kind == "UnnamedVoter").unwrap();
+    assert_eq!(advice.command, "etcdctl member remove 3");
+    assert_eq!(world.condition("Stalled").status, "False");
+
+    drop_source(&mut world);
+    world.settle();
+    world.pass(130);
+    let stalled = world.condition("Stalled");
+    assert_eq!(stalled.status, "True");
+    assert!(stalled.message.contains("src-9 (3)"), "{stalled:?}");
+    assert!(stalled.message.ends_with("etcdctl member remove 3"), "{stalled:?}");
+}
+
+#[test]
+fn member_of_another_etcd_is_no_unnamed_voter() {
+    let mut world = joined();
+    set_list(&mut world, &["spare-0"]);
+    world.related_etcds =
+        vec![RelatedEtcd { names: vec!["spare-0".to_owned()], ..RelatedEtcd::default() }];
+    drop_source(&mut world);
+    world.settle();
+
+    assert_eq!(world.condition("Stalled").status, "False");
+}
+
+#[test]
+fn source_member_at_another_url_is_a_stall() {
+    let mut world = joined();
+    drop_source(&mut world);
+    world.find_members_equal();
+    let pod = &mut world.pods[0];
+    pod.eviction_requested = Some(MemberId(3));
+    pod.stamp.rejects_eviction = true;
+    let waiting = Some("etcdctl member remove 3".to_owned());
+    report_mut(pod).eviction = Some(Eviction { member: MemberId(3), waiting });
+    world.settle();
+    world.pass(130);
+
+    assert_eq!(world.condition("Stalled").status, "True");
+}
+
+#[test]
+fn alarm_of_a_source_member_names_its_quota_and_is_cleared_when_it_leaves() {
+    let mut world = joined();
+    for pod in &mut world.pods {
+        report_mut(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(3) }];
+        pod.stamp.quotas.insert(MemberId(3), 16 << 20);
+    }
+    world.settle();
+    let message = world.condition("Writable").message;
+    assert!(message.contains("src-0, whose own quota is 16"), "{message}");
+
+    for operation in &mut world.etcd.status.operations {
+        "Succeeded".clone_into(&mut operation.state);
+        operation.ended_at = Some(world.now.to_string());
+    }
+    assert_eq!(world.settle(), []);
+    let message = world.condition("Writable").message;
+    assert!(!message.contains("Raise spec.etcd.quota"), "{message}");
+
+    set_list(&mut world, &[]);
+    let writes = world.settle();
+    assert!(matches!(writes[..], [Write::RequestTask(..)]), "{writes:?}");
+}
