@@ -19,7 +19,7 @@ mod state;
 pub mod supervise;
 mod tasks;
 pub mod volume;
-pub(crate) mod withdrawal;
+mod withdrawal;
 
 #[cfg(test)]
 pub(crate) mod testing;

@@ -10,6 +10,7 @@ use crate::agent::background::VolumeTask;
 use crate::agent::copy::WriteCount;
 use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::decide::origin::{Checked, Evidence};
+use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::{Blocked, Step};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::observe::{Observer, Seen};
@@ -130,17 +131,6 @@ pub(super) enum CheckOutcome {
     Stop,
     /// The join has failed for this reason, and the member was removed again.
     Failed(Blocked),
-}
-
-/// How far a member has withdrawn from its clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Withdrawal {
-    /// The readiness probe has failed since this time.
-    Unready(Instant),
-    /// The pod is out of the Service, and all nodes have followed by this time.
-    Draining(Instant),
-    /// etcd accepts clients on loopback alone.
-    Closed,
 }
 
 /// The first start of a member that was added. As long as etcd has written no WAL, etcd has

@@ -1,5 +1,6 @@
 //! Decides what an agent does next. The decision is a pure function: the first matching row of a
-//! table determines the step. If no row matches, the agent waits.
+//! table determines the step. If no row matches, the agent waits. While etcd runs, the table in
+//! `running` decides.
 
 pub mod acceptance;
 mod bootstrap;
@@ -14,6 +15,7 @@ pub(in crate::agent) mod record;
 mod removal;
 pub(crate) mod restored;
 mod rollback;
+pub(crate) mod running;
 
 use std::time::Duration;
 

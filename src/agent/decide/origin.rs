@@ -13,13 +13,18 @@ use crate::member::{ClusterId, MemberId, Starts, Volume, WaitReason};
 
 /// What the agent has learned from member lists that passed the check of their origin. Only
 /// [`Evidence::select`] creates this type.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Checked<T>(T);
 
 impl<T> Checked<T> {
     /// Adds what the members in the checked list report.
     pub(crate) fn map<U>(self, add: impl FnOnce(T) -> U) -> Checked<U> {
         Checked(add(self.0))
+    }
+
+    /// Borrows a part of what was checked.
+    pub(crate) fn part<U>(&self, select: impl FnOnce(&T) -> &U) -> Checked<&U> {
+        Checked(select(&self.0))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::preflight::{Candidate, Room};
 use crate::agent::membership::{preflight, reach};
 use crate::agent::state::{Agent, Next};
-use crate::agent::volume::record::{MembershipState, Record};
+use crate::agent::volume::record::MembershipState;
 use crate::etcd::Release;
 use crate::etcd_client::{Kind, V2Keys};
 
@@ -23,15 +23,6 @@ use crate::etcd_client::{Kind, V2Keys};
 const TURN_DURATION: Duration = Duration::from_millis(300);
 /// Number of times in a row that a learner's etcd may exit before the data is copied again.
 const EARLY_EXITS_MAX: u32 = 3;
-
-/// What has become of a learner whose join has failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::agent) enum Removal {
-    /// The learner is removed, or may be: the next observation shows the result.
-    Presumed,
-    /// The member isn't listed as a learner, or the request has failed.
-    NotDone,
-}
 
 impl Agent {
     /// Adds this member as a learner, after the checks that etcd itself would do too late.
@@ -174,35 +165,6 @@ impl Agent {
             self.early_exits = 0;
         }
         useless
-    }
-
-    /// Removes a learner whose join has failed.
-    pub(in crate::agent) async fn give_up(
-        &self,
-        record: &mut Record,
-        id: MemberId,
-        seen: &Checked<Seen>,
-    ) -> io::Result<Removal> {
-        if !seen.live.is_learner(id) {
-            return Ok(Removal::NotDone);
-        }
-
-        let file = self.context.volume.record();
-        record.membership = MembershipState::Rejoining { id, cluster: seen.live.cluster };
-        file.write(record)?;
-
-        match seen.remove(id).await {
-            Ok(()) => Ok(Removal::Presumed),
-            Err(fault) if matches!(fault.kind, Kind::NotFound | Kind::Unknown) => {
-                Ok(Removal::Presumed)
-            }
-            Err(fault) => {
-                tracing::warn!(member = %id, %fault, "can't be taken out");
-                record.membership = MembershipState::Running { id, cluster: seen.live.cluster };
-                file.write(record)?;
-                Ok(Removal::NotDone)
-            }
-        }
     }
 
     /// Returns why no copy may begin: this member's or another member's copy was withdrawn, and

@@ -1,45 +1,32 @@
 //! Removes a member from its cluster by id, only while the other members keep quorum, and chooses
 //! the next leader.
 
-use std::time::Duration;
-
-use crate::member::{Config, EvictionRequest, MemberId, WaitReason, quorum};
-
-use crate::agent::decide::facts::{Live, Member, describe_awaited};
+use crate::agent::decide::facts::{Live, Member};
+pub use crate::agent::decide::running::removal::{blocker_of_leave, evicted};
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
-use crate::etcd::source_names::needs_alias;
 use crate::etcd_client::{Fault, Kind};
-
-/// What shows that a member is out of the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::agent) enum Removal {
-    Unlisted,
-    /// The cluster has committed the removal.
-    Acknowledged,
-}
+use crate::member::{Config, MemberId, WaitReason};
 
 /// Removes a member whose removal was requested. Returns `Ok` once the member is no longer listed.
 pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
-    match remove(seen, id).await? {
-        Removal::Unlisted => Ok(()),
-        Removal::Acknowledged => Err(awaits_list()),
-    }
-}
-
-/// Removes a member whose removal was requested, while the other members keep quorum.
-pub(in crate::agent) async fn remove(seen: &Seen, id: MemberId) -> Result<Removal, Blocked> {
     if let Some(blocked) = blocker_of_leave(&seen.live, id) {
         return Err(blocked);
     }
     if !seen.live.lists(id) {
-        return Ok(Removal::Unlisted);
+        return Ok(());
     }
 
+    remove(seen, id).await?;
+    Err(awaits_list())
+}
+
+/// Requests a member's removal. Returns `Ok` if the cluster has committed it.
+pub(in crate::agent) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
     match seen.remove(id).await {
         Ok(()) => {
             tracing::info!(member = %id, "removed");
-            Ok(Removal::Acknowledged)
+            Ok(())
         }
         // A member that lags gives this answer too.
         Err(fault) if fault.kind == Kind::NotFound => Err(awaits_list()),
@@ -47,64 +34,12 @@ pub(in crate::agent) async fn remove(seen: &Seen, id: MemberId) -> Result<Remova
     }
 }
 
-fn awaits_list() -> Blocked {
+pub(crate) fn awaits_list() -> Blocked {
     Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it")
-}
-
-/// Returns the entry of the member that this agent is asked to remove, or `None` if the member is
-/// no longer listed. Fails if the controller means another member: a member of an Etcd that joined
-/// later may have the same name.
-pub fn evicted<'a>(
-    live: &'a Live,
-    request: &EvictionRequest,
-) -> Result<Option<&'a Member>, String> {
-    let Some(member) = live.member(request.member) else {
-        return Ok(None);
-    };
-
-    let is_at_its_place =
-        !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
-    if (member.name == request.name || needs_alias(&member.name)) && is_at_its_place {
-        return Ok(Some(member));
-    }
-
-    Err(format!(
-        "{} isn't removed, since it should be {} at {}: if it can go, remove it: etcdctl member \
-         remove {}",
-        member.title(),
-        request.name,
-        request.peer_urls.join(" "),
-        member.id
-    ))
 }
 
 fn blocked_by(fault: &Fault) -> Blocked {
     Blocked::new(fault.why(), format!("is to leave, and can't yet: {fault}"))
-}
-
-/// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while
-/// the others keep quorum.
-pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
-    let own = live.member(id).filter(|own| !own.learner)?;
-    let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
-    let healthy = rest.iter().filter(|voter| voter.healthy_for.is_some()).count();
-    if rest.is_empty() {
-        let message = "is to leave, and is the only voter: the cluster would end with it";
-        return Some(Blocked::new(WaitReason::Unhealthy, message));
-    }
-
-    let needed = quorum(rest.len());
-    if healthy >= needed {
-        return None;
-    }
-
-    let message = format!(
-        "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for \
-         {}",
-        rest.len(),
-        describe_awaited(&rest, Duration::ZERO)
-    );
-    Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
 /// Returns the voter that leadership is transferred to: a healthy voter other than `from`. Prefers
@@ -121,6 +56,7 @@ pub fn transferee(live: &Live, from: MemberId, config: &Config) -> Option<Member
 mod tests {
     use super::*;
     use crate::agent::testing::{config, live, others, voter};
+    use crate::member::EvictionRequest;
 
     fn wait_reason(healthy: &[bool], learner: bool) -> Option<WaitReason> {
         let mut members: Vec<Member> = (1..)

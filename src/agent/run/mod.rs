@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::decide::origin::Checked;
+use crate::agent::decide::running::removal::decide_eviction;
 use crate::agent::decide::{Blocked, Step, decide, note_of_removal, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::{join, leave};
@@ -20,6 +21,7 @@ use crate::agent::process::settings::StartMode;
 use crate::agent::report::api::OwnPod;
 pub use crate::agent::state::{Agent, Context};
 use crate::agent::state::{Decision, FirstStart, Next, Observation, SHORTEST_INTERVAL, pace};
+use crate::agent::supervise::member_list;
 use crate::agent::volume::record::MembershipState;
 use crate::agent::volume::succession::{cluster_in_volume, next_move};
 use crate::member::{MemberId, WaitReason};
@@ -125,7 +127,8 @@ impl Agent {
         if let Some(request) = request.filter(|request| request.name == facts.name())
             && !self.is_closed()
         {
-            self.evict_on_request(&facts.config, request, observation.seen.as_ref()).await;
+            let step = decide_eviction(request, member_list(&observation.seen));
+            self.evict(&facts.config, request, step, observation.seen.as_ref().ok()).await;
         }
 
         if let Some(next) = self.follow_succession(facts, pod.as_ref()).await? {

@@ -1,9 +1,8 @@
-//! Checks a running etcd once, and continues with the check for a learner or a voter.
+//! Checks whether a running etcd answers, and may keep running. `steps` continues from there.
 
 use std::io;
 use std::time::Instant;
 
-use super::requests::Departure;
 use super::usage::quota_used;
 use super::{EtcdRun, NO_QUORUM, REACHED_WITHIN};
 use crate::agent::background::RunningTask;
@@ -92,25 +91,7 @@ impl Agent {
                 quota_used(status.db_size.unsigned_abs(), facts.config.etcd.quota_bytes);
         }
 
-        if run.task.is_none()
-            && !status.is_learner
-            && let Some(pod) = &pod
-            && let Some(outcome) = self.withdraw(facts, pod, &status).await
-        {
-            return Ok(outcome);
-        }
-        if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await?
-            == Departure::Left
-        {
-            self.set_withdrawal(None);
-            return Ok(CheckOutcome::Stop);
-        }
-        if status.is_learner {
-            return self.supervise_learner(facts, run, &status).await;
-        }
-
-        run.end_copy();
-        self.supervise_voter(facts, run, &status, pod.as_ref()).await
+        self.decide_and_act(facts, run, &status, pod.as_ref()).await
     }
 
     /// Compares the member list of an etcd that has no leader with etcd's listener, and with the
@@ -237,7 +218,7 @@ impl Agent {
             }
             Ok(role) => {
                 let list = self.context.local.list_without_user().await;
-                self.report_voter(&facts.config, role, list).await
+                self.report_voter(&facts.config, role, list, None).await
             }
             Err(fault) => {
                 let message =

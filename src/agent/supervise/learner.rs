@@ -1,19 +1,19 @@
-//! Promotes a learner once `membership::promotion` allows the promotion, and gives up a join that
-//! makes no progress.
+//! Finds out how far a learner's join is, and promotes or removes the learner.
 
 use std::io;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use super::{EtcdRun, PROMOTION, REACHED_WITHIN, RESOLVED_WITHIN};
+use super::steps::{Observed, member_list};
+use super::{EtcdRun, REACHED_WITHIN, RESOLVED_WITHIN};
 use crate::agent::copy::{self, CopyWatch};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::Checked;
+use crate::agent::decide::running::{JoinFacts, RunningFacts, RunningStep, decide_running};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::ComparedMembers;
-use crate::agent::membership::join::Removal;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::Stage;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome, Next, pace};
@@ -21,7 +21,7 @@ use crate::agent::volume::record::MembershipState;
 use crate::data_dir::database::position;
 use crate::etcd_client::Kind;
 use crate::member::comparison::{Comparison, Verdict};
-use crate::member::{Listed, MemberId, Role, Volume, WaitReason};
+use crate::member::{ClusterId, Listed, MemberId, Role, Volume, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// A learner keeps up if the learner reaches the leader's applied index within this time.
@@ -31,55 +31,45 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Agent {
-    /// Promotes a learner that may vote, or removes a learner whose join has failed.
-    pub(super) async fn supervise_learner(
+    /// Finds out how far a learner that answers is.
+    pub(super) async fn check_join(
         &mut self,
         facts: &Facts,
         run: &mut EtcdRun,
+        own: MemberId,
         status: &StatusResponse,
-    ) -> io::Result<CheckOutcome> {
-        let cluster = self.observe_cluster().await;
+        observed: &Observed,
+    ) -> JoinFacts {
         if let Some(reporter) = &mut self.reporter {
             reporter.role(Some(Role::Learner));
-            reporter.progress(status, cluster.as_ref().ok().and_then(|seen| seen.reference()));
+            reporter.progress(status, observed.as_ref().ok().and_then(|seen| seen.reference()));
         }
 
-        let blocked = match &cluster {
-            Ok(seen) => self.promote(facts, run, status, seen).await,
+        let blocker = match observed {
+            Ok(seen) => self.blocker_of_promotion(facts, run, own, status, seen).await,
             Err(unseen) => Some(Blocked::new(unseen.why, unseen.message.clone())),
         };
 
-        let stage = if cluster.is_err()
+        let stage = if observed.is_err()
             || run.comparer.is_running()
             || (run.promotion.is_met() && run.promoted.is_none())
         {
             Stage::Excused
         } else {
-            join_stage(blocked.as_ref(), self.context.volume.received(), status.raft_applied_index)
+            join_stage(blocker.as_ref(), self.context.volume.received(), status.raft_applied_index)
         };
-
-        if let Some(id) = failed_join(run, stage)
-            && let Ok(seen) = &cluster
-            && let Some(blocked) = &blocked
-            && self.give_up(&mut run.record, id, seen).await? == Removal::Presumed
-        {
-            return Ok(CheckOutcome::Failed(explain_failed_join(blocked, id)));
-        }
-
-        self.report_join(run, blocked.as_ref()).await;
-        Ok(CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
+        join_facts(run, blocker, stage)
     }
 
-    /// Promotes the learner, or returns why the promotion must wait. The next check shows the
-    /// result, as reported by etcd.
-    async fn promote(
+    /// Returns why the promotion must wait.
+    async fn blocker_of_promotion(
         &mut self,
         facts: &Facts,
         run: &mut EtcdRun,
+        own: MemberId,
         status: &StatusResponse,
         seen: &Checked<Seen>,
     ) -> Option<Blocked> {
-        let own = MemberId(status.header.as_ref()?.member_id);
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
         let leader = read_reference(seen).await;
         let learner =
@@ -101,10 +91,16 @@ impl Agent {
                 blocked.or_else(|| blocker_of_data(comparison.as_ref(), run.comparer.percent()));
         }
 
-        if blocked.is_some() {
-            return blocked;
-        }
+        blocked
+    }
 
+    /// Requests the learner's promotion. The next check shows the result, as reported by etcd.
+    pub(super) async fn promote(
+        &mut self,
+        run: &mut EtcdRun,
+        own: MemberId,
+        seen: &Checked<Seen>,
+    ) -> Option<Blocked> {
         run.promoted = Some(Instant::now());
         run.end_copy();
         match self.observer.promote(seen, own).await {
@@ -114,6 +110,39 @@ impl Agent {
             }
             Err(fault) if fault.kind == Kind::Promoted => None,
             Err(fault) => Some(Blocked::new(fault.why(), fault.to_string())),
+        }
+    }
+
+    /// Reports a learner, which is checked again soon.
+    pub(super) async fn await_promotion(
+        &mut self,
+        run: &mut EtcdRun,
+        blocked: Option<&Blocked>,
+    ) -> CheckOutcome {
+        self.report_join(run, blocked).await;
+        CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL))
+    }
+
+    /// Removes a learner whose join has failed. Without an answer, the removal may have succeeded.
+    pub(super) async fn give_up_join(
+        &mut self,
+        run: &mut EtcdRun,
+        id: MemberId,
+        cluster: ClusterId,
+        seen: &Checked<Seen>,
+        blocked: &Blocked,
+    ) -> io::Result<CheckOutcome> {
+        run.record.membership = MembershipState::Rejoining { id, cluster };
+        self.context.volume.record().write(&run.record)?;
+
+        match seen.remove(id).await {
+            Err(fault) if !matches!(fault.kind, Kind::NotFound | Kind::Unknown) => {
+                tracing::warn!(member = %id, %fault, "can't be taken out");
+                run.record.membership = MembershipState::Running { id, cluster };
+                self.context.volume.record().write(&run.record)?;
+                Ok(self.await_promotion(run, Some(blocked)).await)
+            }
+            Ok(()) | Err(_) => Ok(CheckOutcome::Failed(explain_failed_join(blocked, id))),
         }
     }
 
@@ -232,19 +261,32 @@ impl Agent {
         let received = self.context.volume.received();
         let stage =
             if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
-        if let Some(id) = failed_join(run, stage)
-            && let Ok(seen) = self.observe_cluster().await
-            && self.give_up(&mut run.record, id, &seen).await? == Removal::Presumed
-        {
-            return Ok(CheckOutcome::Failed(explain_failed_join(&blocked, id)));
-        }
-
+        let join = join_facts(run, Some(blocked.clone()), stage);
         if let Some(reporter) = &mut self.reporter {
             reporter.role(None);
         }
 
-        self.report_join(run, Some(&blocked)).await;
-        Ok(CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
+        if join.is_stalled
+            && let Some(own) = run.join.as_ref().map(|join| join.id)
+        {
+            let observed = self.observe_cluster().await;
+            let step = decide_running(&RunningFacts {
+                config: &facts.config,
+                own,
+                is_learner: true,
+                has_leader: false,
+                has_task: false,
+                requests: None,
+                withdrawal: None,
+                now: Instant::now(),
+                members: Some(member_list(&observed)),
+                join: Some(&join),
+            });
+            if let (RunningStep::GiveUp(cluster, _), Ok(seen)) = (step, &observed) {
+                return self.give_up_join(run, own, cluster, seen, &blocked).await;
+            }
+        }
+        Ok(self.await_promotion(run, Some(&blocked)).await)
     }
 }
 
@@ -282,13 +324,11 @@ fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
     }
 }
 
-/// Returns the member's id if this check shows that the join has failed. While a promotion may
-/// still take effect, the member may be a voter already, so the agent doesn't give up.
-fn failed_join(run: &mut EtcdRun, stage: Stage) -> Option<MemberId> {
-    let may_vote = run.promoted.is_some_and(|asked| asked.elapsed() < PROMOTION);
-    let stage = if may_vote { Stage::Excused } else { stage };
-    let join = run.join.as_mut()?;
-    join.stall.has_failed(stage, Instant::now()).then_some(join.id)
+/// Records the stage of a join, and returns what the table needs to know of it.
+fn join_facts(run: &mut EtcdRun, blocker: Option<Blocked>, stage: Stage) -> JoinFacts {
+    let is_stalled =
+        run.join.as_mut().is_some_and(|join| join.stall.has_failed(stage, Instant::now()));
+    JoinFacts { blocker, is_stalled, promoted: run.promoted }
 }
 
 /// Returns how far a learner's join is, given what the learner waits for while the cluster answers.

@@ -5,6 +5,7 @@ mod check;
 mod exit;
 mod learner;
 mod requests;
+mod steps;
 mod usage;
 mod voter;
 
@@ -14,11 +15,13 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+pub(super) use self::steps::member_list;
 pub(super) use self::usage::AppliedIndex;
 use crate::agent::background::RunningTask;
 use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
+pub use crate::agent::decide::running::PROMOTION;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::membership::comparison::Comparer;
@@ -37,9 +40,6 @@ const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the
 /// drain time.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(18);
-/// How long a requested promotion may still take effect, whatever etcd answered. This is longer
-/// than etcd itself waits for a decision.
-pub const PROMOTION: Duration = Duration::from_secs(30);
 /// The agent reports the voters that haven't connected to a joining member within this time.
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
 /// DNS may remember for this long that a new pod's name didn't exist.

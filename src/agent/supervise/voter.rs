@@ -19,19 +19,21 @@ use crate::pb::etcdserverpb::StatusResponse;
 const ENABLED_WITHIN: Duration = Duration::from_secs(15);
 
 impl Agent {
-    /// Carries out the controller's requests to a voter, and checks the voter.
+    /// Carries out a voter's tasks and comparisons, and checks the voter. `departure` is why a
+    /// voter that is to leave can't yet.
     pub(super) async fn supervise_voter(
         &mut self,
         facts: &Facts,
         run: &mut EtcdRun,
         status: &StatusResponse,
         pod: Option<&OwnPod>,
+        departure: Option<&Blocked>,
     ) -> io::Result<CheckOutcome> {
         self.report_v2(&mut run.v2).await;
         self.report_usage(&mut run.meter, status).await;
         let mut evicts = false;
         if let Some(pod) = pod {
-            evicts = self.follow_eviction_request(&facts.config, pod).await;
+            evicts = self.update_eviction_report(pod);
             self.compare_on_request(&mut run.comparer, pod).await;
         }
 
@@ -44,8 +46,9 @@ impl Agent {
             }
         }
 
-        let outcome = self.check_voter(facts, run, status).await?;
+        let outcome = self.check_voter(facts, run, status, departure).await?;
         let is_busy = evicts
+            || departure.is_some()
             || run.comparer.is_running()
             || self.withdrawal.is_some()
             || run.task.is_some()
@@ -67,6 +70,7 @@ impl Agent {
         facts: &Facts,
         run: &mut EtcdRun,
         status: &StatusResponse,
+        departure: Option<&Blocked>,
     ) -> io::Result<CheckOutcome> {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
@@ -88,7 +92,7 @@ impl Agent {
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
             Some(Err(fault)) => {
-                return Ok(self.report_voter(&facts.config, role, Err(fault)).await);
+                return Ok(self.report_voter(&facts.config, role, Err(fault), None).await);
             }
             None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };
@@ -104,7 +108,9 @@ impl Agent {
         run.is_without_quorum = list.is_err();
         let list = match list {
             Ok(list) => list,
-            Err(fault) => return Ok(self.report_voter(&facts.config, role, Err(fault)).await),
+            Err(fault) => {
+                return Ok(self.report_voter(&facts.config, role, Err(fault), None).await);
+            }
         };
         self.check_authentication(&endpoint, &mut run.logins).await;
 
@@ -139,7 +145,7 @@ impl Agent {
                 reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
         }
 
-        let outcome = self.report_voter(&facts.config, role, Ok(list)).await;
+        let outcome = self.report_voter(&facts.config, role, Ok(list), departure).await;
         Ok(if awaits_handshake { CheckOutcome::Again(BUSY_INTERVAL) } else { outcome })
     }
 
@@ -167,6 +173,7 @@ impl Agent {
         config: &Config,
         role: Role,
         list: Result<List, Fault>,
+        departure: Option<&Blocked>,
     ) -> CheckOutcome {
         let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };
         reporter.role(Some(role));
@@ -180,7 +187,7 @@ impl Agent {
                 );
                 reporter.listed(&list.members, &unhealthy);
                 reporter.set_unreached(unreached.difference(&unhealthy).copied());
-                None
+                departure.cloned()
             }
             Err(fault) => {
                 Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}")))

@@ -116,7 +116,7 @@ impl Derived {
             ..initial_target(&inputs, has_members)
         };
         let unreadable_config = frozen.err();
-        let mut derived = Self { inputs, target, record, is_new, has_members, unreadable_config };
+        let mut derived = Self { inputs, record, is_new, has_members, unreadable_config, target };
         derived.shape_join();
         derived.shape_clearances();
         derived

@@ -7,7 +7,7 @@ use super::etcd;
 use super::kubernetes::Kubernetes;
 use super::world::{SOURCE, World};
 use crate::agent::decide::facts::{Live, Member, Unseen};
-use crate::agent::decide::origin::{Answer, Evidence};
+use crate::agent::decide::origin::{Answer, Checked, Evidence};
 use crate::member::{ClusterId, MemberId, WaitReason};
 
 /// What an agent remembers of its endpoints.
@@ -91,7 +91,7 @@ impl Endpoints {
         world: &World,
         replies: Vec<Reply>,
         evidence: Evidence<'_>,
-    ) -> Result<Live, Unseen> {
+    ) -> Result<Checked<Live>, Unseen> {
         let evidence = match evidence {
             Evidence::Member(_, cluster) if world.lacks("origin") => Evidence::Id(Some(cluster)),
             evidence => evidence,
@@ -112,7 +112,7 @@ impl Endpoints {
         for member in &reply.members {
             self.listed_since.entry(member.id).or_insert(reply.at);
         }
-        Ok(self.describe(reply))
+        Ok(own.map(|own| self.describe(&own[0].endpoint)))
     }
 
     fn describe(&self, reply: &Reply) -> Live {

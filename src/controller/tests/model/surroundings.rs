@@ -44,7 +44,7 @@ pub(super) fn begin(scenario: &Scenario, without: &'static str) -> Run {
     Run::new(scenario, choices, without)
 }
 
-fn retire_source(world: &mut World, at: usize) {
+pub(super) fn retire_source(world: &mut World, at: usize) {
     let retire = |etcd: &mut Value| {
         etcd["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster");
     };

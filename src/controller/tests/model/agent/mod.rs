@@ -1,31 +1,27 @@
-//! An agent in the model. It makes the product's own decisions, between reads and writes that may
-//! fail, in a process that may be killed before each of them. The work of `src/agent` around a
-//! decision is repeated here in short.
+//! An agent in the model. It takes the steps of the product's tables, between reads and writes that
+//! may fail, in a process that may be killed before each of them.
+
+mod running;
 
 use std::time::{Duration, Instant};
 
-use crate::agent::decide::entry::has_other_members;
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Sibling, Unseen};
-use crate::agent::decide::origin::Evidence;
+use crate::agent::decide::origin::{Checked, Evidence};
 use crate::agent::decide::restored::{Restored, Voters};
+use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::{
     Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
 };
 use crate::agent::membership::first_start::FirstStart;
-use crate::agent::membership::leave::{blocker_of_leave, evicted};
+use crate::agent::membership::leave::{awaits_list, blocker_of_leave};
 use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
-use crate::agent::membership::promotion::{PromotionCheck, View};
 use crate::agent::report::reporter::describe_volume;
-use crate::agent::supervise::PROMOTION;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
-use crate::agent::withdrawal::{can_withdraw, must_stay_closed};
 use crate::member::stamp::RestoredVolume;
 use crate::member::{
-    Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed,
-    MemberId, RemovalRequest, Report, Role, SOURCES_LEFT_KEY, SeenStarts, Starts, Task, TaskResult,
-    WaitReason, Waiting,
+    Action, ActionRequest, BootstrapPermit, ClusterId, Config, EvictionRequest, Listed, MemberId,
+    RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TaskResult, WaitReason, Waiting,
 };
-use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
 use super::endpoints::{Endpoints, Reply};
 use super::etcd::{Answer, Log, StartMode};
@@ -34,11 +30,6 @@ use super::obstacles::Obstacle;
 use super::run::pause;
 use super::world::Shared;
 
-/// Number of new entries after which a running member reports its committed index again. The
-/// product's agent waits for more of them, but runs of the model are short.
-const COMMITTED_MORE: u64 = 50;
-/// Number of its own steps for which an agent defragments.
-const DEFRAGMENTS: usize = 12;
 /// How long a join may make no progress.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -55,6 +46,7 @@ pub(super) struct Agent {
     first_start: Option<FirstStart>,
     report: Option<Report>,
     unanswered_since: Option<Duration>,
+    withdrawal: Option<Withdrawal>,
     began: Instant,
     /// The last request for a task that only needs the volume.
     volume_task: Option<ActionRequest>,
@@ -68,10 +60,6 @@ struct OwnPod {
     eviction_request: Option<EvictionRequest>,
     task_request: Option<ActionRequest>,
     report: Option<Report>,
-}
-
-fn awaits_list() -> Blocked {
-    Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it")
 }
 
 fn unanswered() -> Blocked {
@@ -102,6 +90,7 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
         first_start: None,
         report: None,
         unanswered_since: None,
+        withdrawal: None,
         began: Instant::now(),
         volume_task: None,
     };
@@ -109,6 +98,7 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
     loop {
         let blocked = agent.reconcile().await;
         if blocked.is_some() {
+            agent.set_withdrawal(None);
             agent.report_wait(blocked.as_ref()).await;
         }
         pause().await;
@@ -433,7 +423,8 @@ impl Agent {
             starts: &starts.unwrap_or_default(),
             is_removed: &|id| removed.iter().flatten().any(|removed| *removed == id),
         };
-        facts.cluster = self.endpoints.select(&self.world.borrow(), replies, evidence);
+        let cluster = self.endpoints.select(&self.world.borrow(), replies, evidence);
+        facts.cluster = cluster.map(|live| Live::clone(&live));
         facts.peers = self.peers(&facts.cluster);
         Ok(facts)
     }
@@ -535,7 +526,7 @@ impl Agent {
     }
 
     /// Returns the member list that the endpoints give a running member.
-    fn observe_cluster(&mut self) -> Result<Live, Unseen> {
+    fn observe_cluster(&mut self) -> Result<Checked<Live>, Unseen> {
         let log = self.log().unwrap();
         let world = &mut *self.world.borrow_mut();
         let replies = self.endpoints.ask(world, self.site);
@@ -543,7 +534,7 @@ impl Agent {
     }
 
     /// Returns the member list of a running voter. Unlike here, the product always asks its own etcd.
-    fn list_members(&mut self, log: Log) -> Result<Live, Unseen> {
+    fn list_members(&mut self, log: Log) -> Result<Checked<Live>, Unseen> {
         if !self.world.borrow().has_broken_service {
             return self.observe_cluster();
         }
@@ -726,26 +717,27 @@ impl Agent {
         }
     }
 
-    /// Returns whether the cluster has acknowledged a removal, or `false` if the list lacks the
-    /// member.
-    fn remove(&self, live: &Live, id: MemberId) -> Result<bool, Blocked> {
-        if let Some(blocked) = blocker_of_leave(live, id) {
-            return Err(blocked);
+    /// Requests a removal. Returns whether the cluster has acknowledged it.
+    fn remove(&self, cluster: ClusterId, id: MemberId) -> bool {
+        let world = &mut *self.world.borrow_mut();
+        if self.endpoints.sees_foreign {
+            world.violation(format!("a foreign cluster is asked to remove {id}"));
+            return false;
         }
-        if live.members.iter().all(|member| member.id != id) {
-            self.check_has_left(id);
-            return Ok(false);
-        }
-
-        self.world.borrow_mut().note_removal(live.cluster, id);
-        match self.world.borrow_mut().remove(live.cluster, id, true) {
-            Answer::Done(()) => Ok(true),
-            Answer::Rejected(_) | Answer::None => Err(awaits_list()),
-        }
+        world.note_removal(cluster, id);
+        matches!(world.remove(cluster, id, true), Answer::Done(()))
     }
 
     fn leave(&self, live: &Live, id: MemberId) -> Option<Blocked> {
-        self.remove(live, id).map_or_else(Some, |is_acknowledged| is_acknowledged.then(awaits_list))
+        if let Some(blocked) = blocker_of_leave(live, id) {
+            return Some(blocked);
+        }
+        if live.members.iter().all(|member| member.id != id) {
+            self.check_has_left(id);
+            return None;
+        }
+        self.remove(live.cluster, id);
+        Some(awaits_list())
     }
 
     fn check_has_left(&self, id: MemberId) {
@@ -778,375 +770,6 @@ impl Agent {
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, fault));
         }
 
-        let ended = self.supervise(facts, record).await;
-        self.set_withdrawn(false);
-        ended
-    }
-
-    fn set_withdrawn(&self, is_withdrawn: bool) {
-        if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
-            pod.withdrawn = is_withdrawn.then_some(pod.container);
-        }
-    }
-
-    /// Restarts etcd without clients before it leaves or defragments, and for them afterwards.
-    /// Returns whether it has.
-    async fn withdraw(&mut self, facts: &Facts, log: Log) -> bool {
-        if !self.world.borrow().upkeep.has_clients {
-            return false;
-        }
-        let Some(pod) = self.world.borrow().sites[self.site].pods.get(&self.ordinal).cloned()
-        else {
-            return false;
-        };
-
-        let defragments = pod.task_request.is_some_and(|request| {
-            matches!(request.task, Action::Task(Task::Defragment { .. }))
-                && self.report.as_ref().unwrap().result_of(&request.occasion).is_none()
-        });
-        let leaving =
-            [pod.removal_request.map(|it| it.member), pod.eviction_request.map(|it| it.member)];
-
-        let is_needed = defragments || leaving.contains(&Some(log.member));
-        if is_needed == (pod.withdrawn == Some(pod.container))
-            || is_needed
-                && !self
-                    .observe_cluster()
-                    .is_ok_and(|live| can_withdraw(&live, &facts.config, log.member))
-        {
-            return false;
-        }
-        if !is_needed
-            && self
-                .observe_cluster()
-                .is_ok_and(|live| must_stay_closed(&live, &facts.config, log.member))
-        {
-            return false;
-        }
-
-        self.event(if is_needed {
-            "restarts etcd without clients"
-        } else {
-            "restarts etcd for clients"
-        });
-        self.set_withdrawn(is_needed);
-        self.world.borrow_mut().stop(&self.volume);
-        self.world.borrow_mut().probe();
-        pause().await;
-
-        let urls = facts.config.peer_urls(self.ordinal);
-        // The next check finds an etcd that hasn't started.
-        let _ =
-            self.world.borrow_mut().start(&self.volume, &facts.name(), &urls, &StartMode::Again);
-        true
-    }
-
-    /// Watches etcd until it ends.
-    async fn supervise(&mut self, facts: &Facts, mut record: Record) -> Option<Blocked> {
-        let (mut promotion, mut promoted) = (PromotionCheck::default(), None);
-        let mut is_unconfirmed = facts.controller_view.is_err();
-        loop {
-            pause().await;
-            if is_unconfirmed && !self.is_mute() {
-                is_unconfirmed = false;
-                self.learn_of_source();
-            }
-            if !self.world.borrow().running.contains_key(&self.volume) {
-                return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd has ended"));
-            }
-            if self.work_on_volume(facts, true) {
-                self.world.borrow_mut().stop(&self.volume);
-                return None;
-            }
-
-            let log = self.log()?;
-            if matches!(record.membership, MembershipState::Bootstrapping { .. }) {
-                record.membership =
-                    MembershipState::Running { id: log.member, cluster: log.cluster };
-                self.write(&record);
-            }
-
-            self.first_start = None;
-            let mut report = self.report.clone()?;
-            let data = Data::Log { member: log.member, cluster: log.cluster };
-            let pod = self.world.borrow().sites[self.site].pod(self.ordinal);
-            describe_volume(
-                &mut report,
-                &pod,
-                &data,
-                &RecordState::Record(Box::new(record.clone())),
-                false,
-            );
-
-            let length = log.length as u64;
-            if report.committed.is_none_or(|committed| length >= committed + COMMITTED_MORE) {
-                report.committed = Some(length);
-            }
-
-            self.report = Some(report);
-            if log.length == 0 {
-                self.report_wait(Some(&Blocked::new(
-                    WaitReason::CatchingUp,
-                    "etcd does not answer yet",
-                )))
-                .await;
-                continue;
-            }
-
-            let leave = self.own_pod().await.ok().and_then(|pod| pod.removal_request);
-            if self.withdraw(facts, log).await {
-                continue;
-            }
-            if leave.is_some_and(|leave| leave.member == log.member) {
-                match self.observe_cluster() {
-                    Ok(live) => match self.remove(&live, log.member) {
-                        Ok(_) => {
-                            pause().await;
-                            record.membership =
-                                MembershipState::Left { id: log.member, cluster: log.cluster };
-                            self.write(&record);
-                            self.world.borrow_mut().stop(&self.volume);
-                            return None;
-                        }
-                        Err(blocked) => self.report_wait(Some(&blocked)).await,
-                    },
-                    Err(unseen) => {
-                        self.report_wait(Some(&Blocked::new(unseen.why, unseen.message))).await;
-                    }
-                }
-                continue;
-            }
-
-            let own = self.world.borrow().clusters[&log.cluster].members(log.length);
-            let is_learner = own.iter().any(|member| member.id == log.member && member.learner);
-            if !is_learner {
-                self.supervise_voter(&facts.config, log).await;
-                continue;
-            }
-            if let Some(failed) =
-                self.supervise_learner(log, &mut promotion, &mut promoted, &mut record).await
-            {
-                return Some(failed);
-            }
-        }
-    }
-
-    /// Removes another member at the controller's request, and reports how far that is.
-    fn evict(&mut self, request: Option<EvictionRequest>) {
-        let eviction = request.map(|request| {
-            let waiting = match self.observe_cluster() {
-                Ok(live) => match evicted(&live, &request) {
-                    Ok(None) => None,
-                    Ok(Some(member)) => {
-                        let world = self.world.borrow();
-                        let was_dismissed = world.upkeep.replaced.contains(&member.name)
-                            || world
-                                .editing
-                                .as_ref()
-                                .is_some_and(|it| it.dismissed.contains(&member.name));
-                        let is_wanted = world.is_wanted(&member.name) && !was_dismissed;
-                        drop(world);
-
-                        if is_wanted {
-                            self.world
-                                .borrow_mut()
-                                .violation(format!("{}, which is wanted, is removed", member.name));
-                        }
-                        self.leave(&live, member.id).map(|blocked| blocked.message)
-                    }
-                    Err(why) => Some(why),
-                },
-                Err(unseen) => Some(unseen.message),
-            };
-            Eviction { member: request.member, waiting }
-        });
-        self.report.as_mut().unwrap().eviction = eviction;
-    }
-
-    /// Carries out a task. The probes don't notice that a member defragments, since that is often
-    /// over too soon.
-    async fn carry_out(&mut self, log: Log, ActionRequest { occasion, task, .. }: ActionRequest) {
-        if task.is_comparison() || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
-            return;
-        }
-
-        self.event(&format!("{task:?} for {occasion}"));
-        let is_done = match task {
-            Action::Task(Task::Defragment { .. }) => {
-                self.world.borrow_mut().begin_defragmentation(self.site, self.ordinal);
-                for _ in 0..DEFRAGMENTS {
-                    pause().await;
-                }
-                self.world.borrow_mut().end_defragmentation(self.site, self.ordinal, log);
-                true
-            }
-            Action::Task(Task::Lead) | Action::Compact { .. } => true,
-            Action::Compare { without } => {
-                self.world.borrow().voters_agree(log.cluster, Some(without))
-            }
-            Action::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
-            Action::EnableAuthentication { .. } => {
-                panic!("that is the request for an agent of an earlier release")
-            }
-            Action::SyncUsers { ref revision } => {
-                let world = &mut *self.world.borrow_mut();
-                let is_wanted = world.sites[self.site]
-                    .wanted_users()
-                    .is_some_and(|wanted| wanted.revision == *revision);
-                world
-                    .upkeep
-                    .authenticated
-                    .extend(is_wanted.then(|| (log.cluster, revision.clone())));
-                is_wanted
-            }
-            Action::DisableAuthentication => {
-                self.world.borrow_mut().upkeep.authenticated.remove(&log.cluster);
-                true
-            }
-            Action::EnableDowngrade { .. } | Action::CancelDowngrade => {
-                self.world.borrow_mut().check_snapshot("the downgrade");
-                let clusters = &mut self.world.borrow_mut().upkeep.downgraded;
-                clusters.remove(&log.cluster);
-                clusters.extend((task != Action::CancelDowngrade).then_some(log.cluster));
-                true
-            }
-            Action::CompareMembers
-            | Action::HashMembers
-            | Action::Inspect { .. }
-            | Action::Prepare(_)
-            | Action::Discard { .. } => {
-                panic!("{task:?} is done elsewhere")
-            }
-        };
-        let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
-        self.report.as_mut().unwrap().tasks =
-            vec![TaskResult { kind, occasion, message, failed: !is_done }];
-    }
-
-    fn report_security(&self, cluster: ClusterId) {
-        let world = &mut *self.world.borrow_mut();
-        let site = &world.sites[self.site];
-        let Some(pod) = site.pods.get(&self.ordinal).filter(|_| !site.secrets.is_empty()) else {
-            return;
-        };
-
-        let report = world.security_report(self.site, pod, cluster);
-        if report != pod.security {
-            world.sites[self.site].change_pod(self.ordinal).unwrap().security = report;
-        }
-    }
-
-    async fn supervise_voter(&mut self, config: &Config, log: Log) {
-        self.world.borrow_mut().check_security(self.site, log.cluster);
-        self.world.borrow_mut().check_minor(self.site, self.ordinal, log.cluster);
-        if let Ok(pod) = self.own_pod().await {
-            self.evict(pod.eviction_request);
-            self.world.borrow_mut().compare(
-                self.site,
-                self.ordinal,
-                log.cluster,
-                pod.task_request.as_ref(),
-            );
-            if let Some(request) =
-                pod.task_request.filter(|request| !request.task.is_about_volume())
-            {
-                self.carry_out(log, request).await;
-            }
-        }
-
-        self.report.as_mut().unwrap().alarms =
-            self.world.borrow().upkeep.alarms.iter().cloned().collect();
-        let leader = self.world.borrow_mut().leader(log.cluster);
-        let role = if leader.as_ref() == Some(&self.volume) { Role::Leader } else { Role::Voter };
-        let blocked = match self.list_members(log) {
-            Ok(live) if live.cluster == log.cluster => {
-                self.endpoints.asks_source &= has_other_members(config, &live);
-                self.report.as_mut().unwrap().members =
-                    live.members.iter().map(Listed::from).collect();
-                self.world.borrow_mut().note_unhealthy(
-                    self.site,
-                    self.ordinal,
-                    &self.report.as_ref().unwrap().members,
-                );
-                None
-            }
-            _ => Some(Blocked::new(WaitReason::Unhealthy, "there is no quorum")),
-        };
-
-        self.report.as_mut().unwrap().role = Some(role);
-        self.report.as_mut().unwrap().holds_v2 = Some(self.world.borrow().holds_v2());
-        self.report_security(log.cluster);
-        self.report_wait(blocked.as_ref()).await;
-    }
-
-    async fn supervise_learner(
-        &mut self,
-        log: Log,
-        promotion: &mut PromotionCheck,
-        promoted: &mut Option<Duration>,
-        record: &mut Record,
-    ) -> Option<Blocked> {
-        self.report.as_mut()?.role = Some(Role::Learner);
-        let live = match self.observe_cluster() {
-            Ok(live) => live,
-            Err(unseen) => {
-                self.report_wait(Some(&Blocked::new(unseen.why, unseen.message))).await;
-                return None;
-            }
-        };
-
-        let now = self.world.borrow().now;
-        let may_vote = promoted.is_some_and(|asked| now.saturating_sub(asked) < PROMOTION);
-        if !may_vote
-            && self.world.borrow_mut().choices.choose(2) == 1
-            && live.is_learner(log.member)
-        {
-            self.event("gives its join up");
-            record.membership = MembershipState::Rejoining { id: log.member, cluster: log.cluster };
-            self.write(record);
-            pause().await;
-
-            let answer = self.world.borrow_mut().remove(log.cluster, log.member, true);
-            if !matches!(answer, Answer::Rejected("unhealthy cluster")) {
-                self.world.borrow_mut().stop(&self.volume);
-                return Some(Blocked::new(WaitReason::CatchingUp, "its join has failed"));
-            }
-
-            record.membership = MembershipState::Running { id: log.member, cluster: log.cluster };
-            self.write(record);
-        }
-
-        let committed = self.world.borrow().clusters[&log.cluster].length;
-        let (learner, leader) = (status(log.member, log.length), status(MemberId(1), committed));
-        let view = View {
-            own: log.member,
-            live: &live,
-            learner: &learner,
-            leader: Some(&leader),
-            unreached: Vec::new(),
-            rejected: None,
-        };
-
-        let blocker = promotion.blocker(&view, self.began + now);
-        if let Some(blocked) = blocker.filter(|_| !self.world.borrow().lacks("promotion_gate")) {
-            self.report_wait(Some(&blocked)).await;
-            return None;
-        }
-
-        *promoted = Some(now);
-        pause().await;
-        let answer = self.world.borrow_mut().promote(log.cluster, log.member, now);
-        self.event(&format!("asks for its promotion: {answer:?}"));
-        None
-    }
-}
-
-fn status(member: MemberId, applied: usize) -> StatusResponse {
-    StatusResponse {
-        header: Some(ResponseHeader { member_id: member.0, ..Default::default() }),
-        leader: 1,
-        raft_term: 2,
-        raft_applied_index: applied as u64,
-        ..Default::default()
+        self.supervise(facts, record).await
     }
 }

@@ -1,0 +1,124 @@
+//! Decides whether a member is removed at the controller's request. A stopped etcd's agent follows
+//! these requests in the same way.
+
+use std::time::Duration;
+
+use super::{MemberList, RunningFacts, RunningStep};
+use crate::agent::decide::facts::{Live, Member, describe_awaited};
+use crate::agent::decide::{Blocked, entry};
+use crate::etcd::source_names::needs_alias;
+use crate::member::{EvictionRequest, MemberId, WaitReason, quorum};
+
+/// What an agent does about a request to remove a member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum EvictionStep {
+    /// The member is no longer listed.
+    Done,
+    /// Remove the member with the request's id.
+    Remove { name: String },
+    /// Report why the member is still listed.
+    Wait(String),
+    /// Report that the id belongs to another member than the request describes.
+    Reject(String),
+}
+
+pub(super) fn leave(facts: &RunningFacts<'_>) -> Option<RunningStep> {
+    if facts.requests?.removal != Some(facts.own) {
+        return None;
+    }
+
+    facts.with_members(|members| {
+        let live = members.ok()?;
+        if !live.lists(facts.own) {
+            return Some(RunningStep::RecordDeparture(live.cluster));
+        }
+        blocker_of_leave(&live, facts.own).is_none().then_some(RunningStep::Leave(live.cluster))
+    })
+}
+
+pub(super) fn await_departure(facts: &RunningFacts<'_>) -> Option<RunningStep> {
+    if facts.requests?.removal != Some(facts.own) {
+        return None;
+    }
+
+    let blocked = match facts.members? {
+        Ok(live) => blocker_of_leave(&live, facts.own)?,
+        Err(unseen) => Blocked::new(unseen.why, format!("is to leave; {}", unseen.message)),
+    };
+    Some(RunningStep::AwaitDeparture(blocked))
+}
+
+pub(super) fn evict(facts: &RunningFacts<'_>) -> Option<RunningStep> {
+    let request = facts.requests?.eviction.as_ref()?;
+    facts.with_members(|members| Some(RunningStep::Evict(decide_eviction(request, members))))
+}
+
+/// Returns the step for a request to remove a member.
+pub(crate) fn decide_eviction(request: &EvictionRequest, members: MemberList<'_>) -> EvictionStep {
+    let live = match members {
+        Ok(live) => live,
+        Err(unseen) => return EvictionStep::Wait(unseen.message.clone()),
+    };
+    let member = match evicted(&live, request) {
+        Ok(Some(member)) => member,
+        Ok(None) => return EvictionStep::Done,
+        Err(message) => return EvictionStep::Reject(message),
+    };
+
+    match blocker_of_leave(&live, member.id) {
+        Some(blocked) => EvictionStep::Wait(format!("{} {}", member.name, blocked.message)),
+        None => EvictionStep::Remove { name: member.name.clone() },
+    }
+}
+
+/// Returns the entry of the member that this agent is asked to remove, or `None` if the member is
+/// no longer listed. Fails if the controller means another member: a member of an Etcd that joined
+/// later may have the same name.
+pub fn evicted<'a>(
+    live: &'a Live,
+    request: &EvictionRequest,
+) -> Result<Option<&'a Member>, String> {
+    let Some(member) = live.member(request.member) else {
+        return Ok(None);
+    };
+
+    let is_at_its_place =
+        !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
+    if (member.name == request.name || needs_alias(&member.name)) && is_at_its_place {
+        return Ok(Some(member));
+    }
+
+    Err(format!(
+        "{} isn't removed, since it should be {} at {}: if it can go, remove it: etcdctl member \
+         remove {}",
+        member.title(),
+        request.name,
+        request.peer_urls.join(" "),
+        member.id
+    ))
+}
+
+/// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while
+/// the others keep quorum.
+pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
+    let own = live.member(id).filter(|own| !own.learner)?;
+    let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
+    let healthy = rest.iter().filter(|voter| voter.healthy_for.is_some()).count();
+    if rest.is_empty() {
+        let message = "is to leave, and is the only voter: the cluster would end with it";
+        return Some(Blocked::new(WaitReason::Unhealthy, message));
+    }
+
+    let needed = quorum(rest.len());
+    if healthy >= needed {
+        return None;
+    }
+
+    let message = format!(
+        "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for \
+         {}",
+        rest.len(),
+        describe_awaited(&rest, Duration::ZERO)
+    );
+    Some(Blocked::new(WaitReason::Unhealthy, message))
+}

@@ -1,0 +1,111 @@
+//! Sends a member's clients to the other members before the member leaves the cluster or
+//! defragments.
+//!
+//! Leaving the Service only redirects new connections, and etcd asks clients to reconnect only at
+//! shutdown. So a member that has to keep voting restarts, and then accepts clients on loopback
+//! alone.
+
+use std::time::{Duration, Instant};
+
+use super::{Defragmentation, Requests, RunningFacts, RunningStep};
+use crate::agent::decide::entry::is_sibling;
+use crate::agent::decide::facts::Live;
+use crate::member::{MemberId, quorum};
+
+/// How long a member waits for the kubelet to notice that the pod isn't ready.
+const NOTICED_WITHIN: Duration = Duration::from_mins(1);
+
+/// How far a member has withdrawn from its clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Withdrawal {
+    /// The readiness probe has failed since this time.
+    Unready(Instant),
+    /// The pod is out of the Service, and all nodes have followed by this time.
+    Draining(Instant),
+    /// etcd accepts clients on loopback alone.
+    Closed,
+}
+
+impl Requests {
+    fn removes(&self, own: MemberId) -> bool {
+        self.removal == Some(own)
+            || self.eviction.as_ref().is_some_and(|request| request.member == own)
+    }
+
+    /// Whether a request would disturb the clients of this member.
+    pub(crate) fn disturbs_clients(&self, own: MemberId) -> bool {
+        self.removes(own) || self.defragmentation == Some(Defragmentation::PausesClients)
+    }
+}
+
+/// Returns the requests, if the withdrawal may change now.
+fn requests_of_idle_voter<'a>(facts: &RunningFacts<'a>) -> Option<&'a Requests> {
+    if facts.has_task || facts.is_learner { None } else { facts.requests }
+}
+
+pub(super) fn reopen(facts: &RunningFacts<'_>) -> Option<RunningStep> {
+    let requests = requests_of_idle_voter(facts)?;
+    let is_needed = requests.removes(facts.own) || requests.defragmentation.is_some();
+    if facts.withdrawal != Some(Withdrawal::Closed) || is_needed {
+        return None;
+    }
+    if !facts.has_leader {
+        return Some(RunningStep::Reopen);
+    }
+
+    facts.with_members(|members| {
+        let live = members.ok()?;
+        (!must_stay_closed(&live, facts)).then_some(RunningStep::Reopen)
+    })
+}
+
+pub(super) fn begin(facts: &RunningFacts<'_>) -> Option<RunningStep> {
+    let requests = requests_of_idle_voter(facts)?;
+    let is_wanted = requests.disturbs_clients(facts.own) && !requests.drain_time.is_zero();
+    if facts.withdrawal.is_some() || !is_wanted {
+        return None;
+    }
+
+    facts.with_members(|members| {
+        let live = members.ok()?;
+        can_withdraw(&live, facts).then_some(RunningStep::Withdraw(Withdrawal::Unready(facts.now)))
+    })
+}
+
+pub(super) fn proceed(facts: &RunningFacts<'_>) -> Option<RunningStep> {
+    let requests = requests_of_idle_voter(facts)?;
+    let is_noticed = |since| requests.is_pod_unready || facts.now > since + NOTICED_WITHIN;
+    match facts.withdrawal? {
+        Withdrawal::Closed => None,
+        _ if !requests.disturbs_clients(facts.own) => Some(RunningStep::KeepClients),
+        Withdrawal::Unready(since) if is_noticed(since) => {
+            Some(RunningStep::Withdraw(Withdrawal::Draining(facts.now + requests.drain_time)))
+        }
+        Withdrawal::Draining(until) if facts.now >= until => facts.with_members(|members| {
+            let can_close = members.is_ok_and(|live| can_withdraw(&live, facts));
+            Some(if can_close { RunningStep::Close } else { RunningStep::KeepClients })
+        }),
+        stage => Some(RunningStep::Withdraw(stage)),
+    }
+}
+
+/// Whether a voter's restart keeps the quorum, and the Service has another member. The repair of an
+/// alarm doesn't wait.
+fn can_withdraw(live: &Live, facts: &RunningFacts<'_>) -> bool {
+    let others = || live.voters().filter(|voter| voter.id != facts.own);
+    live.alarms.is_empty()
+        && live.voters().any(|voter| voter.id == facts.own)
+        && others().count() >= 2
+        && others().all(|voter| voter.healthy_for.is_some())
+        && others().any(|voter| is_sibling(facts.config, voter))
+}
+
+/// Whether the restart that opens the client port would cost the quorum, until a missing voter is
+/// back.
+fn must_stay_closed(live: &Live, facts: &RunningFacts<'_>) -> bool {
+    let voters = live.voters().count();
+    let others =
+        live.voters().filter(|voter| voter.id != facts.own && voter.healthy_for.is_some()).count();
+    let is_voter_missing = others + 1 < voters.max(facts.config.replicas as usize);
+    others < quorum(voters) && is_voter_missing
+}

@@ -1,0 +1,179 @@
+//! Collects the facts about an etcd that answers, asks the table in `decide::running`, and takes the
+//! step.
+
+use std::io;
+use std::time::Instant;
+
+use super::EtcdRun;
+use crate::agent::decide::facts::{Facts, Unseen};
+use crate::agent::decide::origin::Checked;
+use crate::agent::decide::running::{
+    Defragmentation, MemberList, Requests, RunningFacts, RunningStep, Withdrawal, decide_running,
+};
+use crate::agent::etcd::observe::Seen;
+use crate::agent::membership::leave;
+use crate::agent::report::api::OwnPod;
+use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
+use crate::agent::volume::record::MembershipState;
+use crate::member::{Action, ActionRequest, ClusterId, MemberId, Task};
+use crate::pb::etcdserverpb::StatusResponse;
+
+/// The cluster as the agent has observed it, or why it couldn't.
+pub(in crate::agent) type Observed = Result<Checked<Seen>, Unseen>;
+
+pub(in crate::agent) fn member_list(observed: &Observed) -> MemberList<'_> {
+    observed.as_ref().map(|seen| seen.part(|seen| &seen.live))
+}
+
+impl Agent {
+    pub(super) async fn decide_and_act(
+        &mut self,
+        facts: &Facts,
+        run: &mut EtcdRun,
+        status: &StatusResponse,
+        pod: Option<&OwnPod>,
+    ) -> io::Result<CheckOutcome> {
+        let config = &facts.config;
+        let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
+        let requests = match pod {
+            Some(pod) => Some(self.read_requests(pod, own, status).await),
+            None => None,
+        };
+        let mut observed = None;
+        let mut join = None;
+
+        let waits_for = loop {
+            let step = decide_running(&RunningFacts {
+                config,
+                own,
+                is_learner: status.is_learner,
+                has_leader: status.leader != 0,
+                has_task: run.task.is_some(),
+                requests: requests.as_ref(),
+                withdrawal: self.withdrawal,
+                now: Instant::now(),
+                members: observed.as_ref().map(member_list),
+                join: join.as_ref(),
+            });
+            let seen = observed.as_ref().and_then(|observed| observed.as_ref().ok());
+
+            match (step, seen) {
+                (RunningStep::CheckJoin, _) if let Some(observed) = &observed => {
+                    join = Some(self.check_join(facts, run, own, status, observed).await);
+                }
+                (RunningStep::KeepClients, _) => self.set_withdrawal(None),
+                (RunningStep::Withdraw(stage), _) => {
+                    self.set_withdrawal(Some(stage));
+                    return Ok(CheckOutcome::Again(BUSY_INTERVAL));
+                }
+                (RunningStep::Close, _) => {
+                    let closed = Some(Withdrawal::Closed);
+                    return Ok(self.restart_for(closed, config, own, status).await);
+                }
+                (RunningStep::Reopen, _) => {
+                    return Ok(self.restart_for(None, config, own, status).await);
+                }
+                (RunningStep::Leave(cluster), Some(seen)) => {
+                    if status.leader == own.0 {
+                        self.hand_over(own, config).await;
+                    }
+                    match leave::remove(seen, own).await {
+                        Ok(()) => return self.record_departure(facts, run, own, cluster),
+                        Err(blocked) if status.is_learner => {
+                            return Ok(self.await_promotion(run, Some(&blocked)).await);
+                        }
+                        Err(blocked) => break Some(blocked),
+                    }
+                }
+                (RunningStep::RecordDeparture(cluster), _) => {
+                    return self.record_departure(facts, run, own, cluster);
+                }
+                (RunningStep::Evict(step), seen) => {
+                    if let Some(request) = pod.and_then(OwnPod::eviction_request) {
+                        self.evict(config, request, step, seen).await;
+                    }
+                    break None;
+                }
+                (RunningStep::GiveUp(cluster, blocked), Some(seen)) => {
+                    return self.give_up_join(run, own, cluster, seen, &blocked).await;
+                }
+                (RunningStep::Promote, Some(seen)) => {
+                    let blocked = self.promote(run, own, seen).await;
+                    return Ok(self.await_promotion(run, blocked.as_ref()).await);
+                }
+                (RunningStep::AwaitPromotion(blocked), _) => {
+                    return Ok(self.await_promotion(run, Some(&blocked)).await);
+                }
+                (RunningStep::AwaitDeparture(blocked), _) => break Some(blocked),
+                (RunningStep::Serve, _) => break None,
+                (RunningStep::ListMembers, _) => observed = Some(self.observe_cluster().await),
+                // The table chooses these steps only with a member list.
+                (
+                    RunningStep::CheckJoin
+                    | RunningStep::Leave(_)
+                    | RunningStep::GiveUp(..)
+                    | RunningStep::Promote,
+                    _,
+                ) => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
+            }
+        };
+
+        run.end_copy();
+        self.supervise_voter(facts, run, status, pod, waits_for.as_ref()).await
+    }
+
+    async fn read_requests(
+        &mut self,
+        pod: &OwnPod,
+        own: MemberId,
+        status: &StatusResponse,
+    ) -> Requests {
+        let mut requests = Requests {
+            removal: pod.removal_request().map(|request| request.member),
+            eviction: pod.eviction_request().cloned(),
+            defragmentation: self.find_defragmentation(pod, status),
+            ..Requests::default()
+        };
+
+        if requests.disturbs_clients(own) && !self.is_closed() {
+            requests.drain_time = self.drain_time().await;
+        }
+        if matches!(self.withdrawal, Some(Withdrawal::Unready(_))) {
+            requests.is_pod_unready = matches!(self.context.api.is_ready().await, Ok(false));
+        }
+        requests
+    }
+
+    /// Returns the defragmentation that is requested, and has no result yet.
+    fn find_defragmentation(
+        &mut self,
+        pod: &OwnPod,
+        status: &StatusResponse,
+    ) -> Option<Defragmentation> {
+        let ActionRequest { task, occasion, .. } = pod.action_request()?;
+        let has_result = self.reporter.as_mut()?.report().result_of(occasion).is_some();
+        if has_result || !matches!(task, Action::Task(Task::Defragment { .. })) {
+            return None;
+        }
+
+        if self.would_pause_clients(status) {
+            Some(Defragmentation::PausesClients)
+        } else {
+            Some(Defragmentation::Unnoticed)
+        }
+    }
+
+    fn record_departure(
+        &mut self,
+        facts: &Facts,
+        run: &mut EtcdRun,
+        id: MemberId,
+        cluster: ClusterId,
+    ) -> io::Result<CheckOutcome> {
+        run.record.membership = MembershipState::Left { id, cluster };
+        self.context.volume.record().write(&run.record)?;
+        tracing::info!(member = %id, etcd = %facts.config.owner.name, "left the cluster");
+        self.set_withdrawal(None);
+        Ok(CheckOutcome::Stop)
+    }
+}
