@@ -41,6 +41,7 @@ mod searches;
 mod security;
 mod snapshots;
 mod source;
+mod source_owner;
 mod succession;
 mod surroundings;
 mod truth;

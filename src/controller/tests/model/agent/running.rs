@@ -225,6 +225,9 @@ impl Agent {
     }
 
     fn evict(&mut self, member: MemberId, step: EvictionStep, cluster: Option<ClusterId>) {
+        if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
+            pod.stamp.rejects_eviction = matches!(step, EvictionStep::Reject(_));
+        }
         let waiting = match step {
             EvictionStep::Done => {
                 self.check_has_left(member);
