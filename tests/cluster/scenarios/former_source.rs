@@ -31,7 +31,9 @@ fn no_pod_is_evicted_while_the_last_of_three_source_members_is_down() {
     let main = join(&shop, &source, 3);
     let first = &source.bootstrap()["members"][0];
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": {"members": [first]}}}));
-    eventually(SOON, "two have left", || main.object()["status"]["otherVoters"] == json!(["old-0"]));
+    eventually(SOON, "two have left", || {
+        main.object()["status"]["otherVoters"] == json!(["old-0"])
+    });
     eventually(SOON, "a drain may go on", || main.may_evict(0));
 
     source.stop(0);
@@ -72,7 +74,8 @@ fn alarm_of_a_source_names_its_quota_and_ends_with_it() {
     source.publish();
     source.until_ready();
     let main = join(&shop, &source, 1);
-    let fill = "for key in $(seq 40); do head -c 1000000 /dev/zero | etcdctl put $key || exit 0; done";
+    let fill =
+        "for key in $(seq 40); do head -c 1000000 /dev/zero | etcdctl put $key || exit 0; done";
     shop.exec("old-0", &["sh", "-c", fill]).ok();
 
     main.until("Writable", "False", "old-0, whose own quota is 16");

@@ -105,8 +105,7 @@ func (t *trial) drain(random *rand.Rand) error {
 	within(time.Minute, t.copies.areChangesSeen)
 	within(12*time.Second, func() bool {
 		left = slices.DeleteFunc(left, func(pod object) bool {
-			eviction := parse(`{apiVersion: policy/v1, kind: Eviction, metadata: {name: %s}}`, pod.name())
-			err := send("POST", pods.path(t.namespace, pod.name(), "eviction"), eviction)
+			err := t.evict(pod, "")
 			if err == nil {
 				t.note("  evicted %s", pod.name())
 			}

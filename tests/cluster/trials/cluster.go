@@ -50,7 +50,8 @@ type shape struct {
 
 // pickShape often picks a single member, which takes the least CPU time, and has the fewest copies to lose.
 func pickShape(random *rand.Rand) shape {
-	joined := pick(random, shape{members: 1, sourceMembers: 1}, shape{members: 2, sourceMembers: 1}, shape{members: 1, sourceMembers: 3})
+	joined := pick(random, shape{members: 1, sourceMembers: 1}, shape{members: 2, sourceMembers: 1}, shape{members: 1, sourceMembers: 3},
+		shape{members: 2, sourceMembers: 3})
 	s := pick(random, shape{members: 1}, shape{members: 1}, shape{members: 3}, shape{members: 3}, shape{members: 3}, joined)
 	s.isSecure = random.IntN(4) == 0
 	s.isBackedUp = random.IntN(3) == 0

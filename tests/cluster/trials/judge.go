@@ -27,6 +27,8 @@ const (
 	restoreClean       = "restore-clean"
 	bystanderUntouched = "bystander-untouched"
 	harness            = "harness"
+
+	evictionKeepsQuorum = "eviction-keeps-quorum"
 )
 
 // The manual allows a status to lag by "over a minute" on overloaded nodes.
@@ -59,6 +61,7 @@ func (t *trial) judge() {
 		return
 	}
 	t.note("green")
+	t.checkEvictions()
 	if len(t.faults.list()) > 0 {
 		t.checkRemainingData()
 		t.checkLinks()

@@ -19,6 +19,7 @@ var (
 	valuesFile = flag.String("values", "", "path of spec-values.yaml")
 	seedList   = flag.String("seeds", "1-20", "seeds, such as 1-150 or 7,7,31")
 	actionList = flag.String("actions", "", "the only actions to draw, such as restore,kill")
+	onlyJoins  = flag.Bool("joins", false, "skip the seeds whose cluster has no source")
 	onlyPlans  = flag.Bool("plan", false, "print what the seeds draw, and run nothing")
 	lanes      = flag.Int("lanes", 6, "trials that run at the same time")
 	timeLimit  = flag.Duration("time", time.Hour, "time after which no further trial starts")
@@ -31,7 +32,9 @@ func main() {
 	names := parseActions(*actionList)
 	var plans []plan
 	for _, seed := range parseSeeds(*seedList) {
-		plans = append(plans, newPlan(seed, names))
+		if p := newPlan(seed, names); p.shape.sourceMembers > 0 || !*onlyJoins {
+			plans = append(plans, p)
+		}
 	}
 	if *onlyPlans {
 		for _, p := range plans {

@@ -14,6 +14,7 @@ const (
 	mishaps  group = iota // what happens to objects and processes
 	outages               // what happens to nodes, links, disks and memory
 	requests              // what an administrator asks for
+	owners                // what the owner of a source does after the join
 )
 
 type action struct {
@@ -58,6 +59,12 @@ var actions = []action{
 	{"end-migration", requests, 2, (*trial).endMigration},
 	{"restore-namespace", requests, 3, (*trial).restoreNamespace},
 	{"copy-namespace", requests, 1, (*trial).copyNamespace},
+
+	{"resize-source", owners, 3, (*trial).resizeSource},
+	{"replace-source-member", owners, 2, (*trial).replaceSourceMember},
+	{"stop-source-member", owners, 3, (*trial).stopSourceMember},
+	{"source-alarm", owners, 2, (*trial).raiseSourceAlarm},
+	{"reuse-source-address", owners, 2, (*trial).reuseSourceAddress},
 }
 
 // A plan is what a seed decides before its trial starts.
@@ -101,6 +108,10 @@ func newPlan(seed int, names []string) plan {
 	}
 	if losesNode {
 		p.steps[0].candidates = []action{nodeLoss}
+	}
+	// The owner acts first, while the source is as the join has recorded it.
+	for index := 0; p.shape.sourceMembers > 0 && index < 2; index++ {
+		p.steps[index].candidates = slices.Concat(drawCandidates(random, owners, names), p.steps[index].candidates)
 	}
 	return p
 }

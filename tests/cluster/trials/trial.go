@@ -28,6 +28,7 @@ type trial struct {
 	formerSecrets map[string]object // as they were before an action changed them
 	memoryRaises  int
 	duplicate     *trial // the copy in another namespace
+	successor     object // names the etcd at the source's former address, for a connection
 
 	harmed        sync.Map // the members whose volumes an action has destroyed, filled or made read-only
 	isNodeOff     atomic.Bool
@@ -62,6 +63,7 @@ func runTrial(p plan, own *lane) (r *report) {
 	t.lane = own
 	defer t.end()
 	defer t.checkBystander()
+	defer t.checkSuccessor()
 	defer t.reportPanic()
 
 	t.createCluster(p.shape)
