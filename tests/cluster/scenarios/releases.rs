@@ -12,8 +12,8 @@ use super::upkeep::asked;
 use super::users::{Application, CERTIFICATE, PASSWORD, until_orders_can_write, with_orders};
 use crate::harness::installed::with_image;
 use crate::harness::{
-    Bed, Bystander, Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Writer, eventually,
-    secure, spec,
+    Bed, Bystander, Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Source, Writer,
+    eventually, joining, secure, spec,
 };
 use crate::support::pem::Authority;
 
@@ -183,6 +183,31 @@ fn upgrade_from_580a9374_keeps_every_write() {
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn upgrade_from_eac4e661_keeps_every_write() {
     upgrade_from("eac4e661");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn move_that_eac4e661_ended_keeps_its_writes_after_an_upgrade() {
+    let installed = install_release("eac4e661");
+    let shop = installed.namespace();
+    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
+    let main = Etcd::create(&shop, "main", &joining(3, IMAGE_3_6, &source.bootstrap()));
+    main.until_joined();
+    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
+    main.until("SourcesLeft", "True", "");
+
+    installed.apply("crd");
+    installed.apply("standalone");
+    eventually(2 * SOON, "the agents are of this release", || {
+        has_agents_of(&main, 3, concat!("etcd-warden:", env!("CARGO_PKG_VERSION")))
+    });
+    main.until_ready();
+
+    main.until("MembersAgree", "True", "members agreed");
+    let map = shop.kubectl(&["get", "configmap", "main-config", "--output=json"]).ok();
+    assert!(map.contains("sources-left"), "{map}");
+    println!("{} acknowledged writes, none lost", writer.nothing_is_lost_by(&main, 0).0);
 }
 
 #[test]
