@@ -173,6 +173,8 @@ async fn list_of_a_recreated_source_is_no_proof_that_a_voter_has_left() {
     let member = shop.report(2).unwrap().id.unwrap();
     shop.service = Some(shop.source_address(3));
     shop.names_have_changed();
+    shop.config.remaining = Some(2);
+    shop.render();
 
     shop.api.annotate("main-2", REMOVAL_REQUEST, &encode(&RemovalRequest { member }));
 

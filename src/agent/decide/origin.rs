@@ -121,7 +121,7 @@ impl Evidence<'_> {
             Self::Member(member, cluster) if cluster == live.cluster && live.lists(member) => None,
             Self::Member(member, _) => Some(format!(
                 "waits for a member list that has this member: cluster {} answers, and doesn't \
-                 list {member}",
+                 list {member}. If the member was removed, delete its pod",
                 live.cluster
             )),
             Self::Volume { facts, starts, is_removed } => {
@@ -156,7 +156,6 @@ fn explain_stranger_by_volume(
         _ if has_sibling => false,
         Some((_, cluster)) => {
             facts.controller_view().is_none_or(|view| view.formed == Some(cluster))
-                && facts.config.source.is_none()
         }
         None => return explain_doubt(facts, live, starts),
     };
@@ -315,6 +314,15 @@ mod tests {
             Evidence::Volume { facts: &facts, starts: &Starts::default(), is_removed: &|_| false };
 
         assert_eq!(select(evidence, &lists).unwrap_err().why, WaitReason::SourceMismatch);
+    }
+
+    #[test]
+    fn other_cluster_is_ignored_although_the_spec_names_the_source() {
+        let other = Live { cluster: ClusterId(2), ..live(vec![others(1)]) };
+        let data = unlisted_member().data;
+        let facts = Facts { data, cluster: Ok(other), ..next_to_sibling(Some(DATA), None) };
+
+        assert!(find_without_removals(&facts).is_some());
     }
 
     #[test]

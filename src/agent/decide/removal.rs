@@ -166,8 +166,15 @@ pub(super) fn removed_by_somebody(facts: &Facts) -> Option<Step> {
         return None;
     }
 
+    // A source that was created again has the same id, and lists no member of this Etcd either.
+    let has_sibling = live.members.iter().any(|other| entry::is_sibling(&facts.config, other));
+    let doubt = if has_sibling {
+        ""
+    } else {
+        ". But if the source was created again, keep the PVC, and stop that source instead"
+    };
     let message = format!(
-        "member {member} was removed from cluster {}: delete {} and the pod to join again",
+        "member {member} was removed from cluster {}: delete {} and the pod to join again{doubt}",
         live.cluster,
         describe_pvc(facts)
     );

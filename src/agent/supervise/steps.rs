@@ -85,9 +85,6 @@ impl Agent {
                         Err(blocked) => break Some(blocked),
                     }
                 }
-                (RunningStep::RecordDeparture(cluster), _) => {
-                    return self.record_departure(facts, run, own, cluster);
-                }
                 (RunningStep::Evict(step), seen) => {
                     if let Some(request) = pod.and_then(OwnPod::eviction_request) {
                         self.evict(config, request, step, seen).await;

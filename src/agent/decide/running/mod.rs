@@ -75,10 +75,8 @@ pub(crate) enum RunningStep {
     Close,
     /// Restart etcd for clients.
     Reopen,
-    /// Remove this member. Once the cluster acknowledges that, continue as for `RecordDeparture`.
+    /// Remove this member. Once the cluster acknowledges that, record it, and stop etcd.
     Leave(ClusterId),
-    /// Record that this member has left the cluster, and stop etcd.
-    RecordDeparture(ClusterId),
     /// Take this step, report it, and continue as for `Serve`.
     Evict(EvictionStep),
     /// Remove this learner, to join again.

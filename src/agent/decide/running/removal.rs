@@ -29,9 +29,6 @@ pub(super) fn leave(facts: &RunningFacts<'_>) -> Option<RunningStep> {
 
     facts.with_members(|members| {
         let live = members.ok()?;
-        if !live.lists(facts.own) {
-            return Some(RunningStep::RecordDeparture(live.cluster));
-        }
         blocker_of_leave(&live, facts.own).is_none().then_some(RunningStep::Leave(live.cluster))
     })
 }

@@ -55,7 +55,7 @@ fn scale_in_next_to(foreign: ClusterId, without: &'static str) -> String {
 fn foreign_list_is_no_proof_that_a_voter_has_left() {
     for foreign in [SOURCE, ClusterId(0x5f)] {
         let found = scale_in_next_to(foreign, "origin sources_left");
-        assert!(found.contains("counts as proof"), "{found}");
+        assert!(found.contains("a foreign"), "{found}");
 
         // Each of the two guards is enough.
         assert_eq!(scale_in_next_to(foreign, "origin"), "");

@@ -156,10 +156,6 @@ impl Agent {
                     }
                     break Some(awaits_list());
                 }
-                RunningStep::RecordDeparture(_) => {
-                    self.check_has_left(log.member);
-                    return self.record_departure(log, record).await;
-                }
                 RunningStep::Evict(step) => {
                     let request = requests.as_ref().and_then(|it| it.eviction.as_ref()).unwrap();
                     let cluster = members.and_then(Result::ok).map(|live| live.cluster);
