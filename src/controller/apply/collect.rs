@@ -189,7 +189,7 @@ impl Collector<'_> {
         Ok(())
     }
 
-    /// Reads the bound PVCs of all possible members. Those without the controller's label are
+    /// Reads the PVCs of all possible members that may have data. Those without the controller's label are
     /// looked up only before the first attempt to bootstrap, until two in a row are missing.
     async fn read_bound_claims(&self, inputs: &Inputs) -> Result<BTreeMap<u32, Claim>, CallError> {
         let etcd = &inputs.etcd;
@@ -205,7 +205,7 @@ impl Collector<'_> {
                 let known = self.watches.claims.get(&etcd.namespace, &claim_name(etcd, &pod));
                 known.and_then(|claim| Claim::read(&claim))
             };
-            let claim = claim.filter(|claim| claim.capacity.is_some() && !claim.is_deleted);
+            let claim = claim.filter(Claim::may_have_data);
             bound.extend(claim.map(|claim| (ordinal, claim)));
         }
         Ok(bound)

@@ -33,6 +33,8 @@ pub(crate) struct Claim {
     /// Whether the PVC lacks the controller's label, for example because a person has created the
     /// PVC.
     pub(crate) is_unlabelled: bool,
+    /// Whether the PVC names a volume, or a source of its data such as a snapshot.
+    pub(crate) has_origin: bool,
     pub(crate) class: Option<String>,
     /// The requested size, in the API server's notation.
     pub(crate) requested: String,
@@ -73,6 +75,11 @@ impl Claim {
             is_deleted: metadata.deletion_timestamp.is_some() || is_lost,
             has_owner: owners.any(|owner| ["StatefulSet", "Pod"].contains(&owner.kind.as_str())),
             is_unlabelled: claim.labels().get(MANAGED_BY).is_none_or(|manager| manager != MANAGER),
+            has_origin: claim.spec.as_ref().is_some_and(|spec| {
+                spec.volume_name.is_some()
+                    || spec.data_source.is_some()
+                    || spec.data_source_ref.is_some()
+            }),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
             requested: requests
                 .and_then(|sizes| Some(sizes.get("storage")?.0.clone()))
@@ -82,6 +89,11 @@ impl Claim {
             awaits_node: awaits_node
                 .and_then(|condition| Some(condition.last_transition_time.as_ref()?.0)),
         })
+    }
+
+    /// Whether the PVC has a volume, or will get one that isn't empty.
+    pub(in crate::controller) const fn may_have_data(&self) -> bool {
+        (self.capacity.is_some() || self.has_origin) && !self.is_deleted
     }
 
     /// Returns the requested size.

@@ -13,11 +13,13 @@ use std::collections::BTreeSet;
 
 use super::derived::Derived;
 use super::inputs::Inputs;
-use super::membership::has_only_own_members;
+use super::membership::{has_only_own_members, lists_no_source_member};
 use super::pod::Pod;
+use crate::controller::kind::Kind;
 use crate::controller::render::source_endpoints;
+use crate::etcd::raw::at;
 use crate::etcd::{OwnedBootstrap, OwnedSnapshot, SOURCES_LEFT};
-use crate::member::{ClusterId, Report, Volume};
+use crate::member::{ClusterId, Config, Report, SOURCES_LEFT_KEY, Volume};
 
 /// How far a join is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,12 +79,22 @@ impl Derived {
             && in_pods.as_ref().is_some_and(|endpoints| !endpoints.is_empty());
 
         self.target.is_joined = self.is_joined();
-        self.target.has_source_left = self.has_source_left() || has_moved_unrecorded;
+        self.target.has_source_left =
+            self.has_source_left() || has_moved_unrecorded || self.has_only_etcds_left();
         self.target.source_endpoints = if self.target.has_source_left || may_have_moved {
             Some(Vec::new())
         } else {
             in_pods.filter(|_| self.is_joined())
         };
+    }
+
+    /// Whether the source has left a cluster in which other Etcds remain. No condition shows that,
+    /// so the ConfigMap remembers it for a time without a member list.
+    fn has_only_etcds_left(&self) -> bool {
+        let config_map = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name));
+        let is_recorded =
+            config_map.is_some_and(|map| at(&map.object, "data").get(SOURCES_LEFT_KEY).is_some());
+        self.is_joined() && (is_recorded || lists_no_source_member(self))
     }
 
     /// Returns how far the join is. `None` if the Etcd has no source.

@@ -78,31 +78,49 @@ pub(in crate::controller) fn others(observed: &Derived) -> Others {
         Some(listed) if Safeguard::CountListedVoters.is_on() => {
             listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count()
         }
-        _ if observed.is_joining() || !Safeguard::CountListedVoters.is_on() => {
-            observed.etcd.status.other_voters.len().max(observed.etcd.sources())
-        }
-        _ => observed.etcd.status.other_voters.len(),
+        _ if observed.has_source_left() => observed.etcd.status.other_voters.len(),
+        _ => observed.etcd.status.other_voters.len().max(observed.etcd.sources()),
     };
     Others { all, dead: unhealthy_others(observed).len() }
 }
 
-/// Lists the voters that belong to no known Etcd, and that the join didn't name. The source's owner
-/// has added or renamed such a member since, so no change of the spec removes it.
-pub(in crate::controller) fn unnamed_voters(observed: &Derived) -> Vec<&Listed> {
-    let Some(joined) = &observed.etcd.status.bootstrap_with_existing_cluster else {
-        return Vec::new();
-    };
-    if observed.has_source_left() {
+/// Lists the members that belong to no known Etcd, and that the join didn't name, learners first.
+/// The source's owner has added or renamed such a member since, so no change of the spec removes it.
+pub(in crate::controller) fn unnamed_members(observed: &Derived) -> Vec<&Listed> {
+    if !observed.is_joined() || observed.has_source_left() {
         return Vec::new();
     }
 
+    // A member has no name until it starts, so it may be one that an Etcd is adding.
+    let may_be_added = new_members(observed).next().is_some() || observed.sharing_etcd().is_some();
     let is_known = |member: &Listed| {
         is_own(observed, member)
-            || joined.members.iter().any(|source| source.name == member.name)
-            || observed.related_etcds.iter().any(|related| related.names.contains(&member.name))
+            || is_named_by_join(observed, member)
+            || is_of_related_etcd(observed, member)
+            || (member.learner && member.name.is_empty() && may_be_added)
     };
-    let voters = listed(observed).unwrap_or_default().iter().filter(|member| !member.learner);
-    voters.filter(|voter| !is_known(voter)).collect()
+    let mut unnamed: Vec<&Listed> =
+        listed(observed).unwrap_or_default().iter().filter(|member| !is_known(member)).collect();
+    unnamed.sort_by_key(|member| !member.learner);
+    unnamed
+}
+
+/// Whether a quorum lists only members of this Etcd, and of other Etcds that weren't its source.
+pub(in crate::controller) fn lists_no_source_member(observed: &Derived) -> bool {
+    let is_no_source = |member: &Listed| {
+        is_own(observed, member)
+            || (is_of_related_etcd(observed, member) && !is_named_by_join(observed, member))
+    };
+    seen_in_cluster(observed).any(|list| !list.is_empty() && list.iter().all(is_no_source))
+}
+
+fn is_named_by_join(observed: &Derived, member: &Listed) -> bool {
+    let joined = observed.etcd.status.bootstrap_with_existing_cluster.iter();
+    joined.flat_map(|joined| &joined.members).any(|source| source.name == member.name)
+}
+
+fn is_of_related_etcd(observed: &Derived, member: &Listed) -> bool {
+    observed.related_etcds.iter().any(|related| related.names.contains(&member.name))
 }
 
 /// Returns the names, by id, of the voters of other owners that any voter of this Etcd finds

@@ -414,7 +414,7 @@ fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn unnamed_voter(facts: AdviceInputs<'_>) -> Option<Advice> {
-    let UnnamedVoters { evidence, command } = UnnamedVoters::find(facts.observed?)?;
+    let UnnamedVoters { evidence, command, .. } = UnnamedVoters::find(facts.observed?)?;
     let action = format!("when the source leaves, and {}", UnnamedVoters::ACTION);
     Some(Advice { action, evidence, command })
 }

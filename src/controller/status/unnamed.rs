@@ -1,13 +1,16 @@
-//! What the status says about voters that are neither this Etcd's nor named in its join.
+//! What the status says about members that are neither this Etcd's nor named in its join.
 
 use crate::controller::observe::Derived;
-use crate::controller::observe::membership::unnamed_voters;
+use crate::controller::observe::membership::unnamed_members;
+use crate::member::Listed;
 
 /// The voters that no change of the spec removes.
 pub(super) struct UnnamedVoters {
     pub(super) evidence: String,
     /// Removes the first voter. Members leave one at a time.
     pub(super) command: String,
+    /// A learner holds up every other removal.
+    has_learner: bool,
 }
 
 impl UnnamedVoters {
@@ -15,24 +18,31 @@ impl UnnamedVoters {
                                      remove such a member yourself";
 
     pub(super) fn find(observed: &Derived) -> Option<Self> {
-        let voters = unnamed_voters(observed);
+        let voters = unnamed_members(observed);
         let command = format!("etcdctl member remove {}", voters.first()?.id);
-        let titles: Vec<String> =
-            voters.iter().map(|voter| format!("{} ({})", voter.name, voter.id)).collect();
+        let titles: Vec<String> = voters.iter().copied().map(title).collect();
         let evidence = format!(
             "the controller removes only the source members that the join has named, and not {}",
             titles.join(", ")
         );
-        Some(Self { evidence, command })
+        Some(Self { evidence, command, has_learner: voters.iter().any(|member| member.learner) })
     }
 
-    /// Says why the source can't leave completely, if the spec asks for that.
-    pub(super) fn explain_stall(observed: &Derived) -> Option<String> {
+    /// Says why the source can't leave completely, if the spec asks for that. While members
+    /// leave, those that the controller removes go first.
+    pub(super) fn explain_stall(observed: &Derived, is_leaving: bool) -> Option<String> {
         let etcd = &observed.etcd;
         if etcd.spec.source().is_some() || etcd.is_terminating {
             return None;
         }
-        let Self { evidence, command } = Self::find(observed)?;
-        Some(format!("{evidence}: {}: {command}", Self::ACTION))
+        let Self { evidence, command, has_learner } = Self::find(observed)?;
+        (has_learner || !is_leaving).then(|| format!("{evidence}: {}: {command}", Self::ACTION))
+    }
+}
+
+fn title(member: &Listed) -> String {
+    match member.name.as_str() {
+        "" => format!("{}, which has never started", member.id),
+        name => format!("{name} ({})", member.id),
     }
 }

@@ -171,6 +171,45 @@ fn member_of_another_etcd_is_no_unnamed_voter() {
 }
 
 #[test]
+fn source_is_ignored_for_good_once_only_other_etcds_remain() {
+    let mut world = joined();
+    world.related_etcds =
+        vec![RelatedEtcd { names: vec!["spare-0".to_owned()], ..RelatedEtcd::default() }];
+    set_list(&mut world, &["spare-0", "src-0"]);
+    assert_eq!(told(&world), Told::KeepEndpoints);
+
+    set_list(&mut world, &["spare-0"]);
+    assert_eq!(told(&world), Told::IgnoreEndpoints);
+
+    world.settle();
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.clear());
+    assert!(shape(Derived::new(world.clone())).target.has_source_left);
+}
+
+#[test]
+fn learner_of_the_source_is_named_while_it_holds_up_the_removals() {
+    for name in ["src-9", ""] {
+        let mut world = joined();
+        set_list(&mut world, &["src-0", name]);
+        world.pods.iter_mut().for_each(|pod| report_mut(pod).members[4].learner = true);
+        drop_source(&mut world);
+        world.settle();
+
+        let stalled = world.condition("Stalled");
+        assert!(stalled.message.ends_with("etcdctl member remove 4"), "{stalled:?}");
+    }
+}
+
+#[test]
+fn source_counts_while_no_member_list_shows_that_it_has_left() {
+    let mut world = joined();
+    world.etcd.status.other_voters.clear();
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.clear());
+
+    assert_eq!(shape(Derived::new(world.clone())).target.others.all, 1);
+}
+
+#[test]
 fn source_member_at_another_url_is_a_stall() {
     let mut world = joined();
     drop_source(&mut world);

@@ -108,7 +108,17 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let name = &observed.etcd.name;
     let namespace = &observed.etcd.namespace;
 
-    Some(if alarms.iter().any(|alarm| alarm.kind == CORRUPT) {
+    let corrupt: Vec<&&Alarm> = alarms.iter().filter(|alarm| alarm.kind == CORRUPT).collect();
+    let is_orphaned = corrupt.iter().all(|alarm| has_departed(observed, alarm.member));
+    Some(if !corrupt.is_empty() && is_orphaned {
+        // The member that has left may have been the one with the right data.
+        let message = format!(
+            "etcd rejects writes, since a member held different data: {raised}. If the remaining \
+             members are equal (etcdctl endpoint hashkv --cluster) and their data is right, run \
+             etcdctl alarm disarm"
+        );
+        finding(Reason::MembersDiffer, message)
+    } else if !corrupt.is_empty() {
         let message = format!(
             "etcd rejects writes, since members hold different data: {raised}. Compare them \
              (etcdctl endpoint hashkv --cluster), and replace the one that differs, which also \

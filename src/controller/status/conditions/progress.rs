@@ -64,11 +64,9 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
     }
 
     let keeps_failing = plan.waits.keeps_failing();
-    let obstacle = observed.explain_partition().or_else(|| {
-        // The members that the controller removes go first.
-        let is_leaving = departure(observed, plan).is_some();
-        UnnamedVoters::explain_stall(observed).filter(|_| !is_leaving)
-    });
+    let obstacle = observed
+        .explain_partition()
+        .or_else(|| UnnamedVoters::explain_stall(observed, departure(observed, plan).is_some()));
     if let Some(why) = stall_messages(plan).next().or(obstacle.as_deref()) {
         let is_lasting =
             has_outlasted_patience(observed) || keeps_failing || plan.overdue.is_some();
