@@ -53,7 +53,7 @@ fn member_without_data_ignores_a_new_cluster_at_the_former_address() {
     source.end();
     let stranger = Source::serving(&shop, "old", 1, IMAGE_3_6);
 
-    main.lose_disk(0);
+    shop.kubectl(&["delete", "pvc/main-main-0", "pod/main-0", "--wait=false"]).ok();
 
     eventually(SOON, "the loss is reported", || {
         assert_eq!(stranger.members().1.len(), 1, "a member has joined the other cluster");
