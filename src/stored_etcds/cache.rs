@@ -7,12 +7,14 @@
 //! Deployment with another account.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use kube::runtime::watcher::Event;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use tokio::sync::watch;
 
 use super::watched::Watched;
 use crate::admission::{Asked, Lookup, Neighbours, ReviewSettings, Stored};
@@ -98,6 +100,17 @@ pub struct Etcds {
     /// Checks each Etcd that comes in.
     scanner: Option<ReviewSettings>,
     state: RwLock<CacheState>,
+    /// The last change that a review has shown, and that the cache didn't have.
+    missed: watch::Sender<Option<MissedChange>>,
+    /// Whether the Etcds come from a file, which nothing brings up to date.
+    is_fixed: AtomicBool,
+}
+
+/// A version of an Etcd that the API server had, and the cache didn't.
+#[derive(Clone, Debug)]
+pub(super) struct MissedChange {
+    key: String,
+    version: String,
 }
 
 #[derive(Debug, Default)]
@@ -138,6 +151,14 @@ struct CachedEtcd {
 }
 
 impl CachedEtcd {
+    /// Whether the cache has this resource version, or a later one.
+    fn has_reached(&self, version: &str) -> bool {
+        match (self.version.parse::<u128>(), version.parse::<u128>()) {
+            (Ok(cached), Ok(asked)) => cached >= asked,
+            _ => self.version == version,
+        }
+    }
+
     /// Returns the bytes that count for the limit of the cache.
     fn bytes(&self) -> usize {
         self.json.as_deref().map_or(0, str::len) + self.broken.as_deref().map_or(0, size_of_val)
@@ -160,7 +181,14 @@ impl Etcds {
     }
 
     fn bounded(metrics: Metrics, bounds: Bounds) -> Self {
-        Self { bounds, metrics, scanner: None, state: RwLock::default() }
+        Self {
+            bounds,
+            metrics,
+            scanner: None,
+            state: RwLock::default(),
+            missed: watch::Sender::default(),
+            is_fixed: AtomicBool::new(false),
+        }
     }
 
     /// Creates an empty cache that also checks its Etcds against the rules.
@@ -170,6 +198,7 @@ impl Etcds {
 
     /// Fills the cache without a cluster.
     pub(crate) fn fill(&self, etcds: Vec<Watched>) {
+        self.is_fixed.store(true, Ordering::Relaxed);
         let events = [Event::Init].into_iter().chain(etcds.into_iter().map(Event::InitApply));
         events.chain([Event::InitDone]).for_each(|event| self.apply_event(event));
     }
@@ -264,6 +293,19 @@ impl Etcds {
             tracing::info!(etcds = state.kept.entries.len(), "Etcds are watched again");
         }
         self.update_metrics(&state);
+    }
+
+    /// Returns a receiver of the changes that reviews show before the watch does.
+    pub(super) fn missed_changes(&self) -> watch::Receiver<Option<MissedChange>> {
+        self.missed.subscribe()
+    }
+
+    pub(super) fn is_listing(&self) -> bool {
+        self.read().listing.is_some()
+    }
+
+    pub(super) fn has_seen(&self, change: &MissedChange) -> bool {
+        self.read().kept.entries.get(&change.key).is_some_and(|it| it.has_reached(&change.version))
     }
 
     /// Records that a list or watch failed. Returns whether the fault is new.
@@ -387,27 +429,36 @@ impl Stored for Etcds {
                 "this server has not listed the Etcds of the cluster yet".to_owned(),
             );
         }
-        let Some(entry) = state.kept.entries.get(&key(asked.namespace, asked.name)) else {
-            return Lookup::NotYet(if state.kept.left_out.is_empty() {
-                "this server has not seen the Etcd yet".to_owned()
-            } else {
-                format!("{}, or {REMEDY}", self.describe_full(&state.kept))
-            });
+        let key = key(asked.namespace, asked.name);
+        let entry = state.kept.entries.get(&key);
+        if entry.is_none() && !state.kept.left_out.is_empty() {
+            return Lookup::NotYet(format!("{}, or {REMEDY}", self.describe_full(&state.kept)));
+        }
+
+        let version = asked.resource_version.filter(|_| !self.is_fixed.load(Ordering::Relaxed));
+        let why = match entry {
+            None => "this server has not seen the Etcd yet",
+            Some(entry) if asked.uid.is_some_and(|uid| uid != entry.uid) => {
+                "this server has seen an earlier Etcd of that name only"
+            }
+            Some(entry) if version.is_none_or(|version| entry.has_reached(version)) => {
+                return match &entry.json {
+                    Some(json) => Lookup::Found(Arc::clone(json)),
+                    None => {
+                        Lookup::NotYet(format!("the Etcd is too long to be kept here, {REMEDY}"))
+                    }
+                };
+            }
+            Some(_) if state.fault.is_some() => {
+                "this server's watch is interrupted, and the Etcd has changed since"
+            }
+            Some(_) => "this server has not seen the Etcd's last change yet",
         };
 
-        let is_same = asked.uid.is_none_or(|uid| uid == entry.uid);
-        let is_current = asked.resource_version.is_none_or(|version| version == entry.version);
-        match &entry.json {
-            _ if !is_same => {
-                Lookup::NotYet("this server has seen an earlier Etcd of that name only".to_owned())
-            }
-            // While the watch works, the cache is behind by a moment at most.
-            _ if !is_current && state.fault.is_some() => Lookup::NotYet(
-                "this server's watch is interrupted, and the Etcd has changed since".to_owned(),
-            ),
-            None => Lookup::NotYet(format!("the Etcd is too long to be kept here, {REMEDY}")),
-            Some(json) => Lookup::Found(Arc::clone(json)),
+        if let Some(version) = version {
+            self.missed.send_replace(Some(MissedChange { key, version: version.to_owned() }));
         }
+        Lookup::NotYet(why.to_owned())
     }
 
     fn with_backups_at(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
@@ -475,9 +526,10 @@ mod tests {
     }
 
     #[test]
-    fn lookup_of_an_old_version_needs_a_working_watch() {
+    fn outdated_etcd_decides_no_scale() {
         let etcds = cache(&[etcd("main", "u", "1", "")]);
-        assert!(look_up(&etcds, "main", "u", "2").is_ok());
+        assert!(look_up(&etcds, "main", "u", "0").is_ok());
+        assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("last change"));
         assert!(etcds.record_fault("away".to_owned(), false));
         assert!(!etcds.record_fault("away".to_owned(), false), "said once");
         assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));

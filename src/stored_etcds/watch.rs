@@ -1,11 +1,14 @@
 //! Keeps the cache of Etcds up to date.
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{Config, Error, watcher};
 use kube::{Api, Client};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::cache::Etcds;
@@ -13,21 +16,47 @@ use super::watched::Watched;
 use crate::etcd::DEFINITION;
 use crate::kubernetes::{PAGE_SIZE, WatchStream, watch_failed};
 
+/// A working watch brings a change within this time. A client that gets 503 retries for ten seconds,
+/// which leaves time for a new list.
+const ARRIVES_WITHIN: Duration = Duration::from_secs(3);
+
 /// Lists and watches all Etcds until `stop` is cancelled. Logs failures, and retries with back-off.
 pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -> io::Result<()> {
     let api = Api::<Watched>::all(client);
     let config = Config::default().page_size(PAGE_SIZE);
     let mut events =
         WatchStream::new(move || watcher(api.clone(), config.clone()).default_backoff());
+    let mut hang = pin!(wait_for_hang(&etcds));
 
-    while let Some(event) = stop.run_until_cancelled(events.next()).await {
-        match event {
-            Ok(event) => etcds.apply_event(event),
-            Err(error) => report_failure(&etcds, error),
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return Ok(()),
+            event = events.next() => match event {
+                Ok(event) => etcds.apply_event(event),
+                Err(error) => report_failure(&etcds, error),
+            },
+            () = &mut hang => {
+                let fault = "it has missed a change of an Etcd, and starts again";
+                if etcds.record_fault(fault.to_owned(), false) {
+                    tracing::warn!(fault, "the watch of Etcds hangs");
+                }
+                events.relist();
+                hang.set(wait_for_hang(&etcds));
+            }
         }
     }
+}
 
-    Ok(())
+/// Returns once a review has shown a change that the watch doesn't bring in time.
+async fn wait_for_hang(etcds: &Etcds) {
+    let mut missed = etcds.missed_changes();
+    while missed.changed().await.is_ok() {
+        let Some(change) = missed.borrow_and_update().clone() else { continue };
+        sleep(ARRIVES_WITHIN).await;
+        if !etcds.has_seen(&change) && !etcds.is_listing() {
+            return;
+        }
+    }
 }
 
 fn report_failure(etcds: &Etcds, error: Error) {
