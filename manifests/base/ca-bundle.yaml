@@ -8,11 +8,14 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups: [admissionregistration.k8s.io]
       apiVersions: [v1]
       operations: [UPDATE]
       resources: [mutatingwebhookconfigurations, validatingwebhookconfigurations]
+      scope: "*"
   matchConditions:
   - name: by-the-server
     expression: "request.userInfo.username == 'system:serviceaccount:etcd-warden:etcd-warden'"

@@ -17,6 +17,7 @@ spec:
     kind: Etcd
   matchConstraints:
     matchPolicy: Equivalent
+    namespaceSelector: {}
     objectSelector:
       matchExpressions:
       - key: app.kubernetes.io/managed-by
@@ -89,12 +90,16 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups: [apiextensions.k8s.io]
       apiVersions: [v1]
       operations: [DELETE]
       resources: [customresourcedefinitions]
       resourceNames: [etcds.druid.gardener.cloud]
+      scope: "*"
   validations:
   # Gardener writes the second annotation when it deletes a seed.
   - expression: >-

@@ -9,8 +9,8 @@
 # - matchPolicy Equivalent: a later version of the API is converted to this one, and doesn't pass by.
 # - timeoutSeconds 5: an answer takes a millisecond; a server that hangs holds a write no longer than that.
 # - matchConditions ask only for fields that may be missing with `?`: an expression that fails would reject the write.
-#   Rules look at spec, annotations and finalizers of the new object; what they look at besides (status, the
-#   deletionTimestamp) an UPDATE of `etcds` can't change.
+#   Rules read the spec, the annotations, the finalizers and the keys of our own labels. An UPDATE of `etcds` can't
+#   change the rest that they read: the status and the deletionTimestamp.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
@@ -112,13 +112,16 @@ webhooks:
     resources: [etcds/status, etcds/scale]
     scope: Namespaced
   matchConditions:
-  # A change of labels, owner references or managed fields alone can't harm a cluster.
+  # A change of labels, owner references or managed fields alone can't harm a cluster. But a new label of ours may be
+  # an annotation in the wrong place, such as a deletion protection that protects nothing.
   - name: etcds-that-change
     expression: >-
       request.operation != 'UPDATE' || request.?subResource.orValue('') != ''
       || object.?spec != oldObject.?spec
       || object.?metadata.?annotations != oldObject.?metadata.?annotations
       || object.?metadata.?finalizers != oldObject.?metadata.?finalizers
+      || object.?metadata.?labels.orValue({}).exists(key,
+      key.startsWith('etcd-warden.dev/') && !oldObject.?metadata.?labels[?key].hasValue())
   # The rules about status guard the record of a join. Without one, the status that a controller writes every few
   # seconds isn't asked about, and passes when no server runs.
   - name: status-with-a-record

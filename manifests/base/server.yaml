@@ -124,6 +124,7 @@ spec:
         - name: ETCD_WARDEN_NAMESPACE
           valueFrom:
             fieldRef:
+              apiVersion: v1
               fieldPath: metadata.namespace
         - name: ETCD_WARDEN_CERTIFICATES
           value: self-managed

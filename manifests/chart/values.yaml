@@ -51,6 +51,7 @@ networkPolicy: false
 webhooks:
   # Label selectors. The server doesn't see the Etcds that they exclude, so a user who may set the label can bypass it.
   namespaceSelector: {}
+  # A Scale has no labels. If this selector needs one, `kubectl scale` isn't checked: prefer namespaceSelector.
   objectSelector: {}
   # The CA of your own certificate, in PEM. Only with `certificates: files` in server.flags, and without certManager.
   caBundle: ""

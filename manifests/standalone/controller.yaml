@@ -60,6 +60,7 @@ spec:
         - name: ETCD_WARDEN_NAMESPACE
           valueFrom:
             fieldRef:
+              apiVersion: v1
               fieldPath: metadata.namespace
         # The controller's own image: members copy their agent from it. Whoever gives the controller another gives it here,
         # too.

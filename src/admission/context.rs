@@ -36,6 +36,8 @@ pub(super) struct ReviewContext<'a> {
     pub(super) generation: Option<i64>,
     /// What `/mutate` changes in the object.
     pub(super) patch: Vec<PatchOperation>,
+    /// What `/mutate` changes in `metadata.managedFields`, which no audit record has.
+    pub(super) ownership: Vec<PatchOperation>,
     /// The stored Etcd that a Scale belongs to, as JSON.
     pub(super) scaled: Option<Arc<str>>,
 }
@@ -66,6 +68,7 @@ impl<'a> ReviewContext<'a> {
             object_uid: metadata.uid.text().map(str::to_owned),
             generation: metadata.generation.number(),
             patch: Vec::new(),
+            ownership: Vec::new(),
             scaled: None,
         };
         Ok((request, context))

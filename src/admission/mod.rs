@@ -21,6 +21,7 @@ mod managed_fields;
 mod manifest;
 mod mutate;
 mod outcome;
+mod ownership;
 mod protection;
 mod record;
 mod reinvocation;

@@ -29,6 +29,8 @@ pub struct Mutation {
 pub(crate) struct Rewrite {
     pub(crate) patch: Vec<PatchOperation>,
     pub(crate) warnings: Vec<Finding>,
+    /// The new spelling of each client endpoint that gets one, by its former spelling.
+    pub(super) respelled_endpoints: HashMap<String, String>,
     /// Whether the request is an update.
     is_update: bool,
 }
@@ -36,7 +38,7 @@ pub(crate) struct Rewrite {
 /// Maximum number of URLs in an object that is mutated. The limit keeps a response from being
 /// longer than its review. The limit is four times what validation allows, so an object with more
 /// is rejected anyway.
-const URLS_MAX: usize = 500;
+pub(super) const URLS_MAX: usize = 500;
 /// Maximum length of a URL in a warning, in characters. A warning has room for two.
 const SPELLING_MAX: usize = 95;
 
@@ -126,7 +128,7 @@ impl Rewrite {
         let stored = StoredUrls::new(endpoints, endpoints, PortRule::Optional);
         let tokens = [BLOCK.into(), "clientEndpoints".into()];
         let list = UrlList { tokens: &tokens, is_set: true };
-        self.mutate_list(list, &mut bootstrap.client_endpoints, &stored);
+        self.respelled_endpoints = self.mutate_list(list, &mut bootstrap.client_endpoints, &stored);
     }
 
     fn mutate_advertised(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&EtcdConfig<'_>>) {
@@ -150,16 +152,17 @@ impl Rewrite {
         }
     }
 
+    /// Returns the new spellings by the former ones.
     fn mutate_list(
         &mut self,
         list: UrlList<'_>,
         urls: &mut Field<Texts<'_>>,
         stored: &StoredUrls<'_>,
-    ) {
-        let Some(urls) = urls.get_mut() else { return };
-        if stored.equals(urls) {
-            return;
-        }
+    ) -> HashMap<String, String> {
+        let mut respelled = HashMap::new();
+        let Some(urls) = urls.get_mut().filter(|urls| !stored.equals(urls)) else {
+            return respelled;
+        };
 
         let by_address = stored.by_address();
         let mut kept: HashSet<String> = HashSet::new();
@@ -169,6 +172,7 @@ impl Rewrite {
             let written = rewrite_url(text, stored, &by_address);
             if let Some(written) = &written {
                 self.warn(text, written, &list.path(index));
+                respelled.insert(text.to_owned(), written.clone());
             }
 
             let is_new = kept.insert(written.clone().unwrap_or_else(|| text.to_owned()));
@@ -187,6 +191,7 @@ impl Rewrite {
             urls.remove(index);
             self.patch.push(PatchOperation::Remove(RemoveOperation { path: list.path(index) }));
         }
+        respelled
     }
 
     fn warn(&mut self, from: &str, written: &str, place: &Pointer) {

@@ -114,7 +114,8 @@ fn build_reply(
         AuditStep::without_reinvocation(context.stage)
     };
     let is_deferred = audit.action == AuditAction::Defer;
-    let patch: Vec<_> = context.patch.iter().cloned().chain(audit.patch).collect();
+    let patch: Vec<_> =
+        context.patch.iter().chain(&context.ownership).cloned().chain(audit.patch).collect();
 
     let answer = match (decision, &rejection) {
         (Decision::Rejected, Some(rejection)) => Answer::rejected(&context.name, rejection),

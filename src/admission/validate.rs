@@ -5,6 +5,7 @@ use super::bare::bare_keys;
 use super::case::{Case, Change};
 use super::context::ReviewContext;
 use super::mutate::{Rewrite, rewrite};
+use super::ownership::move_ownership;
 use super::review::{Body, NoReview, Request};
 use super::settings::{Enforcement, ReviewSettings};
 use super::stored::{Stored, look_up, validate_scale};
@@ -45,7 +46,8 @@ pub(super) fn validate(
     }
 
     if context.stage == Stage::Mutate {
-        let Rewrite { patch, warnings, .. } = mutate(&mut case);
+        let Rewrite { patch, warnings, respelled_endpoints, .. } = mutate(&mut case);
+        context.ownership = move_ownership(context.body, &respelled_endpoints);
         context.patch = patch;
         let mut found = run_rules(&case, context, settings, stored)?;
 

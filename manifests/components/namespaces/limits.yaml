@@ -43,6 +43,8 @@ spec:
     apiVersion: druid.gardener.cloud/v1alpha1
     kind: Etcd
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
     objectSelector:
       matchLabels:
         app.kubernetes.io/part-of: etcd-warden
@@ -51,6 +53,7 @@ spec:
       apiVersions: [v1]
       operations: [DELETE]
       resources: [rolebindings]
+      scope: "*"
   matchConditions:
   - name: the-controllers-binding
     expression: "oldObject.roleRef.kind == 'ClusterRole' && oldObject.roleRef.name == 'etcd-warden-loop'"

@@ -63,6 +63,7 @@ mod protection;
 mod quick_start;
 mod quorum;
 mod recorded;
+mod registration;
 mod releases;
 mod removal;
 mod render;
