@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use jiff::Timestamp;
+use serde_json::Value;
 
 use super::cluster::ControllerArgs;
 use super::format::{pretty_json, printable_yaml};
@@ -14,9 +15,12 @@ use super::rules::LevelArgs;
 use super::{Failure, failed, run_until_done, usage};
 use crate::controller::preview;
 use crate::diagnostics::{Level, Report, Source, text};
+use crate::etcd::raw::at;
 use crate::lint::discovery::files::STDIN;
 use crate::lint::objects::Objects;
 use crate::lint::{Filter, Lint};
+use crate::member::MEMBER_REPORT;
+use crate::member::stamp::{Stamp, VALID};
 use crate::rules::Settings;
 use crate::telemetry;
 use crate::text::escaped;
@@ -92,8 +96,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
     let objects = Objects::read(&sources, args.name.as_deref(), lint)
         .map_err(|error| Failure::Unreadable(error.to_string()))?;
-    if let Some(report) = &objects.report {
-        print_findings(report, args.color)?;
+    print_findings(&objects.report, args.color)?;
+    if objects.removes_unattributed_fields {
+        note(
+            "kubectl apply hasn't written the stored Etcd, so the fields that the manifest lacks \
+             count as removed",
+        );
     }
 
     let installation = args.controller.installation();
@@ -110,15 +118,19 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(usage(format!("{now} is too late for a certificate's dates: correct --now")));
     }
 
+    if args.now.is_none()
+        && let Some(written) = last_report(&objects.all)
+        && now.duration_since(written) > VALID
+    {
+        note(&format!("the members' reports have expired: for an older file, add --now {written}"));
+    }
+
     run_until_done(async {
         let preview = preview(objects.all, &objects.etcd, installation, now).await;
         let preview = preview.map_err(|error| failed(escaped(&error.to_string())))?;
         if !preview.missing_secrets.is_empty() {
             let names = escaped(&preview.missing_secrets.join(", "));
-            telemetry::write(
-                format!("note: these Secrets are in no file, and count as missing: {names}\n")
-                    .as_bytes(),
-            );
+            note(&format!("these Secrets are in no file, and count as missing: {names}"));
         }
 
         let text = match args.output {
@@ -127,6 +139,18 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         };
         print_as_is(text.as_bytes())
     })
+}
+
+/// Returns the time of the newest report of a member.
+fn last_report(objects: &[Value]) -> Option<Timestamp> {
+    let written = |object: &Value| {
+        Stamp::read(at(object, "metadata.annotations").get(MEMBER_REPORT)?.as_str()?).time()
+    };
+    objects.iter().filter_map(written).max()
+}
+
+fn note(text: &str) {
+    telemetry::write(format!("note: {text}\n").as_bytes());
 }
 
 /// Prints the findings on standard error, and fails if a finding rejects the Etcd.

@@ -50,22 +50,27 @@ pub(super) fn merge_encrypted(findings: &mut Vec<Finding>) {
     });
 }
 
-/// Names `--with-controller` at the findings that are only about etcd-druid: the findings in
-/// `for_druid` that `for_controller` lacks.
-pub(super) fn name_controller_flag(
+pub(super) const ONLY_FOR_DRUID: &str = "for etcd-warden's controller, lint with --with-controller";
+pub(super) const ONLY_IF_REMOVED: &str = "this holds if your tool removes the stored fields that the \
+     manifest lacks: kubectl apply hasn't written this Etcd, so lint can't tell whose they are";
+
+/// Adds a help to the findings that rest on an assumption: those in `assumed` that `otherwise`
+/// lacks.
+pub(super) fn qualify(
     findings: &mut [Finding],
-    for_druid: &Findings,
-    for_controller: &Findings,
+    assumed: &Findings,
+    otherwise: &Findings,
+    help: &str,
 ) {
     fn places(found: &Findings) -> HashSet<(&str, &str)> {
         found.all.iter().map(|finding| (finding.id, finding.field.as_str())).collect()
     }
 
-    let only_for_druid = &places(for_druid) - &places(for_controller);
+    let only_assumed = &places(assumed) - &places(otherwise);
     for finding in findings {
         let place = (finding.rule.as_str(), finding.field.as_deref().unwrap_or_default());
-        if only_for_druid.contains(&place) {
-            finding.add_help("for etcd-warden's controller, lint with --with-controller");
+        if only_assumed.contains(&place) {
+            finding.add_help(help);
         }
     }
 }

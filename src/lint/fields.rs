@@ -2,12 +2,12 @@
 //! calling a webhook, so no webhook can report an unknown field.
 
 use super::own::{self, UNKNOWN_FIELD};
-use super::placeholder;
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, METADATA, Strength};
 use crate::etcd::switches;
 use crate::manifest::Part;
 use crate::text::known_fields::KnownFields;
+use crate::text::placeholder;
 use crate::text::quoted;
 use crate::text::typos::nearest;
 use std::sync::LazyLock;

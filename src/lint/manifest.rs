@@ -4,22 +4,18 @@ use std::collections::HashMap;
 
 use serde_json::Value;
 
+use super::apply::{as_sent, with_unattributed_fields};
 use super::locate::locate;
 use super::select::describe_etcd;
 use super::unknown::Unknowns;
-use super::{Lint, Validated, advice, metadata, own, placeholder};
+use super::{Lint, Validated, advice, metadata, own};
 use crate::admission::{ReviewSettings, find_mistyped_status, rewrite, validate_write};
 use crate::diagnostics::Finding;
-use crate::etcd::annotations::LAST_APPLIED;
-use crate::etcd::raw::at;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator, crd};
 use crate::manifest::Part;
 use crate::rules::{self, Findings, NAMESPACE, View, bare_keys, overlapping_prefix};
 use crate::text::phrase::{Mistake, phrase, plain, quote};
-
-/// The metadata that an update keeps if the manifest omits the field: the API server's own fields,
-/// and finalizers, because `kubectl apply` doesn't remove other clients' finalizers.
-const KEPT_METADATA: [&str; 4] = ["finalizers", "deletionTimestamp", "uid", "generation"];
+use crate::text::placeholder;
 
 impl Lint {
     /// Returns the findings in an Etcd. `old` is the stored object that the Etcd replaces, if there
@@ -75,7 +71,15 @@ impl Lint {
             ours.rules.controller_user = Some(String::new());
             let mut for_controller = validate_with(&ours, part.value());
             for_controller.all.extend(check_metadata(part));
-            advice::name_controller_flag(&mut findings, &found, &for_controller);
+            advice::qualify(&mut findings, &found, &for_controller, advice::ONLY_FOR_DRUID);
+        }
+        if !findings.is_empty()
+            && let Some(kept) =
+                old.as_ref().and_then(|old| with_unattributed_fields(&part.value(), old))
+        {
+            let mut if_kept = validate_with(settings, kept);
+            if_kept.all.extend(check_metadata(part));
+            advice::qualify(&mut findings, &found, &if_kept, advice::ONLY_IF_REMOVED);
         }
 
         Validated { findings, left_out: found.left_out, is_rejected: false }
@@ -181,57 +185,6 @@ fn qualified_name(view: &View<'_>) -> String {
     match view.namespace {
         "" => view.name().to_owned(),
         namespace => format!("{namespace}/{}", view.name()),
-    }
-}
-
-/// Returns a manifest in the form that the API server sends to a webhook: with the stored status
-/// instead of the manifest's, and with defaults.
-pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
-    let Value::Object(fields) = &mut manifest else { return manifest };
-    fields.remove("status");
-    if let Some(old) = old {
-        if let Some(status) = old.get("status") {
-            fields.insert("status".to_owned(), status.clone());
-        }
-
-        if let Some(Value::Object(metadata)) = fields.get_mut("metadata") {
-            keep_server_metadata(metadata, at(old, "metadata"));
-        }
-        keep_annotations_of_others(&mut manifest, old);
-    }
-
-    crd::fill_in(&mut manifest);
-    manifest
-}
-
-/// Adds each of [`KEPT_METADATA`] that only the stored object has.
-fn keep_server_metadata(metadata: &mut serde_json::Map<String, Value>, stored: &Value) {
-    for name in KEPT_METADATA {
-        if let Some(value) = stored.get(name) {
-            metadata.entry(name).or_insert_with(|| value.clone());
-        }
-    }
-}
-
-/// Adds the stored annotations that other clients wrote, which `kubectl apply` keeps.
-fn keep_annotations_of_others(manifest: &mut Value, old: &Value) {
-    let Some(stored) = at(old, "metadata.annotations").as_object() else { return };
-    let Some(applied) = stored.get(LAST_APPLIED).and_then(Value::as_str) else { return };
-    let Ok(applied) = serde_json::from_str::<Value>(applied) else { return };
-    let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) else {
-        return;
-    };
-
-    for (name, value) in stored {
-        if name == LAST_APPLIED || at(&applied, "metadata.annotations").get(name).is_some() {
-            continue;
-        }
-
-        let annotations =
-            metadata.entry("annotations").or_insert_with(|| serde_json::Map::new().into());
-        if let Some(annotations) = annotations.as_object_mut() {
-            annotations.entry(name.as_str()).or_insert_with(|| value.clone());
-        }
     }
 }
 

@@ -9,6 +9,7 @@
 
 mod advice;
 mod allow;
+mod apply;
 mod base;
 pub(crate) mod batch;
 pub(crate) mod discovery;
@@ -21,7 +22,6 @@ mod metadata;
 mod moves;
 pub(crate) mod objects;
 mod own;
-mod placeholder;
 mod removed;
 pub(crate) mod request;
 mod review;

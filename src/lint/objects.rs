@@ -9,12 +9,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::manifest::as_sent;
+use super::apply::{as_sent, with_unattributed_fields};
 use super::request::{NoEtcd, unreadable};
 use super::select::{self, Subject};
 use super::stored::{Key, format_key, own_key};
 use super::{Lint, Stored, own};
-use crate::admission::{VALUES_MAX, rewrite};
+use crate::admission::{VALUES_MAX, find_mistyped_status, rewrite};
 use crate::diagnostics::{Level, Report, Source};
 use crate::etcd::raw::at;
 use crate::etcd::{Etcd, GROUP, KIND, VERSION, crd};
@@ -25,8 +25,11 @@ use crate::text::{escaped, shortened};
 pub(crate) struct Objects {
     pub(crate) all: Vec<Value>,
     pub(crate) etcd: Key,
-    /// The findings about the Etcd's manifest. An Etcd that is only stored was admitted already.
-    pub(crate) report: Option<Report>,
+    /// The findings about the Etcd's manifest. An Etcd that is only stored gets no errors, since the
+    /// controller sees it anyway.
+    pub(crate) report: Report,
+    /// Whether the manifest removes stored fields that another tool than kubectl may have kept.
+    pub(crate) removes_unattributed_fields: bool,
     /// The latest `recordedAt` of the lists.
     pub(crate) recorded_at: Option<Timestamp>,
 }
@@ -41,6 +44,8 @@ pub(crate) enum ObjectsError {
     NoEtcd,
     #[error("exactly one Etcd must match --name and --namespace: {0}")]
     Unchosen(String),
+    #[error("the files have no Etcd {wanted}: choose one of {all} with --name and --namespace")]
+    NotFound { wanted: String, all: String },
 }
 
 struct FileObject<'s> {
@@ -48,6 +53,8 @@ struct FileObject<'s> {
     key: Key,
     source: &'s Source,
     span: Span,
+    /// The place and the message of a value of the wrong type in an Etcd's status.
+    mistyped_status: Option<(Span, String)>,
 }
 
 impl FileObject<'_> {
@@ -69,6 +76,9 @@ impl FileObject<'_> {
         "this object's metadata has a wrong type: put labels and annotations in quotes, but no \
          other numbers",
     ));
+        }
+        if let Some((span, message)) = &self.mistyped_status {
+            return Err(fail_at(self.source, *span, message));
         }
         if *at(value, "apiVersion") != "v1" {
             return Ok(());
@@ -127,17 +137,23 @@ impl Objects {
             object.check_types()?;
         }
 
-        let mut report = None;
-        if let Some(mut manifest) = manifest {
-            let stored = objects.iter().position(|object| object.is_etcd() && object.key == etcd);
-            let stored = stored.map(|index| objects.remove(index).value);
-            report = Some(validate(&lint, &manifest, stored.as_ref()));
-            manifest.value = admit(manifest.value, stored.as_ref());
-            objects.push(manifest);
-        }
+        let stored = objects.iter().position(|object| object.is_etcd() && object.key == etcd);
+        let stored = stored.map(|index| objects.remove(index));
+        let mut removes_unattributed_fields = false;
+        let (report, chosen) = match (manifest, stored) {
+            (Some(manifest), stored) => {
+                let stored = stored.as_ref().map(|stored| &stored.value);
+                removes_unattributed_fields = stored
+                    .is_some_and(|old| with_unattributed_fields(&manifest.value, old).is_some());
+                (validate(&lint, &manifest, stored), admit(manifest.value, stored))
+            }
+            (None, Some(stored)) => (validate_stored(&lint, &stored), stored.value),
+            (None, None) => return Err(ObjectsError::NoEtcd),
+        };
 
-        let all = objects.into_iter().map(|object| with_encoded_data(object.value)).collect();
-        Ok(Self { all, etcd, report, recorded_at: files.recorded_at })
+        let values = objects.into_iter().map(|object| object.value).chain([chosen]);
+        let all = values.map(with_encoded_data).collect();
+        Ok(Self { all, etcd, report, removes_unattributed_fields, recorded_at: files.recorded_at })
     }
 }
 
@@ -224,9 +240,20 @@ impl<'s> ObjectCollector<'s> {
             key: own_key(part, None),
             source,
             span: part.span(),
+            mistyped_status: locate_mistyped_status(part),
         });
         Ok(())
     }
+}
+
+fn locate_mistyped_status(part: Part<'_>) -> Option<(Span, String)> {
+    if part.text_of("kind") != Some(KIND) {
+        return None;
+    }
+    let text = part.value().to_string();
+    let finding = find_mistyped_status(&Etcd::parse(&text)?, "status")?;
+    let message = format!("{} has a wrong type: {}", finding.field, finding.fix);
+    Some((part.at_field(&finding.field).span, message))
 }
 
 fn choose_etcd(
@@ -247,6 +274,7 @@ fn choose_etcd(
         }
     }
     namespaces.remove("");
+    let is_ambiguous = !names.is_empty();
 
     match names.pop_first() {
         Some(name) if names.is_empty() && namespaces.len() <= 1 => {
@@ -255,7 +283,15 @@ fn choose_etcd(
         _ if keys.is_empty() => Err(ObjectsError::NoEtcd),
         _ => {
             let all: Vec<String> = keys.into_iter().map(format_key).collect();
-            Err(ObjectsError::Unchosen(escaped(&shortened(&all.join(", "), 300))))
+            let all = escaped(&shortened(&all.join(", "), 300));
+            if is_ambiguous {
+                return Err(ObjectsError::Unchosen(all));
+            }
+
+            let named = name.map(|name| format!("named {name}"));
+            let placed = namespace.map(|namespace| format!("in the namespace {namespace}"));
+            let wanted: Vec<String> = named.into_iter().chain(placed).collect();
+            Err(ObjectsError::NotFound { wanted: escaped(&wanted.join(" ")), all })
         }
     }
 }
@@ -312,6 +348,17 @@ fn validate(lint: &Lint, manifest: &FileObject<'_>, stored: Option<&Value>) -> R
         finding.level = Level::Error;
     }
     Report { source: blank_outside(manifest.source, manifest.span), ..report }
+}
+
+/// Returns, as warnings, the rules that a stored Etcd breaks.
+fn validate_stored(lint: &Lint, stored: &FileObject<'_>) -> Report {
+    let mut report = validate(lint, stored, None);
+    report.findings.retain(|finding| finding.level == Level::Error);
+    for finding in &mut report.findings {
+        finding.level = Level::Warning;
+        finding.add_help("the Etcd has a UID, so it counts as stored, and is rendered as it is");
+    }
+    report
 }
 
 /// Replaces the text outside a span by spaces, and keeps all positions. An excerpt would otherwise

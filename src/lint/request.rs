@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::manifest::as_sent;
+use super::apply::as_sent;
 use super::own;
 use super::select::{self, Subject};
 use super::stored::{Key, format_key, own_key};

@@ -1,8 +1,9 @@
 //! Selects the objects of a document that are validated.
 
-use super::{placeholder, wrapped};
+use super::wrapped;
 use crate::etcd::{GROUP, KIND, VERSION};
 use crate::manifest::Part;
+use crate::text::placeholder;
 use crate::text::typos::is_similar;
 
 /// Kind of the reviews that are validated as the server does.

@@ -1,12 +1,12 @@
 //! Finds the stored objects that manifests replace.
 
 use super::own::Ambiguous;
-use super::placeholder::{self, may_equal};
 use super::select::{self, Manifest, Subject};
 use super::{Counts, Lint, Linted, own};
 use crate::diagnostics::Source;
 use crate::etcd::BOOTSTRAPPED;
 use crate::manifest::{self as reader, Part};
+use crate::text::placeholder::{self, may_equal};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;

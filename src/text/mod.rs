@@ -2,6 +2,7 @@
 
 pub(crate) mod known_fields;
 pub(crate) mod phrase;
+pub(crate) mod placeholder;
 pub(crate) mod typos;
 
 use std::borrow::Cow;

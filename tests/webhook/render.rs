@@ -215,3 +215,69 @@ fn no_message_shows_a_secret_of_the_input() {
         assert!(!shown.contains("SEKRET"), "{shown}");
     }
 }
+
+fn stderr(words: &str, texts: &[&str]) -> String {
+    String::from_utf8(run(words, texts).stderr).unwrap()
+}
+
+#[test]
+fn broken_rules_of_a_stored_etcd_are_warnings() {
+    assert_eq!(stderr("render", &[&recording("1-created")]), "");
+
+    let output = run("render", &[&recording("1-created").replace("name: old-0", "name: Old_0")]);
+    assert!(output.status.success(), "{output:?}");
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(stderr.contains("warning[bootstrap-member-name]"), "{stderr}");
+}
+
+#[test]
+fn expired_reports_come_with_the_time_to_pass() {
+    let undated = recording("3-joined").replace("recordedAt:", "savedAt:");
+    let note = stderr("render", &[&undated]);
+    let time = note.trim_end().rsplit_once("--now ").unwrap_or_else(|| panic!("{note}")).1;
+
+    let output = run(&format!("render -o json --now {time}"), &[&undated]);
+    let rendered = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(condition(&rendered, "BootstrappedWithExistingCluster"), "True");
+}
+
+#[test]
+fn unquoted_status_and_unknown_name_are_named() {
+    let unquoted = recording("4-restarted").replacen("status: \"True\"", "status: True", 1);
+    let error = stderr("render", &[&unquoted]);
+    assert!(error.contains("0.yaml") && error.contains("status.conditions["), "{error}");
+
+    let error = stderr("render --name mian", &[&recording("1-created")]);
+    assert!(error.contains("no Etcd named mian") && error.contains("shop/main"), "{error}");
+}
+
+/// Returns a manifest, and the Etcd that `kubectl patch` has made of it by adding a backup store.
+fn patched(is_applied: bool) -> (String, String) {
+    let manifest = manifest("{replicas: 3, backup: {}}");
+    let mut stored: Value = serde_saphyr::from_str(&manifest).unwrap();
+    if is_applied {
+        let key = "kubectl.kubernetes.io/last-applied-configuration";
+        stored["metadata"]["annotations"] = json!({key: stored.to_string()});
+    }
+    stored["metadata"]["uid"] = json!("u");
+    stored["spec"]["backup"]["store"] =
+        json!({"provider": "S3", "container": "b", "prefix": "p", "secretRef": {"name": "s3"}});
+    (manifest, stored.to_string())
+}
+
+#[test]
+fn apply_keeps_the_fields_that_it_has_never_written() {
+    let (manifest, stored) = patched(true);
+    let linted = run("lint --with-controller --deny warnings --old", &[&stored, &manifest]);
+    assert!(linted.status.success(), "{linted:?}");
+    assert_eq!(render(&[&manifest, &stored])["etcd"]["spec"]["backup"]["store"]["prefix"], "p");
+}
+
+#[test]
+fn fields_of_an_unknown_writer_count_as_removed_with_a_note() {
+    let (manifest, stored) = patched(false);
+    let linted = run("lint --with-controller --old", &[&stored, &manifest]);
+    let linted = String::from_utf8(linted.stdout).unwrap();
+    assert!(linted.contains("backups-stop") && linted.contains("your tool"), "{linted}");
+    assert!(stderr("render", &[&manifest, &stored]).contains("count as removed"));
+}

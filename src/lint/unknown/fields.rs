@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use crate::etcd::raw::at;
-use crate::lint::placeholder;
 use crate::text::escaped;
+use crate::text::placeholder;
 
 /// The annotation with which argocd-vault-plugin replaces each `<key>`.
 const VAULT_PATH: &str = "avp.kubernetes.io/path";

@@ -18,24 +18,30 @@ const DELIMITERS: [(&str, &str); 7] = [
 ];
 
 /// Returns the first placeholder in a text.
-pub(super) fn find(text: &str) -> Option<&str> {
+pub(crate) fn find(text: &str) -> Option<&str> {
     text.get(locate(text)?)
 }
 
 /// Returns the first `<key>` in a text. Such a key is a placeholder only for argocd-vault-plugin,
 /// and only if an annotation names the secret. Elsewhere, someone has forgotten to fill in an
 /// example.
-pub(super) fn find_key(text: &str) -> Option<&str> {
+pub(crate) fn find_key(text: &str) -> Option<&str> {
     text.get(find_delimited(text, "<", ">")?)
 }
 
+/// Returns the first part of a text that was to be filled in, by a tool or by hand.
+pub(crate) fn find_unfilled(text: &str) -> Option<&str> {
+    let in_braces = || text.get(find_delimited(text, "{{", "}}")?);
+    find(text).or_else(in_braces).or_else(|| find_key(text))
+}
+
 /// Whether a placeholder is a value that SOPS has encrypted.
-pub(super) fn is_encrypted(placeholder: &str) -> bool {
+pub(crate) fn is_encrypted(placeholder: &str) -> bool {
     placeholder.starts_with(SOPS_PREFIX)
 }
 
 /// Whether two texts may be equal once the placeholders are replaced.
-pub(super) fn may_equal(one: &str, other: &str) -> bool {
+pub(crate) fn may_equal(one: &str, other: &str) -> bool {
     match (known_ends(one), known_ends(other)) {
         (None, None) => one == other,
         (Some((start, end)), None) => other.starts_with(start) && other.ends_with(end),
