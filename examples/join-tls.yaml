@@ -3,6 +3,7 @@ kind: Etcd
 metadata: {name: main, namespace: shop}
 spec:
   replicas: 2
+  labels: {}
   etcd:
     peerUrlTls:
       tlsCASecretRef: {name: ca}
@@ -15,3 +16,8 @@ spec:
       members:
       - {name: old-0, peerUrls: ["https://10.0.0.1:2380"]}
       clientEndpoints: ["https://10.0.0.1:2379"]
+  backup:
+    tls:
+      tlsCASecretRef: {name: ca}
+      serverTLSSecretRef: {name: server}
+      clientTLSSecretRef: {name: client}

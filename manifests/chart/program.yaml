@@ -201,3 +201,4 @@ ids:
 - druid-restore
 - druid-prefix
 - druid-hibernation
+- druid-statefulset

@@ -15,11 +15,12 @@ pub(super) fn hint(decision: Decision, rules: &[&str], docs_url: Option<&str>) -
     let more = match (rules, docs_url) {
         ([], _) => return None,
         ([rule], Some(url)) => format!("{url}/rules/{rule}.html shows an example and the fix"),
-        (_, Some(url)) => format!("{url}/rules.html explains each [RULE]"),
+        (_, Some(url)) => format!("{url}/rules.html explains the rules in brackets"),
         ([rule], None) => format!("`etcd-warden explain {rule}` shows an example and the fix"),
-        (_, None) => {
-            "`etcd-warden explain RULE` shows an example and the fix for each [RULE]".to_owned()
-        }
+        ([rule, ..], None) => format!(
+            "`etcd-warden explain {rule}` shows an example and the fix. It also explains the other \
+             rules in brackets"
+        ),
     };
     Some(format!("etcd-warden {did}: {more}"))
 }
@@ -55,8 +56,8 @@ mod tests {
                 &["labels", "ports"],
                 None,
                 Some(
-                    "etcd-warden rejected this: `etcd-warden explain RULE` shows an example and \
-                     the fix for each [RULE]",
+                    "etcd-warden rejected this: `etcd-warden explain labels` shows an example and \
+                     the fix. It also explains the other rules in brackets",
                 ),
             ),
             (
@@ -64,8 +65,8 @@ mod tests {
                 &["labels", "ports"],
                 url,
                 Some(
-                    "etcd-warden would reject this: https://docs.example/rules.html explains each \
-                     [RULE]",
+                    "etcd-warden would reject this: https://docs.example/rules.html explains the \
+                     rules in brackets",
                 ),
             ),
             // A request that can't be validated violates no rule.

@@ -108,7 +108,7 @@ impl Fault {
             ),
             Self::Bare6 => Mistake::new(
                 "contains an IPv6 address without brackets",
-                "write brackets around it, as in \"[2001:db8::1]:2380\"",
+                phrase!("write brackets around it, as in \"[2001:db8::1]:{}\"", usual_port),
             ),
             Self::NotIpv6(host) => Mistake::new(
                 phrase!("has {} for its host, and no IPv6 address in the brackets", quote(host)),

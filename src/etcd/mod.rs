@@ -103,7 +103,7 @@ pub(crate) const REPLICAS_MAX: i64 = 99;
 pub const BOOTSTRAPPED: &str = "BootstrappedWithExistingCluster";
 /// Until when a join freezes settings, in the words of messages.
 pub(crate) const BEFORE_JOINED: &str =
-    "before the join is complete (when the condition BootstrappedWithExistingCluster becomes True)";
+    "during the join (until the condition BootstrappedWithExistingCluster is True)";
 /// Type of the condition that is `True` once every source member has left a combined cluster.
 pub const SOURCES_LEFT: &str = "SourcesLeft";
 /// Condition that members are neither joining nor leaving. Only a controller that can remove

@@ -4,8 +4,10 @@
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 mod audit;
+mod fixes;
 mod fixtures;
 mod ignored_fields;
+mod joins;
 mod lint;
 mod overlaps;
 mod properties;
@@ -13,6 +15,7 @@ mod render;
 mod review;
 mod scale;
 mod server;
+mod specification;
 #[path = "../support/mod.rs"]
 mod support;
 mod typed;

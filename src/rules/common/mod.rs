@@ -8,4 +8,5 @@ pub(super) mod names;
 pub(super) mod nodes;
 pub(super) mod selectors;
 pub(super) mod types;
+pub(super) mod url_syntax;
 pub(super) mod urls;

@@ -3,6 +3,7 @@
 
 use std::fmt::Display;
 
+use super::url_syntax::{UrlForm, explain_syntax};
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, CLIENT_PORT, PEER_PORT, Place};
 use crate::rules::finding::{Report, duplicate, invalid};
@@ -10,7 +11,7 @@ use crate::rules::input::hash::{HashMap, map_with_capacity};
 use crate::rules::input::security::{
     CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse,
 };
-use crate::rules::input::{CLIENT_TLS, PEER_TLS, UrlAt, View};
+use crate::rules::input::{BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, View};
 use crate::text::phrase::{Phrase, phrase, plain, quote, value};
 
 /// What the URLs of a list lead to, which decides the fix. A source's URLs can't be chosen freely,
@@ -27,6 +28,10 @@ impl UrlKind {
     fn are_for_clients(self) -> bool {
         matches!(self, Self::SourceClients | Self::OwnClients)
     }
+
+    fn port(self) -> Port {
+        if self.are_for_clients() { Port::Clients } else { Port::Peers }
+    }
 }
 
 /// Reports every URL that can't be parsed.
@@ -36,34 +41,20 @@ pub(in crate::rules) fn check_syntax(
     kind: UrlKind,
     report: &mut Report,
 ) {
-    let port = if kind.are_for_clients() { Port::Clients } else { Port::Peers };
-    let usual_port = if kind.are_for_clients() { CLIENT_PORT } else { PEER_PORT };
     for url in urls {
         let Err(fault) = &url.read else { continue };
-        let mut mistake = fault.explain(usual_port);
-
-        // A URL that lacks only its port can be parsed.
-        match Address::read(url.text) {
-            Ok(address) if address.unreachable().is_some() => {
-                mistake.fix = "write a host that every pod can reach, and its port".into();
-            }
-            Ok(mut address) if view.tls(port).is_on == Some(!address.https) => {
-                address.https = !address.https;
-                let example = value(quote(&format!("{address}:{usual_port}")));
-                mistake.fix = phrase!(
-                    "write the port, and the scheme that the TLS settings need, as in {}",
-                    example
-                );
-            }
-            _ => {}
-        }
-
-        report.add(invalid(&url.place, url.text).explain(mistake));
+        let form = UrlForm {
+            usual_port: if kind.are_for_clients() { CLIENT_PORT } else { PEER_PORT },
+            needs_port: kind != UrlKind::SourceClients,
+            has_tls: view.tls(kind.port()).is_on,
+        };
+        report.add(invalid(&url.place, url.text).explain(explain_syntax(url.text, fault, form)));
     }
 }
 
 /// Reports every URL whose scheme doesn't match the TLS of its port.
 pub(in crate::rules) fn check_scheme(
+    view: &View<'_>,
     urls: &[UrlAt<'_, impl Display>],
     kind: UrlKind,
     tls: TlsUse,
@@ -76,6 +67,7 @@ pub(in crate::rules) fn check_scheme(
         &[PEER_TLS, ISSUED, PEER_AUTO_TLS]
     };
 
+    let mut may_switch = None;
     for url in urls {
         let Some(address) = url.address().filter(|address| address.https != has_tls) else {
             continue;
@@ -94,14 +86,25 @@ pub(in crate::rules) fn check_scheme(
             Some(_) => "http".into(),
         };
 
-        let fix = fix_scheme(advised, kind, has_tls, tls.field());
+        let fix = if *may_switch.get_or_insert_with(|| can_switch_tls(view, kind.port(), has_tls)) {
+            fix_scheme(advised, kind, has_tls, tls.field())
+        } else {
+            phrase!("write {}", advised)
+        };
         let finding = invalid(&url.place, url.text).because(problem).fix(fix);
         report.add(finding.depends_on(has_tls).related_to(tls.field()).reads(reads));
     }
 }
 
+/// Whether setting or removing one field switches a port's TLS, and makes no other URL wrong.
+fn can_switch_tls(view: &View<'_>, port: Port, has_tls: bool) -> bool {
+    let is_needed = |port| view.uses_scheme(port, has_tls);
+    let is_shared = || Port::ALL.into_iter().any(|port| view.is_issued(port) && is_needed(port));
+    !is_needed(port) && view.count_tls_sources(port) <= 1 && !(view.is_issued(port) && is_shared())
+}
+
 /// Names both fixes: another scheme, or other TLS settings. For a source, members can join only
-/// with the fix that matches the existing cluster.
+/// with the fix that matches the existing cluster. The way with TLS comes first in every message.
 fn fix_scheme(url: Phrase, kind: UrlKind, has_tls: bool, field: &'static str) -> Phrase {
     let is_source = matches!(kind, UrlKind::SourcePeers | UrlKind::SourceClients);
     match (is_source, has_tls) {
@@ -112,7 +115,7 @@ fn fix_scheme(url: Phrase, kind: UrlKind, has_tls: bool, field: &'static str) ->
             phrase!("set {} if the existing cluster uses TLS, or else write {}", field, url)
         }
         (false, true) => phrase!("write {}, or remove {}", url, field),
-        (false, false) => phrase!("write {}, or set {}", url, field),
+        (false, false) => phrase!("set {}, or write {}", field, url),
     }
 }
 
@@ -143,7 +146,10 @@ pub(in crate::rules) fn check_unique<P: Display>(
             }
             _ => "give each member an address of its own",
         };
-        let problem = phrase!("{} already has this address", plain(&first.place));
+        // A warning has no room for two whole paths.
+        let first_place = first.place.to_string();
+        let within = first_place.strip_prefix(BOOTSTRAP).and_then(|path| path.strip_prefix('.'));
+        let problem = phrase!("{} already has this address", plain(within.unwrap_or(&first_place)));
         report.add(
             duplicate(&url.place, url.text).because(problem).fix(fix).between(first.text, url.text),
         );

@@ -12,7 +12,7 @@ const PROBLEM_MIN: usize = 16;
 /// Length of a problem if its fix must be shortened anyway.
 const PROBLEM_FALLBACK_LENGTH: usize = 48;
 /// Precedes a violation that ratcheting tolerates.
-const RATCHETED_PREFIX: &str = "kept as it was: ";
+const RATCHETED_PREFIX: &str = "already stored: ";
 /// Follows the problem of a warning with the level `reject`.
 const RAISED_SUFFIX: &str = " (the administrator has made this warning an error)";
 

@@ -71,6 +71,14 @@ impl<'a> Change<'a> {
         self.old_report().found.rejecting().any(|violation| is_within(&violation.field, field))
     }
 
+    /// Returns a rule that the new value of a field, or of a nested field, violates.
+    pub(in crate::rules) fn broken_rule(&self, field: &str) -> Option<&'static str> {
+        let report =
+            (self.validate_object)(self.new, self.settings, Report::with_levels(self.levels));
+        let violation = report.found.rejecting().find(|found| is_within(&found.field, field))?;
+        Some(violation.id)
+    }
+
     /// Whether a controller removes the members that the spec no longer has from the cluster. That
     /// is etcd-warden's controller, or another controller that reports such changes in the status.
     pub fn takes_members_out(&self) -> bool {

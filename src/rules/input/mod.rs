@@ -1,6 +1,7 @@
 //! What rules read: an Etcd, its change, the administrator's settings, and derived values. Nothing
 //! here reports a finding.
 
+pub(super) mod additional_urls;
 mod change;
 pub(super) mod combined;
 pub(super) mod compaction;

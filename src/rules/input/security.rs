@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::view::{CLIENT_TLS, PEER_TLS, View};
+use super::view::{CLIENT_TLS, PEER_TLS, UrlAt, View};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::fields::Walk as _;
-use crate::etcd::{Field, Security};
+use crate::etcd::{Field, Security, Tls};
 
 pub(in crate::rules) const SECURITY: &str = "spec.security";
 pub(in crate::rules) const ISSUED: &str = Port::Peers.field(TlsSource::Issued);
@@ -51,21 +51,44 @@ impl<'a> View<'a> {
     }
 
     fn tls_with(&self, port: Port, security: Option<&Security<'_>>) -> TlsUse {
-        let own = self.config().map_or(&Field::Absent, |config| match port {
-            Port::Peers => &config.peer_url_tls,
-            Port::Clients => &config.client_url_tls,
-        });
-
-        if own.is_wrong() {
+        if self.own_secrets(port).is_wrong() {
             return TlsUse { port, is_on: None, source: None };
         }
 
-        let source = TlsSource::choose(|source| match source {
-            TlsSource::Own => own.is_set(),
+        let source = TlsSource::choose(|source| self.sets_tls(port, source, security));
+        TlsUse { port, is_on: Some(source.is_some()), source }
+    }
+
+    fn own_secrets(&self, port: Port) -> &'a Field<Tls<'a>> {
+        self.config().map_or(&Field::Absent, |config| match port {
+            Port::Peers => &config.peer_url_tls,
+            Port::Clients => &config.client_url_tls,
+        })
+    }
+
+    fn sets_tls(&self, port: Port, source: TlsSource, security: Option<&Security<'_>>) -> bool {
+        match source {
+            TlsSource::Own => self.own_secrets(port).is_set(),
             TlsSource::Automatic => security.is_some_and(|security| is_automatic(security, port)),
             TlsSource::Issued => security.is_some_and(|security| security.tls.is_set()),
-        });
-        TlsUse { port, is_on: Some(source.is_some()), source }
+        }
+    }
+
+    /// Counts the fields that each switch the TLS of a port on.
+    pub(in crate::rules) fn count_tls_sources(&self, port: Port) -> usize {
+        let sources = [TlsSource::Own, TlsSource::Automatic, TlsSource::Issued];
+        sources.into_iter().filter(|source| self.sets_tls(port, *source, self.security())).count()
+    }
+
+    /// Whether any URL for a port has this scheme, in the source or among the advertised URLs.
+    pub(in crate::rules) fn uses_scheme(&self, port: Port, https: bool) -> bool {
+        let lists = match port {
+            Port::Peers => [self.peer_urls.as_slice(), &self.advertised_urls],
+            Port::Clients => [self.client_endpoints.as_slice(), &[]],
+        };
+        let additional = self.additional_urls(port);
+        let addresses = lists.into_iter().flatten().filter_map(UrlAt::address);
+        addresses.chain(additional.iter().filter_map(UrlAt::address)).any(|url| url.https == https)
     }
 
     /// Whether the certificates of a port are issued, as `spec.security.tls` says.

@@ -6,7 +6,7 @@ use std::fmt;
 use super::node::JsonNode;
 use super::view::View;
 use crate::etcd::checks::Quantity;
-use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Path};
+use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Operator, Path};
 
 pub(in crate::rules) const QUOTA: &str = "spec.etcd.quota";
 pub(in crate::rules) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
@@ -52,6 +52,11 @@ pub(in crate::rules) fn quota<'a>(view: &View<'a>) -> SizeField<'a> {
 pub(in crate::rules) fn capacity<'a>(view: &View<'a>) -> SizeField<'a> {
     let field = view.spec().map_or(&Field::Absent, |spec| &spec.storage_capacity);
     SizeField { field, default: DEFAULT_CAPACITY }
+}
+
+/// Whether a StatefulSet of etcd-druid has the capacity already, and can't get another.
+pub(in crate::rules) fn has_fixed_capacity(view: &View<'_>, operator: Operator) -> bool {
+    operator == Operator::Druid && view.is_run_by_druid()
 }
 
 /// One request or limit.

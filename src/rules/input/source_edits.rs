@@ -2,8 +2,8 @@
 //! makes no difference.
 
 use super::change::Change;
-use super::hash::HashSet;
-use super::view::UrlAt;
+use super::hash::{HashMap, HashSet};
+use super::view::{ComparableUrl, UrlAt, View};
 use crate::etcd::Bootstrap;
 use crate::text::counted;
 use crate::text::phrase::{Phrase, phrase, plain, quote};
@@ -20,6 +20,9 @@ pub(in crate::rules) fn describe_members_edit(change: &Change<'_>) -> Option<Phr
         ));
     }
 
+    if is_reordered(change) {
+        return Some("only the order of the members would change".into());
+    }
     for (old, new) in old_names.iter().zip(&new_names) {
         if old != new {
             return Some(phrase!("{} would become {}", show_name(*old), show_name(*new)));
@@ -37,6 +40,26 @@ pub(in crate::rules) fn describe_members_edit(change: &Change<'_>) -> Option<Phr
     }
 
     None
+}
+
+/// Whether an update has the same source members in another order.
+pub(in crate::rules) fn is_reordered(change: &Change<'_>) -> bool {
+    let (Some(old), Some(new)) = (change.old.bootstrap(), change.new.bootstrap()) else {
+        return false;
+    };
+    let old_names = member_names(old);
+    let new_names = member_names(new);
+    old_names != new_names
+        && old_names.len() == new_names.len()
+        && named_urls(change.old) == named_urls(change.new)
+}
+
+/// Returns each peer URL with the name of its member.
+fn named_urls<'v>(view: &'v View<'_>) -> HashSet<(Option<&'v str>, ComparableUrl<'v>)> {
+    let names: HashMap<usize, &str> =
+        view.members.iter().filter_map(|(index, it)| Some((*index, it.name.text()?))).collect();
+    let named = |url: &'v UrlAt<'_>| (names.get(&url.place.owner()).copied(), url.comparable());
+    view.peer_urls.iter().map(named).collect()
 }
 
 fn member_names<'b>(bootstrap: &'b Bootstrap<'_>) -> Vec<Option<&'b str>> {

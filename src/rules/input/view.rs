@@ -4,7 +4,8 @@ use super::hash::{HashMap, map_with_capacity};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{
     Address, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
-    MemberNames, Place, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
+    LEAVE_FINALIZER, MemberNames, Place, SourceMember, Spec, Status, Store, StoreType, Text,
+    is_rfc1123_label,
 };
 use std::fmt;
 use std::sync::LazyLock;
@@ -238,9 +239,12 @@ impl<'a> View<'a> {
         finalizers.is_some_and(|list| items(list).any(|(_, text)| &**text == finalizer))
     }
 
-    /// Whether etcd-druid has taken charge of the object.
+    /// Whether etcd-druid has taken charge of the object. `kubectl replace` removes its finalizer,
+    /// but keeps its status.
     pub(crate) fn is_run_by_druid(&self) -> bool {
         self.has_finalizer(DRUID_FINALIZER)
+            || (self.status().is_some_and(is_written_by_druid)
+                && !self.has_finalizer(LEAVE_FINALIZER))
     }
 
     /// Whether the object is terminating, which the deletion timestamp shows.
@@ -286,6 +290,12 @@ impl<'a> View<'a> {
     }
 }
 
+/// Both controllers write the condition `Ready`, and only etcd-warden's writes `Writable`.
+fn is_written_by_druid(status: &Status<'_>) -> bool {
+    let has = |kind| status.conditions_of(kind).next().is_some();
+    has("Ready") && !has("Writable")
+}
+
 fn parse_source_peer_url(url: &str) -> Result<Address, Fault> {
     Address::with_underscores(url, Address::with_port)
 }
@@ -305,9 +315,9 @@ fn parse_urls<'a>(
 }
 
 /// Returns the valid URLs by address. Of several URLs with one address, the first counts.
-pub(in crate::rules) fn by_address<'u, 'a>(
-    urls: &'u [UrlAt<'a>],
-) -> HashMap<Place<'u>, &'u UrlAt<'a>> {
+pub(in crate::rules) fn by_address<'u, 'a, P>(
+    urls: &'u [UrlAt<'a, P>],
+) -> HashMap<Place<'u>, &'u UrlAt<'a, P>> {
     let mut places = map_with_capacity(urls.len());
     for url in urls {
         if let Ok(address) = &url.read {

@@ -179,8 +179,7 @@ mod tests {
     fn lint(example: &str) -> (Option<i32>, String) {
         let mut command = process::program();
         let command = command.args(["lint", &format!("examples/{example}")]);
-        let is_for_controller =
-            ["production.yaml", "cluster.yaml", "join-tls.yaml"].contains(&example);
+        let is_for_controller = ["production.yaml", "cluster.yaml"].contains(&example);
         let output =
             command.args(is_for_controller.then_some("--with-controller")).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())

@@ -198,9 +198,9 @@ fn good_manifests() -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn readme_server_accepts_what_the_guides_show() {
+async fn server_with_the_controller_accepts_what_the_guides_show() {
     let folder = tempfile::tempdir().unwrap();
-    let server = readme_server(&folder);
+    let server = spawn(folder.path(), &["--with-controller"]);
     let mut reviews = vec![
         read("docs/server.md")
             .split("```")

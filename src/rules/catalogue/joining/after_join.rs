@@ -82,8 +82,8 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
     let names = Phrase::list(leaving.iter().map(bare));
     if change.takes_members_out() {
         let effect = phrase!("members of the source leave the cluster one by one: {}", names);
-        let advice = "give their clients the endpoints of this Etcd now; outside Kubernetes, turn \
-                      off member discovery";
+        let advice = "give their clients this Etcd's endpoints now. Clients outside Kubernetes must \
+                      not update their endpoints from the member list";
         warnings.announce_with_advice(warning(BOOTSTRAP, effect).fix(advice));
     } else if change.is_run_by_druid() {
         let effect = phrase!(

@@ -102,13 +102,18 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 
     let problem = phrase!(
-        "{} source and {} own members make {} voters, which are no safer than {}",
+        "the cluster will have {} voters ({} of the source, {} new), which are no safer than {}",
+        voters,
         sources,
         own,
-        voters,
         voters - 1
     );
-    let fix = "change spec.replicas by one, or remove the source members soon after the join";
+    let fix = if view.is_joining() {
+        "remove the source members soon after the join, or change spec.replicas by one then: it \
+         is frozen during the join"
+    } else {
+        "remove the source members soon, or change spec.replicas by one"
+    };
     warnings.add(warning(REPLICAS, problem).fix(fix));
 }
 
@@ -120,17 +125,18 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 
     let problem = phrase!(
-        "{} source and {} own members make {} voters: more than {} voters slow each write",
+        "the cluster will have {} voters ({} of the source, {} new): more than {} slow each write",
+        voters,
         sources,
         own,
-        voters,
         VOTERS_MAX
     );
-
-    warnings.add(
-        warning(REPLICAS, problem)
-            .fix("join with fewer replicas, or shrink the existing cluster first"),
-    );
+    let fix = if view.is_joining() {
+        "remove source members soon after the join: spec.replicas is frozen until then"
+    } else {
+        "remove source members, or lower spec.replicas"
+    };
+    warnings.add(warning(REPLICAS, problem).fix(fix));
 }
 
 pub(super) fn nothing_joins_yet(view: &View<'_>, warnings: &mut WarningCollector) {

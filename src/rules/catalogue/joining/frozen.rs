@@ -12,10 +12,10 @@ use crate::rules::input::ports::{ChangedPort, changed_ports};
 use crate::rules::input::replicas::{REPLICAS, replicas_changed};
 use crate::rules::input::security::{TLS_FIELDS, TlsUse};
 use crate::rules::input::source_edits::{
-    describe_advertised_edit, describe_endpoints_edit, describe_members_edit,
+    describe_advertised_edit, describe_endpoints_edit, describe_members_edit, is_reordered,
 };
 use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change};
-use crate::text::phrase::{Phrase, phrase, value};
+use crate::text::phrase::{Phrase, bare, phrase, value};
 
 /// Rejects changes of the source members and client endpoints before the join is complete.
 pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
@@ -45,13 +45,19 @@ fn is_reported_by_other_rule<T>(change: &Change<'_>, rule: &str, list: &Field<Ve
 
 fn forbid_list_edit(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
     let field = format!("{BOOTSTRAP}.{list}");
-    let fix = if are_votes_needed(change) {
+    let fix = if list == "members" && is_reordered(change) {
+        let stored = change.old.members.iter().filter_map(|(_, member)| member.name.text());
+        phrase!("restore the stored order: {}", Phrase::list(stored.map(bare)))
+    } else if are_votes_needed(change) {
         "restore the stored value, and let the join complete: the existing cluster already needs \
          this Etcd's votes"
+            .into()
     } else if change.was_wrong(&field) {
-        "delete the Etcd and create it again, since the stored value breaks a rule itself"
+        "delete the Etcd and create it again, since the stored value breaks a rule itself".into()
+    } else if let Some(rule) = change.broken_rule(&field) {
+        phrase!("restore the stored value: the new one also breaks the rule {}", rule)
     } else {
-        "restore the stored value, or delete the Etcd and create it again with the new one"
+        "restore the stored value, or delete the Etcd and create it again with the new one".into()
     };
     forbidden(field).because(phrase!("can't be changed {}: {}", BEFORE_JOINED, edit)).fix(fix)
 }

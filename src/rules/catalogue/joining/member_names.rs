@@ -1,6 +1,7 @@
 //! The names of source members: RFC 1123 labels that no other member has.
 
 use crate::etcd::{Operator, is_rfc1123_label};
+use crate::rules::common::url_syntax::explain_template;
 use crate::rules::finding::{Report, duplicate, fingerprint, invalid, required};
 use crate::rules::input::hash::HashMap;
 use crate::rules::input::{BOOTSTRAP, MEMBER_NAME_PREFIX, Settings, View};
@@ -26,6 +27,11 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, settings: &Settings, report
     }
 
     for (index, name) in source_names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
+        if let Some(mistake) = explain_template(name) {
+            report.add(invalid(name_field(index), name).explain(mistake).if_kept(KEEP_NAME_FIX));
+            continue;
+        }
+
         let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 \
                        and -, beginning and ending with a letter or a digit";
         let fix = if settings.operator() == Operator::Druid {

@@ -89,7 +89,7 @@ pub(super) const RULES: &[Rule] = &[
         "A source member's peer URL can't be an address of this Etcd.",
     )
     .beyond_crd(
-        "CEL can't read the Etcd's namespace, so it misses host names that include the namespace",
+        "CEL misses host names that include the Etcd's namespace, and `additionalAdvertisedURLs`",
     ),
     rule!(
         "bootstrap-client-endpoints",
@@ -123,7 +123,7 @@ pub(super) const RULES: &[Rule] = &[
         "A client endpoint can't be an address of this Etcd.",
     )
     .beyond_crd(
-        "CEL can't read the Etcd's namespace, so it misses host names that include the namespace",
+        "CEL misses host names that include the Etcd's namespace, and `additionalAdvertisedURLs`",
     ),
     rule!(
         "bootstrap-replicas-frozen",

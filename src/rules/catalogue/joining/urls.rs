@@ -1,10 +1,12 @@
 //! The peer URLs and client endpoints of the source cluster: their syntax, their scheme against
 //! TLS, and their hosts.
 
+use std::fmt::Display;
+
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, Operator};
 use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
-use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, warning};
+use crate::rules::finding::{Report, WarningCollector, field_warning, invalid, warning};
 use crate::rules::input::own_names::OwnNames;
 use crate::rules::input::{Settings, UrlAt, View, by_address};
 use crate::text::phrase::{phrase, plain, quote, value};
@@ -16,7 +18,7 @@ pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, settings: &Settings, re
 
 /// Checks that peer URLs use `https` exactly when peers use TLS.
 pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_scheme(&view.peer_urls, UrlKind::SourcePeers, view.tls(Port::Peers), report);
+    check_scheme(view, &view.peer_urls, UrlKind::SourcePeers, view.tls(Port::Peers), report);
 }
 
 pub(super) fn bootstrap_peer_url_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -34,17 +36,31 @@ pub(super) fn bootstrap_peer_url_host(view: &View<'_>, _: &Settings, report: &mu
 
 /// Checks that no peer URL is an address of this Etcd itself.
 pub(super) fn bootstrap_peer_url_own(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let advertised = by_address(&view.advertised_urls);
-    for url in &view.peer_urls {
-        if let Some(finding) = check_own_name(view, url) {
-            report.add(finding);
-        } else if let Some(own) = url.address().and_then(|address| advertised.get(&address.place()))
-        {
-            let problem =
-                phrase!("{} advertises this address for a member of this Etcd", plain(own.place));
-            let draft = invalid(url.place, url.text).because(problem);
-            report.add(draft.fix("write the address of the source member").depends_on(own.text));
-        }
+    check_own_names(view, &view.peer_urls, report);
+    check_advertised(view, &view.peer_urls, &view.advertised_urls, report);
+    check_advertised(view, &view.peer_urls, &view.additional_urls(Port::Peers), report);
+}
+
+/// Reports every URL of the source that this Etcd advertises for a member of its own.
+fn check_advertised(
+    view: &View<'_>,
+    urls: &[UrlAt<'_>],
+    own: &[UrlAt<'_, impl Display>],
+    report: &mut Report,
+) {
+    if own.is_empty() {
+        return;
+    }
+
+    let advertised = by_address(own);
+    for url in urls.iter().filter(|url| !has_own_name(view, url)) {
+        let Some(own) = url.address().and_then(|address| advertised.get(&address.place())) else {
+            continue;
+        };
+        let problem =
+            phrase!("{} advertises this address for a member of this Etcd", plain(&own.place));
+        let fix = "write an address of the existing cluster here, or correct that field";
+        report.add(invalid(url.place, url.text).because(problem).fix(fix).depends_on(own.text));
     }
 }
 
@@ -61,6 +77,7 @@ pub(super) fn bootstrap_client_endpoint_syntax(
 pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
     if !view.has_both_schemes() {
         check_scheme(
+            view,
             &view.client_endpoints,
             UrlKind::SourceClients,
             view.tls(Port::Clients),
@@ -79,9 +96,8 @@ pub(super) fn bootstrap_client_endpoint_host(view: &View<'_>, _: &Settings, repo
 
 /// Checks that no client endpoint is an address of this Etcd itself.
 pub(super) fn bootstrap_client_endpoint_own(view: &View<'_>, _: &Settings, report: &mut Report) {
-    for url in &view.client_endpoints {
-        report.add(check_own_name(view, url));
-    }
+    check_own_names(view, &view.client_endpoints, report);
+    check_advertised(view, &view.client_endpoints, &view.additional_urls(Port::Clients), report);
 }
 
 fn host_with_underscore<'u>(url: &'u UrlAt<'_>) -> Option<&'u str> {
@@ -116,18 +132,19 @@ pub(super) fn host_underscore(view: &View<'_>, warnings: &mut WarningCollector) 
     }
 }
 
-fn check_own_name(view: &View<'_>, url: &UrlAt<'_>) -> Option<Finding> {
+fn has_own_name(view: &View<'_>, url: &UrlAt<'_>) -> bool {
     let own = OwnNames { name: view.name(), namespace: view.namespace };
-    let host = url.address().and_then(Address::name)?;
-    if !own.contains(host) {
-        return None;
-    }
+    url.address().and_then(Address::name).is_some_and(|host| own.contains(host))
+}
 
-    let draft = invalid(url.place, url.text).because("is an address of this Etcd itself");
-    Some(draft.fix(
-        "write an address of the existing cluster, or give this Etcd another name if that cluster \
-         has the same",
-    ))
+fn check_own_names(view: &View<'_>, urls: &[UrlAt<'_>], report: &mut Report) {
+    for url in urls.iter().filter(|url| has_own_name(view, url)) {
+        let draft = invalid(url.place, url.text).because("is an address of this Etcd itself");
+        report.add(draft.fix(
+            "write an address of the existing cluster, or give this Etcd another name if that \
+             cluster has the same",
+        ));
+    }
 }
 
 pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollector) {

@@ -88,7 +88,9 @@ pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut War
     let has_reported = view.status().is_some_and(|status| status.member_count() > 0);
     if view.is_joining() && !has_reported && !view.is_terminating() {
         let draft = warning(NAME, "deleted before the join is complete");
-        warnings.announce_with_advice(draft.fix("look for a learner of it at the source"));
+        let fix = "run etcdctl member list at the source, and etcdctl member remove for each \
+                   learner of this Etcd";
+        warnings.announce_with_advice(draft.fix(fix));
     }
 }
 

@@ -1,17 +1,17 @@
 //! The further URLs of the Etcd's own members, and members outside of pods.
 
-use std::fmt;
 use std::net::Ipv6Addr;
 
 use crate::etcd::desired::Port;
-use crate::etcd::{Address, Field, Operator, UrlsOfMembers};
+use crate::etcd::{Address, Operator, UrlsOfMembers};
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty};
 use crate::rules::common::names::check_member_name;
 use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
 use crate::rules::finding::{Report, duplicate, forbidden, invalid, invalid_number, required};
+use crate::rules::input::additional_urls::members_field;
 use crate::rules::input::hash::{HashMap, HashSet};
 use crate::rules::input::replicas::REPLICAS;
-use crate::rules::input::{ADDITIONAL_URLS, ADVERTISED, Settings, UrlAt, View, items};
+use crate::rules::input::{ADVERTISED, Settings, View, items};
 use crate::text::phrase::{phrase, removal};
 
 const EXTERNAL_ADDRESSES: &str = "spec.externallyManagedMemberAddresses";
@@ -44,7 +44,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
 
     let urls = &view.advertised_urls;
     check_syntax(view, urls, UrlKind::OwnPeers, report);
-    check_scheme(urls, UrlKind::OwnPeers, view.tls(Port::Peers), report);
+    check_scheme(view, urls, UrlKind::OwnPeers, view.tls(Port::Peers), report);
     check_host(urls, UrlKind::OwnPeers, report);
     check_unique(urls, UrlKind::OwnPeers, |one, other| one.owner() == other.owner(), report);
 }
@@ -52,56 +52,30 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
 /// Checks `additionalAdvertisedURLs` like `additionalAdvertisePeerURLs`. etcd-druid has the field
 /// since 0.39.
 pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let Some(all) = view.config().and_then(|config| config.additional_advertised_urls.get()) else {
-        return;
-    };
-    // Clients may reach several members through one load balancer, so their URLs needn't differ.
-    let clients = check_members(view, "clientURLs", &all.client_urls, report);
-    check_syntax(view, &clients, UrlKind::OwnClients, report);
-    check_scheme(&clients, UrlKind::OwnClients, view.own_tls(Port::Clients), report);
-    check_host(&clients, UrlKind::OwnClients, report);
+    for (port, kind) in [(Port::Clients, UrlKind::OwnClients), (Port::Peers, UrlKind::OwnPeers)] {
+        let Some(block) = view.additional_block(port) else { continue };
+        check_members(view, &members_field(port), block, report);
 
-    let peers = check_members(view, "peerURLs", &all.peer_urls, report);
-    check_syntax(view, &peers, UrlKind::OwnPeers, report);
-    check_scheme(&peers, UrlKind::OwnPeers, view.own_tls(Port::Peers), report);
-    check_host(&peers, UrlKind::OwnPeers, report);
-    check_unique(&peers, UrlKind::OwnPeers, |one, other| one.member == other.member, report);
-}
-
-/// The place of a URL in `additionalAdvertisedURLs`. Displays as the field path.
-struct AdditionalUrlPlace {
-    block: &'static str,
-    member: usize,
-    url: usize,
-}
-
-impl fmt::Display for AdditionalUrlPlace {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            formatter,
-            "{ADDITIONAL_URLS}.{}.members[{}].urls[{}]",
-            self.block, self.member, self.url
-        )
+        let urls = view.additional_urls(port);
+        check_syntax(view, &urls, kind, report);
+        check_scheme(view, &urls, kind, view.own_tls(port), report);
+        check_host(&urls, kind, report);
+        // Clients may reach several members through one load balancer, so their URLs needn't differ.
+        if kind == UrlKind::OwnPeers {
+            check_unique(&urls, kind, |one, other| one.member == other.member, report);
+        }
     }
 }
 
-/// Checks the entries of one block, and returns their URLs.
-fn check_members<'a>(
-    view: &View<'_>,
-    block: &'static str,
-    list: &'a Field<UrlsOfMembers<'_>>,
-    report: &mut Report,
-) -> Vec<UrlAt<'a, AdditionalUrlPlace>> {
-    let Some(list) = list.get() else { return Vec::new() };
-    let path = format!("{ADDITIONAL_URLS}.{block}.members");
+/// Checks the entries of one block.
+fn check_members(view: &View<'_>, path: &str, list: &UrlsOfMembers<'_>, report: &mut Report) {
     if is_empty(&list.members) {
-        report.add(required(&path).fix("list 1 to 10 members, or remove the block"));
+        report.add(required(path).fix("list 1 to 10 members, or remove the block"));
     }
 
-    report.add(check_length(&path, &list.members, ENTRIES_MAX));
+    report.add(check_length(path, &list.members, ENTRIES_MAX));
 
     let mut names = HashSet::default();
-    let mut urls = Vec::new();
     for (index, member) in items(&list.members) {
         let name = member.name.text().unwrap_or_default();
         let name_field = format_args!("{path}[{index}].name");
@@ -119,13 +93,7 @@ fn check_members<'a>(
         }
 
         report.add(check_length(urls_field, &member.urls, URLS_MAX));
-        for (url, text) in items(&member.urls) {
-            let place = AdditionalUrlPlace { block, member: index, url };
-            urls.push(UrlAt { place, text, read: Address::with_port(text) });
-        }
     }
-
-    urls
 }
 
 /// Checks that each replica has a host name or an IP address of its own, if members run elsewhere.

@@ -3,13 +3,15 @@
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
 use crate::etcd::{Minor, RESTORE, RESTORE_PREFIX};
 use crate::rules::catalogue::DRUID_PREFIX;
-use crate::rules::finding::{Finding, WarningCollector, warning};
+use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
 use crate::rules::input::replicas::{REPLICAS, hibernated_size};
 use crate::rules::input::security::SECURITY;
+use crate::rules::input::sizes::{CAPACITY, capacity};
 use crate::rules::input::{CLIENT_TLS, Change, IMAGE, RESTORE_FIELD, STORE_PREFIX, View};
 use crate::text::phrase::{bare, phrase, removal, value};
 
 const HIBERNATED_FIELD: &str = "metadata.annotations[etcd-warden.dev/hibernated-replicas]";
+const WITHOUT_RUNTIME: &str = "druid.gardener.cloud/disable-etcd-runtime-component-creation";
 
 pub(super) fn druid_security(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.security().is_some() {
@@ -88,6 +90,36 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
         );
         let fix = phrase!("first annotate the Etcd {} with that size", HIBERNATED_REPLICAS);
         warnings.add(warning(REPLICAS, problem).fix(fix));
+    }
+}
+
+/// Warns of an edit that etcd-druid writes into an immutable field of its StatefulSet. Rules reject
+/// the other such edits: those of `storageClass` and `volumeClaimTemplate`.
+pub(super) fn druid_statefulset(change: &Change<'_>, warnings: &mut WarningCollector) {
+    if !change.is_run_by_druid() {
+        return;
+    }
+
+    let old = capacity(change.old);
+    let new = capacity(change.new);
+    if old.amount().is_some() && new.amount().is_some() && old.amount() != new.amount() {
+        let problem = phrase!(
+            "can't change in etcd-druid's StatefulSet: unless that has {} already, etcd-druid \
+             applies no further change",
+            bare(new.text())
+        );
+        let fix = phrase!("write {} again, and expand the PVCs instead", value(bare(old.text())));
+        warnings.add(field_warning(CAPACITY, problem).fix(fix));
+    }
+
+    let has_no_pods = |view: &View<'_>| view.annotation(WITHOUT_RUNTIME).is_some();
+    if has_no_pods(change.old) && !has_no_pods(change.new) {
+        let problem = "if the StatefulSet was created without runtime components, it can't get a \
+                       serviceName, and etcd-druid applies no further change";
+        let field = format_args!("metadata.annotations[{WITHOUT_RUNTIME}]");
+        warnings.announce_with_advice(
+            warning(field, problem).fix(phrase!("keep the annotation {}", WITHOUT_RUNTIME)),
+        );
     }
 }
 

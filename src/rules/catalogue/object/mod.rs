@@ -374,6 +374,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "Under etcd-druid, the size of a hibernated cluster isn't on record.",
     ),
     warning!(
+        "druid-statefulset",
+        On::Changed(only_under!(Druid, druid::druid_statefulset)),
+        "Under etcd-druid, an edit changes an immutable field of the StatefulSet.",
+    ),
+    warning!(
         "review-incomplete",
         On::Elsewhere,
         "A review that you wrote lacks a field that can change the verdict."

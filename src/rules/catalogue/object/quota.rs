@@ -5,7 +5,7 @@ use crate::etcd::settings::WALS;
 use crate::rules::finding::{WarningCollector, field_warning, warning};
 use crate::rules::input::View;
 use crate::rules::input::etcd_settings::setting;
-use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
+use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, has_fixed_capacity, quota};
 use crate::text::phrase::{bare, phrase, value};
 
 /// The largest quota that etcd's documentation advises.
@@ -13,8 +13,6 @@ const ADVISED_QUOTA_MAX: Quantity = Quantity::gibibytes(8);
 /// How many WAL files etcd keeps by default, and the size of each.
 const WAL_FILES: u16 = 5;
 const WAL_FILE_MEBIBYTES: u64 = 64;
-const MAKE_ROOM_FIX: &str =
-    "raise the capacity to twice the quota, or lower the quota if the database is smaller";
 
 pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     let quota = quota(view);
@@ -45,6 +43,11 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     let room_mebibytes =
         capacity_bytes.saturating_sub(quota_amount.rounded_up().unwrap_or_default()) >> 20;
 
+    let fix = if has_fixed_capacity(view, warnings.operator) {
+        "lower the quota if the database is smaller, or expand the PVCs themselves"
+    } else {
+        "raise the capacity to twice the quota, or lower the quota if the database is smaller"
+    };
     let finding = if quota_amount >= capacity_amount {
         let problem = phrase!(
             "{} ({}) isn't below {} ({}): the disk is full first",
@@ -53,7 +56,7 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
             CAPACITY,
             bare(capacity)
         );
-        warning(QUOTA, problem).fix(MAKE_ROOM_FIX)
+        warning(QUOTA, problem).fix(fix)
     } else if room_mebibytes < wal_mebibytes {
         let problem = phrase!(
             "{} ({}) leaves {}Mi of {} ({}), and the WAL takes {}Mi: the disk is full first",
@@ -64,7 +67,7 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
             bare(capacity),
             wal_mebibytes
         );
-        warning(QUOTA, problem).fix(MAKE_ROOM_FIX)
+        warning(QUOTA, problem).fix(fix)
     } else {
         return;
     };

@@ -14,7 +14,8 @@ use crate::rules::input::ports::{PodPort, etcd_ports};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::schedules::schedules;
 use crate::rules::input::sizes::{
-    CAPACITY, QUOTA, ResourceAmount, SizeField, capacity, quota, visit_resources,
+    CAPACITY, QUOTA, ResourceAmount, SizeField, capacity, has_fixed_capacity, quota,
+    visit_resources,
 };
 use crate::rules::input::{BOOTSTRAP, View};
 use crate::text::phrase::{Mistake, phrase, plain, quote, value};
@@ -34,7 +35,9 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
 
     if is_below(capacity(view), 192) {
         let draft = field_warning(CAPACITY, "is less than 192Mi, which etcd's WAL alone takes");
-        warnings.add(draft.fix("did you mean Gi?"));
+        let is_fixed = has_fixed_capacity(view, warnings.operator);
+        let fix = if is_fixed { "expand the PVCs themselves" } else { "did you mean Gi?" };
+        warnings.add(draft.fix(fix));
     }
 
     if let Some(replicas) = view.replicas()
