@@ -99,9 +99,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     print_findings(&objects.report, args.color)?;
     if objects.removes_unattributed_fields {
         note(
-            "kubectl apply hasn't written the stored Etcd, so the fields that the manifest lacks \
+            "the stored Etcd has no last-applied annotation, so the fields that the manifest lacks \
              count as removed",
         );
+    }
+    if let Some(other) = &objects.other_manifest {
+        note(&format!("the manifest of {other} names another Etcd, so this one stays as stored"));
     }
 
     let installation = args.controller.installation();

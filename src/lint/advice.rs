@@ -52,7 +52,7 @@ pub(super) fn merge_encrypted(findings: &mut Vec<Finding>) {
 
 pub(super) const ONLY_FOR_DRUID: &str = "for etcd-warden's controller, lint with --with-controller";
 pub(super) const ONLY_IF_REMOVED: &str = "this holds if your tool removes the stored fields that the \
-     manifest lacks: kubectl apply hasn't written this Etcd, so lint can't tell whose they are";
+     manifest lacks: no last-applied annotation shows whose they are";
 
 /// Adds a help to the findings that rest on an assumption: those in `assumed` that `otherwise`
 /// lacks.

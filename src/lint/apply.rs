@@ -41,8 +41,8 @@ pub(super) fn with_unattributed_fields(manifest: &Value, old: &Value) -> Option<
 
     let mut kept = manifest.clone();
     keep_fields_of_others(&mut kept, old, &Value::Null);
-    let spec = |manifest: &Value| at(&as_sent(manifest.clone(), Some(old)), "spec").clone();
-    (spec(&kept) != spec(manifest)).then_some(kept)
+    let sent = |manifest: &Value| as_sent(manifest.clone(), Some(old));
+    (sent(&kept) != sent(manifest)).then_some(kept)
 }
 
 fn last_applied(stored: &Value) -> Option<Value> {
@@ -67,8 +67,13 @@ fn keep_fields_of_others(manifest: &mut Value, stored: &Value, applied: &Value) 
     let Some(Value::Object(metadata)) = manifest.get_mut("metadata") else { return };
     for name in ["annotations", "labels"] {
         let Some(entries) = at(stored, "metadata").get(name) else { continue };
+        let applied = at(at(applied, "metadata"), name);
+        // kubectl removes a whole map that the manifest has dropped. It always sends annotations.
+        if name == "labels" && !applied.is_null() && !metadata.contains_key(name) {
+            continue;
+        }
         let own = metadata.entry(name).or_insert_with(|| Map::new().into());
-        merge_unapplied(own, entries, at(at(applied, "metadata"), name));
+        merge_unapplied(own, entries, applied);
     }
     if let Some(Value::Object(annotations)) = metadata.get_mut("annotations") {
         annotations.remove(LAST_APPLIED);

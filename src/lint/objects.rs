@@ -30,6 +30,8 @@ pub(crate) struct Objects {
     pub(crate) report: Report,
     /// Whether the manifest removes stored fields that another tool than kubectl may have kept.
     pub(crate) removes_unattributed_fields: bool,
+    /// A manifest of another Etcd, if the chosen Etcd has none. Its name may be misspelt.
+    pub(crate) other_manifest: Option<String>,
     /// The latest `recordedAt` of the lists.
     pub(crate) recorded_at: Option<Timestamp>,
 }
@@ -44,7 +46,7 @@ pub(crate) enum ObjectsError {
     NoEtcd,
     #[error("exactly one Etcd must match --name and --namespace: {0}")]
     Unchosen(String),
-    #[error("the files have no Etcd {wanted}: choose one of {all} with --name and --namespace")]
+    #[error("the files have no Etcd {wanted}, only {all}: give --namespace NAMESPACE --name NAME")]
     NotFound { wanted: String, all: String },
 }
 
@@ -137,6 +139,10 @@ impl Objects {
             object.check_types()?;
         }
 
+        let other = objects.iter().find(|object| object.is_etcd() && !object.is_stored());
+        let other_manifest =
+            other.filter(|_| manifest.is_none()).map(|other| escaped(&format_key(&other.key)));
+
         let stored = objects.iter().position(|object| object.is_etcd() && object.key == etcd);
         let stored = stored.map(|index| objects.remove(index));
         let mut removes_unattributed_fields = false;
@@ -153,7 +159,14 @@ impl Objects {
 
         let values = objects.into_iter().map(|object| object.value).chain([chosen]);
         let all = values.map(with_encoded_data).collect();
-        Ok(Self { all, etcd, report, removes_unattributed_fields, recorded_at: files.recorded_at })
+        Ok(Self {
+            all,
+            etcd,
+            report,
+            removes_unattributed_fields,
+            other_manifest,
+            recorded_at: files.recorded_at,
+        })
     }
 }
 

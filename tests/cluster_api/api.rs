@@ -98,6 +98,10 @@ impl Api {
     }
 
     /// Changes an object, as another client would.
+    pub fn put_unannounced(&self, path: &str, object: Value) {
+        self.state().store(path, object, &broadcast::channel(1).0);
+    }
+
     pub fn change(&self, path: &str, change: impl FnOnce(&mut Value)) {
         let mut state = self.state();
         let mut object = state.objects.get(path).cloned().unwrap();

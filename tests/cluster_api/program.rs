@@ -172,6 +172,27 @@ async fn scales_are_validated_with_the_stored_etcd() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn watch_that_misses_a_change_starts_again() {
+    let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
+    let kubeconfig = kubeconfig(directory.path(), port.address());
+    let api = port.listen();
+    api.put(&format!("{ETCDS}/main"), etcd(0));
+    let process = start(directory.path(), &kubeconfig, &[]);
+    until("it watches", async || api.take_requests().iter().any(|it| it.starts_with("watch")))
+        .await;
+
+    let mut changed = etcd(0);
+    changed["spec"]["etcd"] = json!({});
+    api.put_unannounced(&format!("{ETCDS}/main"), changed);
+    until("the change is seen", async || {
+        let response = validated(&process, &scale(&api, 0, 1)).await;
+        assert!(response["allowed"] == true || response["status"]["code"] == 503, "{response}");
+        response["allowed"] == true
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn forbidden_list_of_etcds_is_named_in_readiness() {
     let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
     let kubeconfig = kubeconfig(directory.path(), port.address());

@@ -67,6 +67,17 @@ fn mistakes(etcd: &Value) -> Vec<Value> {
             format!("{scheme}://<host>:{port}"),
             format!("{url},{scheme}://second.example.com:{port}"),
             format!("{url} {scheme}://second.example.com:{port}"),
+            format!("--urls={url},{scheme}://second.example.com:{port}"),
+            format!("[{url}, {scheme}://second.example.com:{port}]"),
+            format!("{authority},second.example.com:{port}"),
+            format!("--urls={authority}"),
+            format!("{scheme}://root:secret@{authority}/health"),
+            with_other_scheme(&format!("{scheme}://root:secret@{authority}")),
+            format!("{scheme}://127.0.0.1:{port}"),
+            format!("localhost:{port}"),
+            format!("{scheme}://${{HOST:?unset}}:{port}"),
+            format!("{authority}//v3"),
+            "unix://etcd.sock".to_owned(),
         ];
         all.extend(typed.map(|url| etcd.with(field, url)));
     }
@@ -88,6 +99,12 @@ fn mistakes(etcd: &Value) -> Vec<Value> {
         etcd.without(BLOCK),
     ]);
     all
+}
+
+/// Rewrites a URL after an example.
+fn in_form(url: &str, example: &str) -> String {
+    let authority = url.rsplit(['=', '/']).next().unwrap().trim_matches(']');
+    format!("{}://{authority}", example.split_once("://").unwrap().0)
 }
 
 /// A write, and what its author has meant.
@@ -113,6 +130,15 @@ impl Attempt {
         };
     }
 
+    fn use_https(&mut self, for_peers: bool) {
+        let own = "spec.etcd.additionalAdvertisePeerURLs";
+        for field in if for_peers { vec![MEMBERS, own] } else { vec![ENDPOINTS] } {
+            let Some(urls) = self.written.at(field) else { continue };
+            let urls = urls.to_string().replace("http://", "https://");
+            self.written = self.written.with(field, urls.parse::<Value>().unwrap());
+        }
+    }
+
     /// Does what one way of a message says. Returns the words that it has understood.
     fn follow(&mut self, field: &str, way: &str) -> &'static str {
         let (verb, rest) = way.split_once(' ').unwrap();
@@ -130,27 +156,36 @@ impl Attempt {
         } else if says("remove the whole block") {
             self.written = self.written.without(BLOCK);
             "remove the block"
-        } else if says("undo this edit") {
-            self.restore(BLOCK);
-            "undo the edit"
+        } else if let Some(way) = way.strip_prefix("correct the URL, ") {
+            self.restore(field);
+            self.follow(field, way)
         } else if says("undo the change of TLS") {
             for field in TLS_FIELDS {
                 self.restore(field);
             }
             "undo TLS"
-        } else if says("remove one of the two") {
+        } else if says("remove one of the two") || says("remove this entry") {
             self.written = self.written.without(field);
             "remove one"
         } else if says("write each URL as a separate entry") {
             let both = self.written.at(field).unwrap().as_str().unwrap();
             let list = field.rsplit_once('[').unwrap().0;
-            self.written = self.written.with(list, both.split([',', ' ']).collect::<Value>());
+            let parts = both.split([',', ' ']).filter(|part| !part.is_empty());
+            let parts = parts.map(|part| quoted.map_or(part.into(), |form| in_form(part, form)));
+            self.written = self.written.with(list, parts.collect::<Value>());
             "split"
+        } else if says("write one URL in the form") || object.contains("://HOST:") {
+            let form = way.split([' ', ',']).find(|word| word.contains("://HOST:")).unwrap();
+            self.written = self.written.with(field, form.replace("HOST", "old.example.com"));
+            "fill in the form"
         } else if verb == "remove" && object.starts_with("spec.") {
             self.written = self.written.without(object);
             "remove TLS"
         } else if verb == "set" {
             self.written = self.written.with(object, tls(object));
+            if way.contains("use https in every") {
+                self.use_https(way.contains("peer URL"));
+            }
             "set TLS"
         } else if let ("write", Some(url)) = (verb, quoted) {
             self.written = self.written.with(field, url);
@@ -158,7 +193,13 @@ impl Attempt {
         } else {
             let asks_for_what_was_meant = ["restore the stored", "put the field back", "list "]
                 .into_iter()
-                .chain(["render the template", "write the real value", "write 2, and scale"]);
+                .chain(["render the template", "write the real value", "write 2, and scale"])
+                .chain([
+                    "write the peer URLs",
+                    "write a name or",
+                    "write another address",
+                    "keep at",
+                ]);
             assert!(asks_for_what_was_meant.into_iter().any(says), "what does this mean: {way}");
             self.restore(field);
             "write what was meant"
@@ -228,4 +269,23 @@ fn follow_each_way(
         }
     }
     failures
+}
+
+#[test]
+fn no_fix_drops_tls_without_naming_the_way_that_keeps_it() {
+    let mixed = join().with(MEMBERS, members(3, "http"));
+    for url in ["https://10.0.0.9:2380", "https://10.0.0.9:2380/health", "https://10.0.0.9"] {
+        let response = validate(Operator::Warden, &create(&mixed.with(PEER_URL, url)));
+        let message = response["status"]["message"].as_str().unwrap();
+        assert!(message.contains("set spec.etcd.peerUrlTls"), "{message}");
+    }
+}
+
+#[test]
+fn typo_after_the_join_gets_the_corrected_url() {
+    let stored = join().bootstrapped("True");
+    let edited = stored.with(ENDPOINT, "10.0.0.9:2379");
+    let response = validate(Operator::Warden, &update(&stored, &edited));
+    let message = response["status"]["message"].as_str().unwrap();
+    assert!(message.contains("write \"http://10.0.0.9:2379\""), "{message}");
 }

@@ -251,6 +251,14 @@ fn unquoted_status_and_unknown_name_are_named() {
     assert!(error.contains("no Etcd named mian") && error.contains("shop/main"), "{error}");
 }
 
+#[test]
+fn manifest_with_a_misspelt_name_is_named() {
+    let misspelt = manifest("{replicas: 3, backup: {}}").replacen("main", "mian", 1);
+    let output = run("render --name main", &[&misspelt, &recording("1-created")]);
+    let notes = String::from_utf8(output.stderr).unwrap();
+    assert!(notes.contains("mian names another Etcd"), "{notes}");
+}
+
 /// Returns a manifest, and the Etcd that `kubectl patch` has made of it by adding a backup store.
 fn patched(is_applied: bool) -> (String, String) {
     let manifest = manifest("{replicas: 3, backup: {}}");

@@ -41,6 +41,10 @@ fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
     if needs_number && let Some(number) = number_in_quotes(&wrong.shown) {
         return phrase!("write {}, without quotes", value(bare(number)));
     }
+
+    if wrong.expected.starts_with("a list") && wrong.shown.contains([',', ' ']) {
+        return phrase!("write {}, with a separate entry for each value", wrong.expected);
+    }
     phrase!("write {}", wrong.expected)
 }
 

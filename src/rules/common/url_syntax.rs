@@ -4,6 +4,8 @@ use crate::etcd::{Address, Fault};
 use crate::text::phrase::{Mistake, Phrase, phrase, quote, value};
 use crate::text::placeholder::find_unfilled;
 
+const FILL_IN: &str = "render the template before you apply it, or write the real value";
+
 /// What the URLs of a list must be like.
 #[derive(Clone, Copy)]
 pub(super) struct UrlForm {
@@ -11,6 +13,25 @@ pub(super) struct UrlForm {
     pub(super) needs_port: bool,
     /// `None` if the TLS settings are invalid.
     pub(super) has_tls: Option<bool>,
+    /// Whether each URL belongs to a named source member.
+    pub(super) is_of_source_member: bool,
+}
+
+impl UrlForm {
+    fn has_wrong_scheme(self, address: &Address) -> bool {
+        self.has_tls == Some(!address.https)
+    }
+
+    fn lacks_port(self, address: &Address) -> bool {
+        address.port.is_none() && self.needs_port
+    }
+
+    /// Returns the address with the scheme that the list needs, and with a port.
+    fn complete(self, mut address: Address) -> Address {
+        address.https = self.has_tls.unwrap_or(address.https);
+        address.port.get_or_insert(self.usual_port);
+        address
+    }
 }
 
 /// Explains a placeholder in a text, if there is one.
@@ -18,47 +39,96 @@ pub(in crate::rules) fn explain_template(text: &str) -> Option<Mistake> {
     let placeholder = find_unfilled(text)?;
     Some(Mistake::new(
         phrase!("contains the placeholder {}, which no tool has filled in", quote(placeholder)),
-        "render the template before you apply it, or write the real value",
+        FILL_IN,
     ))
 }
 
 pub(super) fn explain_syntax(text: &str, fault: &Fault, form: UrlForm) -> Mistake {
     let mistake = fault.explain(form.usual_port);
-    // No message may quote a part of a password or a query.
-    let text = text.split(['?', '#']).next().filter(|_| !text.contains('@'));
-    let Some(text) = text.filter(|_| !matches!(fault, Fault::Long(_))) else { return mistake };
-
-    if let Some(mistake) = explain_template(text) {
+    if matches!(fault, Fault::Long(_)) {
         return mistake;
     }
-    if text.matches("://").count() > 1
-        && !text.contains("://http://")
-        && !text.contains("://https://")
+
+    // No message may quote a part of a password or a query.
+    if text.contains('@') {
+        let fix = fix_url_with_user(text, fault, form).unwrap_or(mistake.fix);
+        return Mistake { fix, ..mistake };
+    }
+    let whole = text;
+    let text = text.split(['?', '#']).next().unwrap_or_default();
+    if find_unfilled(text).is_none() && text.contains(['$', '<']) && find_unfilled(whole).is_some()
     {
-        let fix = if text.contains('=') {
-            "write one entry of members for each NAME=URL, with only the URL in its peerUrls"
-        } else {
-            "write each URL as a separate entry"
-        };
-        return Mistake::new("contains several URLs", fix);
+        return Mistake::new("contains a placeholder, which no tool has filled in", FILL_IN);
     }
 
+    if let Some(mistake) = explain_template(text).or_else(|| explain_several_urls(text, form)) {
+        return mistake;
+    }
     match fix_whole_url(text, fault, form) {
         Some(fix) => Mistake { fix, ..mistake },
         None => mistake,
     }
 }
 
-/// Returns a fix that corrects all mistakes at once, if the fault's own fix doesn't.
-fn fix_whole_url(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
-    let mut address = read_leniently(text)?;
-    if address.unreachable().is_some() {
-        let is_only_fault = matches!(fault, Fault::NoPort(_));
-        return is_only_fault.then(|| "write a host that every pod can reach, and its port".into());
+/// Describes the whole URL, if removing the user isn't enough.
+fn fix_url_with_user(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
+    let scheme = text.split("://").next()?;
+    let (_, after_user) = text.rsplit_once('@')?;
+    let is_only_fault = *fault == Fault::UserInfo
+        && Address::read(&format!("{scheme}://{after_user}"))
+            .is_ok_and(|address| !form.has_wrong_scheme(&address) && !form.lacks_port(&address));
+    if is_only_fault {
+        return None;
     }
 
-    let has_wrong_scheme = form.has_tls == Some(!address.https);
-    let lacks_port = address.port.is_none() && (form.needs_port || *fault == Fault::NoScheme);
+    let scheme = if form.has_tls.unwrap_or(scheme == "https") { "https" } else { "http" };
+    Some(phrase!(
+        "write one URL in the form {}://HOST:{}, without a user or a path",
+        scheme,
+        form.usual_port
+    ))
+}
+
+fn explain_several_urls(text: &str, form: UrlForm) -> Option<Mistake> {
+    let parts = text.split(|c: char| c.is_whitespace() || ",;".contains(c));
+    let urls: Vec<&str> = parts.filter(|part| part.contains(['.', ':'])).collect();
+    let first = read_leniently(urls.first()?)?;
+    read_leniently(urls.get(1)?)?;
+
+    let are_named = form.is_of_source_member && urls.iter().all(|url| url.contains('='));
+    let how = if are_named {
+        "write one entry of members for each NAME=URL, with only the URL in its peerUrls"
+    } else {
+        "write each URL as a separate entry"
+    };
+
+    let is_valid = |url: &&str| {
+        let url = url.rsplit('=').next().filter(|_| are_named).unwrap_or(url);
+        Address::read(url)
+            .is_ok_and(|address| !form.has_wrong_scheme(&address) && !form.lacks_port(&address))
+    };
+    let fix = if urls.iter().all(is_valid) {
+        how.into()
+    } else {
+        phrase!("{}, in the form {}", how, quote(&form.complete(first).to_string()))
+    };
+    Some(Mistake::new("contains several URLs", fix))
+}
+
+/// Returns a fix that corrects all mistakes at once, if the fault's own fix doesn't.
+fn fix_whole_url(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
+    if text.starts_with("unix") && matches!(fault, Fault::Scheme(_)) {
+        return Some(describe_reachable_url(form.has_tls == Some(true), form));
+    }
+
+    let mut address = read_leniently(text)?;
+    if address.unreachable().is_some() {
+        return Some(describe_reachable_url(form.complete(address).https, form));
+    }
+
+    let has_wrong_scheme = form.has_wrong_scheme(&address);
+    let lacks_port =
+        form.lacks_port(&address) || (address.port.is_none() && *fault == Fault::NoScheme);
     address.https ^= has_wrong_scheme;
     if lacks_port {
         address.port = Some(form.usual_port);
@@ -76,14 +146,25 @@ fn fix_whole_url(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
     }
 }
 
+fn describe_reachable_url(https: bool, form: UrlForm) -> Phrase {
+    let scheme = if https { "https" } else { "http" };
+    phrase!("write {}://HOST:{}, with a host that every pod can reach", scheme, form.usual_port)
+}
+
 /// Reads the host and the port, whatever stands before and after them.
 fn read_leniently(text: &str) -> Option<Address> {
     let text = text.trim_matches(|c: char| c.is_whitespace() || ",;\"'".contains(c));
-    let misspelt = || text.split_once("//").or_else(|| text.split_once(":/"));
-    let (scheme, rest) = text.rsplit_once("://").or_else(misspelt).unwrap_or(("", text));
+    let misspelt = || {
+        let parts = text.split_once("//").or_else(|| text.split_once(":/"));
+        parts.filter(|(scheme, _)| scheme.bytes().all(|byte| byte.is_ascii_alphabetic()))
+    };
+    let after_flag = || text.split_once('=').filter(|(_, rest)| rest.contains(':'));
+    let (scheme, rest) =
+        text.rsplit_once("://").or_else(misspelt).or_else(after_flag).unwrap_or(("", text));
     let authority = rest.split(['/', '\\']).next()?;
 
-    let mut address = Address::read(&format!("http://{authority}")).ok()?;
+    let read = |authority: &str| Address::read(&format!("http://{authority}")).ok();
+    let mut address = read(authority).or_else(|| read(authority.trim_matches(['[', ']', '"'])))?;
     address.https = scheme.to_ascii_lowercase().ends_with("https");
     Some(address)
 }

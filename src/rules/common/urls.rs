@@ -12,7 +12,7 @@ use crate::rules::input::security::{
     CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse,
 };
 use crate::rules::input::{BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, View};
-use crate::text::phrase::{Phrase, phrase, plain, quote, value};
+use crate::text::phrase::{Mistake, Phrase, phrase, plain, quote, value};
 
 /// What the URLs of a list lead to, which decides the fix. A source's URLs can't be chosen freely,
 /// since the join compares them with the cluster's member list.
@@ -27,6 +27,10 @@ pub(in crate::rules) enum UrlKind {
 impl UrlKind {
     fn are_for_clients(self) -> bool {
         matches!(self, Self::SourceClients | Self::OwnClients)
+    }
+
+    fn is_source(self) -> bool {
+        matches!(self, Self::SourcePeers | Self::SourceClients)
     }
 
     fn port(self) -> Port {
@@ -47,9 +51,36 @@ pub(in crate::rules) fn check_syntax(
             usual_port: if kind.are_for_clients() { CLIENT_PORT } else { PEER_PORT },
             needs_port: kind != UrlKind::SourceClients,
             has_tls: view.tls(kind.port()).is_on,
+            is_of_source_member: kind == UrlKind::SourcePeers,
         };
-        report.add(invalid(&url.place, url.text).explain(explain_syntax(url.text, fault, form)));
+        let mut mistake = explain_syntax(url.text, fault, form);
+        if drops_tls(url.text, &mistake)
+            && let Some(with_tls) = fix_with_tls(view, kind)
+        {
+            mistake.fix = phrase!("correct the URL, {}, or else {}", with_tls, mistake.fix);
+        }
+        report.add(invalid(&url.place, url.text).explain(mistake));
     }
+}
+
+/// Whether a fix advises `http` for a URL with `https`.
+fn drops_tls(text: &str, mistake: &Mistake) -> bool {
+    text.to_ascii_lowercase().contains("https") && mistake.fix.as_str().contains("http://")
+}
+
+/// Returns the way to join a source with TLS, if the manifest lacks the settings for that.
+fn fix_with_tls(view: &View<'_>, kind: UrlKind) -> Option<Phrase> {
+    let tls = view.tls(kind.port());
+    if !kind.is_source() || tls.is_on != Some(false) || view.is_complete() {
+        return None;
+    }
+
+    let urls = if kind.are_for_clients() { "client endpoint" } else { "peer URL" };
+    Some(phrase!(
+        "set {} and use https in every {} if the existing cluster uses TLS",
+        tls.field(),
+        urls
+    ))
 }
 
 /// Reports every URL whose scheme doesn't match the TLS of its port.
@@ -88,6 +119,8 @@ pub(in crate::rules) fn check_scheme(
 
         let fix = if *may_switch.get_or_insert_with(|| can_switch_tls(view, kind.port(), has_tls)) {
             fix_scheme(advised, kind, has_tls, tls.field())
+        } else if let Some(with_tls) = fix_with_tls(view, kind) {
+            phrase!("{}, or else write {}", with_tls, advised)
         } else {
             phrase!("write {}", advised)
         };
@@ -106,8 +139,7 @@ fn can_switch_tls(view: &View<'_>, port: Port, has_tls: bool) -> bool {
 /// Names both fixes: another scheme, or other TLS settings. For a source, members can join only
 /// with the fix that matches the existing cluster. The way with TLS comes first in every message.
 fn fix_scheme(url: Phrase, kind: UrlKind, has_tls: bool, field: &'static str) -> Phrase {
-    let is_source = matches!(kind, UrlKind::SourcePeers | UrlKind::SourceClients);
-    match (is_source, has_tls) {
+    match (kind.is_source(), has_tls) {
         (true, true) => {
             phrase!("write {} if the existing cluster uses TLS, or else remove {}", url, field)
         }
@@ -162,14 +194,18 @@ pub(in crate::rules) fn check_host(
     kind: UrlKind,
     report: &mut Report,
 ) {
+    let is_reachable = |address: &Address| address.unreachable().is_none();
     for url in urls {
         let Some(host) = url.address().and_then(Address::unreachable) else { continue };
-        let fix: Phrase = if kind == UrlKind::SourcePeers {
-            "give the member a peer URL that every pod can reach (etcdctl member update), and \
-             write that"
-                .into()
-        } else {
-            "write a name or an address that every pod can reach".into()
+        let fix = match kind {
+            UrlKind::SourcePeers => {
+                "write the peer URLs that etcdctl member list shows. If they have such a host too, \
+                 first change them with etcdctl member update"
+            }
+            UrlKind::SourceClients if urls.iter().filter_map(UrlAt::address).any(is_reachable) => {
+                "remove this entry, or write another address that every pod can reach"
+            }
+            _ => "write a name or an address that every pod can reach",
         };
         let problem = phrase!("the host is {}, which other pods can't reach", host);
         report.add(invalid(&url.place, url.text).because(problem).fix(fix));

@@ -7,7 +7,7 @@ use crate::etcd::Operator;
 use crate::etcd::desired::Port;
 use crate::etcd::fields::Walk;
 use crate::etcd::json::path::is_within;
-use crate::rules::finding::{Finding, Findings, Origin};
+use crate::rules::finding::{Cause, Finding, Findings, Origin};
 use crate::rules::input::ports::etcd_ports;
 use crate::rules::input::{
     ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME,
@@ -16,6 +16,8 @@ use crate::text::phrase::{Phrase, bare, phrase, removal, value};
 
 /// The fields that no update of a valid Etcd can correct.
 const IMMUTABLE_FIELDS: [&str; 3] = [NAME, MEMBER_NAME_PREFIX, "spec.volumeClaimTemplate"];
+/// The rules that reject an empty list of the source.
+const SOURCE_LISTS: [&str; 2] = ["bootstrap-members", "bootstrap-client-endpoints"];
 const STORAGE_CLASS: &str = "spec.storageClass";
 
 pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
@@ -24,7 +26,7 @@ pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
             fix_for_ratcheted(finding, change).map(Phrase::from)
         } else if finding.prefers_stored_value {
             advise_stored_value(&finding.field, change)
-        } else if change.old.is_complete() && finding.id.starts_with("bootstrap-") {
+        } else if change.old.is_complete() && is_within(&finding.field, BOOTSTRAP) {
             fix_after_join(finding, change)
         } else {
             None
@@ -35,31 +37,29 @@ pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
     }
 }
 
-/// Returns the fix for a mistake in the block of a complete join. The usual fixes prepare a join.
+/// Returns the fix for a mistake in the block of a complete join, if the usual fix prepares a join.
 fn fix_after_join(finding: &Finding, change: &Change<'_>) -> Option<Phrase> {
-    let stored = change.old.bootstrap()?;
-    let is_edited = change.new.bootstrap() != Some(stored);
     let remove_block = phrase!(
         "{} if all members of the source are to leave",
         removal(phrase!("remove the whole block {}", BOOTSTRAP)).at(BOOTSTRAP)
     );
+    if finding.cause == Cause::Required && SOURCE_LISTS.contains(&finding.id) {
+        return Some(phrase!("keep at least one entry, or {}", remove_block));
+    }
+    if finding.cause == Cause::TooMany || finding.id.starts_with("bootstrap-member-name") {
+        return Some("undo this edit, since the join is complete".into());
+    }
 
     let port = if finding.field.contains("clientEndpoints") { Port::Clients } else { Port::Peers };
     let has_tls = change.new.tls(port).is_on;
     if !finding.id.ends_with("-scheme") || has_tls == change.old.tls(port).is_on {
-        return is_edited
-            .then(|| phrase!("undo this edit, or {}: the join is complete", remove_block));
+        return None;
     }
 
     let undo = Phrase::from("undo the change of TLS");
     let (first, second) =
         if has_tls == Some(true) { (remove_block, undo) } else { (undo, remove_block) };
-    let fix = phrase!(
-        "{}, or {}: the join is complete. If the source has switched too, write its new scheme",
-        first,
-        second
-    );
-    (!is_edited).then_some(fix)
+    Some(phrase!("{}, or {}. If the source has switched too, write its new scheme", first, second))
 }
 
 /// Returns another fix for a ratcheted violation, if a rule would reject the usual fix, or if the

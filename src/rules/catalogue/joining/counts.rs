@@ -108,7 +108,10 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         own,
         voters - 1
     );
-    let fix = if view.is_joining() {
+    let fix = if view.status().is_none() {
+        "change spec.replicas by one before you create the Etcd, or remove the source members soon \
+         after the join"
+    } else if view.is_joining() {
         "remove the source members soon after the join, or change spec.replicas by one then: it \
          is frozen during the join"
     } else {
@@ -131,7 +134,10 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         own,
         VOTERS_MAX
     );
-    let fix = if view.is_joining() {
+    let fix = if view.status().is_none() {
+        "lower spec.replicas before you create the Etcd, or remove source members soon after the \
+         join"
+    } else if view.is_joining() {
         "remove source members soon after the join: spec.replicas is frozen until then"
     } else {
         "remove source members, or lower spec.replicas"

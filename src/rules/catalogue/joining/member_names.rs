@@ -72,8 +72,8 @@ pub(super) fn bootstrap_member_name_unique(view: &View<'_>, _: &Settings, report
         let first = *seen.entry(name).or_insert(index);
         if first != index {
             let problem = phrase!("members[{}] already has this name", first);
-            let fix = "write the name that each member has (etcdctl member list), and restart one \
-                       with another --name if two have the same";
+            let fix = "write the name that each member has (etcdctl member list). If two members \
+                       have the same, first restart one of them with another --name";
             report.add(
                 duplicate(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX),
             );

@@ -97,7 +97,11 @@ pub(super) fn bootstrap_client_endpoint_host(view: &View<'_>, _: &Settings, repo
 /// Checks that no client endpoint is an address of this Etcd itself.
 pub(super) fn bootstrap_client_endpoint_own(view: &View<'_>, _: &Settings, report: &mut Report) {
     check_own_names(view, &view.client_endpoints, report);
-    check_advertised(view, &view.client_endpoints, &view.additional_urls(Port::Clients), report);
+    // After the join, the source's load balancer may lead to the new members.
+    if !view.is_complete() {
+        let own = view.additional_urls(Port::Clients);
+        check_advertised(view, &view.client_endpoints, &own, report);
+    }
 }
 
 fn host_with_underscore<'u>(url: &'u UrlAt<'_>) -> Option<&'u str> {

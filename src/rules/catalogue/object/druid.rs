@@ -104,11 +104,11 @@ pub(super) fn druid_statefulset(change: &Change<'_>, warnings: &mut WarningColle
     let new = capacity(change.new);
     if old.amount().is_some() && new.amount().is_some() && old.amount() != new.amount() {
         let problem = phrase!(
-            "can't change in etcd-druid's StatefulSet: unless that has {} already, etcd-druid \
-             applies no further change",
+            "can't change in etcd-druid's StatefulSet, and blocks all later updates unless the \
+             StatefulSet has {} already",
             bare(new.text())
         );
-        let fix = phrase!("write {} again, and expand the PVCs instead", value(bare(old.text())));
+        let fix = "keep the size with which the Etcd was created, and expand the PVCs instead";
         warnings.add(field_warning(CAPACITY, problem).fix(fix));
     }
 
