@@ -66,14 +66,22 @@ pub(super) fn bootstrap_member_name_default(
 }
 
 /// Checks that no two source members have the same name.
-pub(super) fn bootstrap_member_name_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_member_name_unique(
+    view: &View<'_>,
+    settings: &Settings,
+    report: &mut Report,
+) {
     let mut seen = HashMap::default();
     for (index, name) in source_names(view).filter(|(_, name)| !name.is_empty()) {
         let first = *seen.entry(name).or_insert(index);
         if first != index {
             let problem = phrase!("members[{}] already has this name", first);
-            let fix = "write the name that each member has (etcdctl member list). If two members \
-                       have the same, first restart one of them with another --name";
+            let fix = if settings.operator() == Operator::Druid {
+                "write the name that each member has (etcdctl member list). If two members have \
+                 the same, first restart one of them with another --name"
+            } else {
+                "write the name that each member has (etcdctl member list)"
+            };
             report.add(
                 duplicate(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX),
             );

@@ -161,7 +161,8 @@ pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollect
             "is also a peer URL ({}): etcd serves one or the other there",
             plain(peer.place)
         );
-        warnings.add(field_warning(endpoint.place, problem).fix("write the client port"));
+        let fix = "write the client port here, and only peer ports in peerUrls";
+        warnings.add(field_warning(endpoint.place, problem).fix(fix));
     }
 }
 
