@@ -75,6 +75,9 @@ pub(crate) struct Shortage {
     pub(crate) needed_bytes: u64,
     /// How much the clients wrote meanwhile.
     pub(crate) revisions_per_minute: u64,
+    /// The free pages of the file that the writes couldn't use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fragmented_bytes: Option<u64>,
 }
 
 /// A restored volume, with the last entry of the WAL. By raft's rule, the greater value is the

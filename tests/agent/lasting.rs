@@ -57,6 +57,10 @@ impl Lasting {
         self.get(&format!("grow/{megabytes}"));
     }
 
+    pub fn fragment(&self, megabytes: u32) {
+        self.get(&format!("fragment/{megabytes}"));
+    }
+
     pub fn move_to(&self, endpoints: &[String]) {
         self.get(&format!("move?to={}", endpoints.join(",")));
     }

@@ -1,5 +1,8 @@
 //! Decides whether a snapshot arrives before the sender's quota is full. While etcd sends a
 //! snapshot, etcd can't reuse the pages of its database, so every write takes new pages.
+//!
+//! etcd compares its quota with the size of the file. Free pages absorb writes until they run out,
+//! but a large value needs adjacent ones, and otherwise extends the file.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -18,6 +21,7 @@ const WITHDRAWAL_LEAD_TIME: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading {
     pub(super) at: Instant,
+    /// The size of the file.
     pub(super) bytes: u64,
     /// Includes the pages that only the snapshot still needs.
     pub(super) in_use: u64,
@@ -26,10 +30,14 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    /// Returns how many bytes writes may still take. A fiftieth of the quota is reserved for a
-    /// burst.
-    pub(super) fn room(&self) -> Option<u64> {
-        self.quota.map(|quota| (quota - quota / 50).saturating_sub(self.in_use))
+    /// Returns how many bytes the quota has left next to `taken`. A fiftieth of the quota is
+    /// reserved for a burst.
+    fn room(&self, taken: u64) -> Option<u64> {
+        self.quota.map(|quota| (quota - quota / 50).saturating_sub(taken))
+    }
+
+    const fn free(&self) -> u64 {
+        self.bytes.saturating_sub(self.in_use)
     }
 
     fn revisions_per_minute(&self, earlier: &Self) -> u64 {
@@ -94,16 +102,20 @@ impl Transfer {
         let first = self.readings.front()?;
         let last = self.readings.back()?;
 
-        let growth =
-            |time| scale(last.in_use.saturating_sub(first.in_use), last.at - first.at, time);
+        let growth = |from, to: u64, time| scale(to.saturating_sub(from), last.at - first.at, time);
         let remaining = self.remaining(now).unwrap_or(WITHDRAWAL_LEAD_TIME);
-        if growth(now - last.at + remaining.min(WITHDRAWAL_LEAD_TIME)) <= last.room()? {
+        let ahead = now - last.at + remaining.min(WITHDRAWAL_LEAD_TIME);
+        let runs_out_of_pages =
+            growth(first.in_use, last.in_use, ahead) > last.room(last.in_use)?;
+        let file_reaches_quota = growth(first.bytes, last.bytes, ahead) > last.room(last.bytes)?;
+        if !runs_out_of_pages && !file_reaches_quota {
             return None;
         }
 
         Some(Shortage {
-            needed_bytes: growth(now - self.began + remaining),
+            needed_bytes: growth(first.in_use, last.in_use, now - self.began + remaining),
             revisions_per_minute: last.revisions_per_minute(first),
+            fragmented_bytes: Some(last.free()).filter(|free| file_reaches_quota && *free > 0),
         })
     }
 
@@ -130,7 +142,7 @@ impl Transfer {
             ));
         }
 
-        if self.readings.back().and_then(Reading::room).is_none() {
+        if self.readings.back().is_none_or(|reading| reading.quota.is_none()) {
             parts.push(
                 "the leader's quota can't be read, so watch its database's size yourself"
                     .to_owned(),
@@ -146,7 +158,10 @@ pub(super) fn has_shortage_ended(shortage: Shortage, earlier: &Reading, now: &Re
     let before = u128::from(shortage.revisions_per_minute.max(1));
     let present = (2 * u128::from(now.revisions_per_minute(earlier))).min(before);
     let needed = u128::from(shortage.needed_bytes) * present / before;
-    now.room().is_some_and(|room| u128::from(room) >= needed + needed / 4)
+
+    // A defragmentation takes these pages out of the file.
+    let unusable = shortage.fragmented_bytes.unwrap_or_default().min(now.free());
+    now.room(now.in_use + unusable).is_some_and(|room| u128::from(room) >= needed + needed / 4)
 }
 
 #[cfg(test)]
@@ -165,10 +180,17 @@ mod tests {
     /// Returns the second in which a copy at 1 MiB/s is withdrawn, if its sender answers for so
     /// long.
     fn withdraw(quota: u64, answers_for: u64) -> Option<(u64, Shortage)> {
+        withdraw_from(answers_for, |began, second| reading(began, second, quota))
+    }
+
+    fn withdraw_from(
+        answers_for: u64,
+        read: impl Fn(Instant, u64) -> Reading,
+    ) -> Option<(u64, Shortage)> {
         let began = Instant::now();
         let mut transfer = Transfer::new(0, began);
         (0..100).find_map(|second| {
-            let reading = reading(began, second, quota);
+            let reading = read(began, second);
             transfer.received = second * MIB;
             if second < answers_for {
                 transfer.note(reading);
@@ -184,6 +206,31 @@ mod tests {
             // The quota would be full after 93 s.
             assert_eq!(withdraw(128, answers_for).unwrap().0, 55);
         }
+    }
+
+    /// The same growth, in a file of which 55 MiB are free, with a quota of 128 MiB.
+    fn fragmented(began: Instant, second: u64) -> Reading {
+        let dense = reading(began, second, 128);
+        Reading { in_use: dense.bytes - 55 * MIB, ..dense }
+    }
+
+    #[test]
+    fn copy_is_withdrawn_if_free_pages_absorb_no_write() {
+        assert_eq!(withdraw_from(100, fragmented).unwrap().0, 55);
+
+        let absorbing = |began, second| Reading { bytes: 127 * MIB, ..fragmented(began, second) };
+        assert_eq!(withdraw_from(100, absorbing), None);
+    }
+
+    #[test]
+    fn fragmented_copy_is_repeated_after_a_defragmentation() {
+        let (_, shortage) = withdraw_from(100, fragmented).unwrap();
+        let began = Instant::now();
+        let unchanged = fragmented(began, 10);
+        let defragmented = Reading { bytes: unchanged.in_use, ..unchanged };
+
+        assert!(!has_shortage_ended(shortage, &fragmented(began, 0), &unchanged));
+        assert!(has_shortage_ended(shortage, &fragmented(began, 0), &defragmented));
     }
 
     #[test]

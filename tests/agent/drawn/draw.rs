@@ -7,8 +7,8 @@ use fastrand::Rng;
 use super::strain::Strain;
 
 /// Sources in full size, each with one strain.
-pub const NAMED: [&str; 7] =
-    ["cold", "tight", "backlog", "outrun", "distant", "firewall", "kubernetes"];
+pub const NAMED: [&str; 8] =
+    ["cold", "tight", "fragmented", "backlog", "outrun", "distant", "firewall", "kubernetes"];
 
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
@@ -71,6 +71,7 @@ impl Draw {
                 bytes_per_second: Some(1_000_000),
                 ..Strain::NONE
             },
+            "fragmented" => Strain::FRAGMENTED,
             // The learner needs long to apply what was written during its copy.
             "backlog" => backlog,
             "outrun" => {
@@ -147,6 +148,11 @@ impl Draw {
             strain: Strain::draw(random, members > 2 && flaw.is_none()),
         };
 
+        if flaw.is_none() && random.u8(..8) == 0 {
+            draw.strain = Strain::FRAGMENTED;
+            draw.quota = 2 << 30;
+        }
+
         draw.sends_snapshot |= draw.strain.would_fill_quota();
         // The firewall's rules are for IPv4.
         if draw.host.starts_with('[') && (draw.strain.has_link() || draw.strain.drops_packets) {
@@ -174,7 +180,9 @@ impl Draw {
 
     /// Whether only a hash that pauses the members can compare all of them.
     pub const fn needs_consent(&self) -> bool {
-        self.hides_client_port && self.members > 1 && self.strain.megabytes > 8
+        self.hides_client_port
+            && self.members > 1
+            && self.strain.megabytes + self.strain.fragmented_megabytes > 8
     }
 
     /// Whether a message names what is wrong with this source.

@@ -242,6 +242,9 @@ impl Site {
             self.client.run(&self.draw.client_url(number), "defrag --command-timeout=60s");
         }
 
+        if self.draw.strain.fragmented_megabytes > 0 {
+            self.connect_clients().fragment(self.draw.strain.fragmented_megabytes);
+        }
         if let Some(room) = self.draw.strain.room_mebibytes {
             self.draw.quota = self.status(1)["dbSize"].as_u64().unwrap() + (room << 20);
         }

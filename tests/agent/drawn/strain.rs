@@ -19,6 +19,8 @@ pub const TEST_GROUP: u32 = 61_002;
 #[allow(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
 pub struct Strain {
     pub megabytes: u32,
+    /// Is added to the file, and half of it is then freed in small pieces.
+    pub fragmented_megabytes: u32,
     /// With a limit, the databases aren't cached either.
     pub reads_per_second: Option<u32>,
     /// What the quota has left.
@@ -40,6 +42,7 @@ pub struct Strain {
 impl Strain {
     pub const NONE: Self = Self {
         megabytes: 0,
+        fragmented_megabytes: 0,
         reads_per_second: None,
         room_mebibytes: None,
         round_trip: Duration::ZERO,
@@ -50,6 +53,16 @@ impl Strain {
         outruns_learner: false,
         defragments: false,
         has_kubernetes: false,
+    };
+
+    /// The free pages and the quota's room would together hold the writes during a copy.
+    pub const FRAGMENTED: Self = Self {
+        fragmented_megabytes: 50,
+        room_mebibytes: Some(18),
+        bytes_per_second: Some(3_000_000),
+        writes_per_second: 3,
+        value_bytes: 200_000,
+        ..Self::NONE
     };
 
     /// Sizes are small, and disks and links are slower by as much.

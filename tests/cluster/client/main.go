@@ -1,6 +1,7 @@
 // Long-lived clients of etcd with the library's default options. Each argument is the endpoints of one, separated by commas.
 //
 // GET :8080/notes returns what they have noticed since the last call. GET :8080/fill/N writes N megabytes, and deletes a third.
+// GET :8080/fragment/N writes N megabytes, and frees scattered pages of them.
 // GET :8080/grow/N writes until the database has N megabytes. GET :8080/move?to=ENDPOINTS gives all clients other endpoints.
 package main
 
@@ -179,6 +180,23 @@ func fill(etcd *clientv3.Client, megabytes int) {
 	must(etcd.Delete(context.Background(), "/fill/0/", clientv3.WithPrefix()))
 }
 
+// fragment leaves free pages of which only a few are adjacent.
+func fragment(etcd *clientv3.Client, megabytes int) {
+	ctx := context.Background()
+	for batch := range megabytes * 4 {
+		var puts []clientv3.Op
+		for number := range 80 {
+			puts = append(puts, clientv3.OpPut(fmt.Sprintf("/fragment/%d/%d/%d", number/20%2, batch, number), strings.Repeat("v", 3000)))
+		}
+		must(etcd.Txn(ctx).Then(puts...).Commit())
+	}
+	deleted := must(etcd.Delete(ctx, "/fragment/0/", clientv3.WithPrefix()))
+	// The clients' own compaction may come first.
+	if _, err := etcd.Compact(ctx, deleted.Header.Revision, clientv3.WithCompactPhysical()); err != nil {
+		log.Print("no compaction: ", err)
+	}
+}
+
 // grow writes values of 10 kB. As in a grown database, the order of the keys isn't that of their pages.
 func grow(etcd *clientv3.Client, megabytes int) {
 	var key uint32
@@ -244,6 +262,9 @@ func main() {
 	})
 	http.HandleFunc("/grow/{megabytes}", func(_ http.ResponseWriter, request *http.Request) {
 		grow(clients[0].etcd, must(strconv.Atoi(request.PathValue("megabytes"))))
+	})
+	http.HandleFunc("/fragment/{megabytes}", func(_ http.ResponseWriter, request *http.Request) {
+		fragment(clients[0].etcd, must(strconv.Atoi(request.PathValue("megabytes"))))
 	})
 	http.HandleFunc("/move", func(_ http.ResponseWriter, request *http.Request) {
 		for _, c := range clients {
