@@ -42,15 +42,20 @@ impl Endpoint {
             |token| Box::pin(self.send_once(method, time, with_token(request(), token), &send));
 
         let kept = self.login.as_ref().and_then(|login| login.token.load_full());
+        let is_logged_in = kept.is_some();
         let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
         let token = kept.map(|token| token.to_string()).or_else(signed);
         let has_token = token.is_some();
 
         let login = match (attempt(token).await, &self.login) {
+            (Err(fault), Some(_)) if is_logged_in && fault.says(Cause::PermissionDenied) => {
+                return Err(fault);
+            }
             (Err(fault), Some(login)) if needs_login(&fault, has_token) => login,
             (answer, _) => return answer,
         };
 
+        login.token.store(None);
         let password = (login.user.password)()
             .await
             .map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
@@ -113,9 +118,10 @@ impl Endpoint {
             Err(_) => Fault::late(self.url(), time),
         };
 
-        // A token expires. With a token from before a rewind, etcd doesn't answer before reaching
-        // the token's index.
-        if let Some(login) = &self.login {
+        // With a token from before a rewind, etcd doesn't answer before reaching the token's index.
+        if let Some(login) = &self.login
+            && fault.says(Cause::Timeout)
+        {
             login.token.store(None);
         }
         Err(fault)

@@ -60,6 +60,10 @@ pub(crate) enum Cause {
     Withheld,
     UnknownUser,
     WrongPassword,
+    /// The user is known, and lacks the permission.
+    PermissionDenied,
+    /// The request has timed out, here or in etcd.
+    Timeout,
     AuthenticationDisabled,
     /// etcd has dropped the requested revision.
     Compacted,
@@ -67,6 +71,8 @@ pub(crate) enum Cause {
     FutureRevision,
     /// The request exceeds etcd's `--max-request-bytes`.
     RequestTooLarge,
+    /// The transaction exceeds etcd's `--max-txn-ops`.
+    TooManyOperations,
     /// The response exceeds this client's limit.
     ResponseTooLarge,
     /// The database has reached its quota.
@@ -82,6 +88,8 @@ pub(crate) enum Cause {
 const CAUSE_BY_WORDS: &[(&str, Cause)] = &[
     ("user name not found", Cause::UnknownUser),
     ("authentication failed", Cause::WrongPassword),
+    ("permission denied", Cause::PermissionDenied),
+    ("too many operations", Cause::TooManyOperations),
     ("authentication is not enabled", Cause::AuthenticationDisabled),
     ("has been compacted", Cause::Compacted),
     ("future revision", Cause::FutureRevision),
@@ -138,7 +146,10 @@ impl Fault {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
         let unanswered = status.source().is_some() || status.code() == Code::Unavailable;
         let otherwise = if unanswered { Kind::Unreachable } else { Kind::Unknown };
-        Self::classify(url, &text, otherwise, "client certificate")
+        let fault = Self::classify(url, &text, otherwise, "client certificate");
+
+        let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
+        Self { cause: fault.cause.or(is_timeout.then_some(Cause::Timeout)), ..fault }
     }
 
     /// Creates the fault for an error at a peer URL.
@@ -226,7 +237,8 @@ impl Fault {
     /// Creates the fault for a request without an answer in time. The request may have taken
     /// effect.
     pub fn late(url: &str, time: Duration) -> Self {
-        Self::new(Kind::Unknown, format!("{url}: no answer within {} s", time.as_secs()))
+        let message = format!("{url}: no answer within {} s", time.as_secs());
+        Self { cause: Some(Cause::Timeout), ..Self::new(Kind::Unknown, message) }
     }
 
     /// Creates the fault for an answer that makes no sense.

@@ -49,8 +49,8 @@ impl fmt::Debug for User {
     }
 }
 
-/// A user at one endpoint. Each login is an entry in the WAL, so the token is kept until a request
-/// fails.
+/// A user at one endpoint. Each login is an entry in the WAL, so the token is kept until etcd
+/// rejects it.
 pub(super) struct Login {
     pub(super) user: Arc<User>,
     pub(super) token: ArcSwapOption<String>,
