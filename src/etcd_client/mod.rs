@@ -9,6 +9,7 @@ pub(crate) mod kv;
 mod login;
 mod method;
 pub(crate) mod scan;
+mod settings;
 pub mod tls;
 mod users;
 pub(crate) mod watch;

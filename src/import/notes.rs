@@ -27,6 +27,7 @@ const NOTES: &[fn(&PlannedJoin<'_>) -> Option<String>] = &[
     password_secret,
     network,
     compaction,
+    limits,
     guessed_quota,
 ];
 
@@ -134,12 +135,11 @@ fn not_compared(join: &PlannedJoin<'_>) -> Option<String> {
     ))
 }
 
-/// Warns of a database that is more than half full. A leader can't reuse the pages of the database
-/// while sending a snapshot.
+/// Warns of a file that takes more than half of the quota. A leader can't reuse the pages of the
+/// database while sending a snapshot, and large values may not fit into the free ones.
 fn little_room(join: &PlannedJoin<'_>) -> Option<String> {
     let known = join.survey.statuses.values().filter(|status| status.db_size_quota > 0);
-    let Some(fullest) = known.min_by_key(|status| status.db_size_quota - status.db_size_in_use)
-    else {
+    let Some(fullest) = known.min_by_key(|status| status.db_size_quota - status.db_size) else {
         return Some(
             "the source's quota can't be read, so watch its database's size while a new member \
              copies it"
@@ -147,15 +147,29 @@ fn little_room(join: &PlannedJoin<'_>) -> Option<String> {
         );
     };
 
-    (fullest.db_size_in_use > fullest.db_size_quota / 2).then(|| {
-        format!(
-            "the source uses {} of its quota of {}, and grows with each write while a new member \
-             copies it. That member withdraws if the quota would fill up. To avoid that, first \
-             raise --quota-backend-bytes to twice what is used",
-            size(fullest.db_size_in_use.unsigned_abs()),
-            size(fullest.db_size_quota.unsigned_abs()),
-        )
-    })
+    let [file, in_use, quota] =
+        [fullest.db_size, fullest.db_size_in_use, fullest.db_size_quota].map(i64::unsigned_abs);
+    if file <= quota / 2 {
+        return None;
+    }
+
+    let defragment = "run etcdctl defrag on one member at a time, which pauses that member";
+    let raise = "raise --quota-backend-bytes to twice what is used";
+    let remedy = if in_use <= quota / 2 {
+        defragment.to_owned()
+    } else if file.saturating_sub(in_use) > quota / 10 {
+        format!("{defragment}, and {raise}")
+    } else {
+        raise.to_owned()
+    };
+    Some(format!(
+        "the source's file takes {} of its quota of {}, with {} in use, and grows with the writes \
+         while a new member copies it. That member withdraws if the quota would fill up. To avoid \
+         that, first {remedy}",
+        size(file),
+        size(quota),
+        size(in_use),
+    ))
 }
 
 fn v2_unchecked(join: &PlannedJoin<'_>) -> Option<String> {
@@ -252,12 +266,33 @@ fn network(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn compaction(join: &PlannedJoin<'_>) -> Option<String> {
-    at(join.manifest, "spec.sharedConfig.autoCompactionRetention").is_null().then(|| {
-        "a new member that leads compacts the history of the whole cluster, by default to 30 \
-         minutes: see spec.sharedConfig. New members accept requests of up to 1.5 MiB, unless you \
-         set max-request-bytes in spec.etcd.settings"
-            .to_owned()
-    })
+    const RETENTION: &str = "spec.sharedConfig.autoCompactionRetention";
+
+    match at(join.manifest, RETENTION).as_str() {
+        None => Some(format!(
+            "a new member that leads compacts the history of the whole cluster to 30 minutes. If \
+             clients need older revisions, set {RETENTION}"
+        )),
+        Some("0") if join.survey.settings.has_whole_history => Some(format!(
+            "the source has never compacted, so the manifest keeps its history too. The database \
+             then grows with each write, until it reaches its quota and rejects writes. If no \
+             client needs old revisions, remove {RETENTION}, which keeps 30 minutes"
+        )),
+        Some(_) => None,
+    }
+}
+
+fn limits(join: &PlannedJoin<'_>) -> Option<String> {
+    let settings = at(join.manifest, "spec.etcd.settings");
+    let txn_ops = join.survey.settings.txn_ops.map(|limit| {
+        format!("the source accepts transactions of {limit} operations, which is max-txn-ops")
+    });
+    let request_bytes = at(settings, "max-request-bytes").is_null().then(|| {
+        "new members accept requests of up to 1.5 MiB, unless you set max-request-bytes".to_owned()
+    });
+
+    let limits = txn_ops.into_iter().chain(request_bytes);
+    limits.map(|limit| limit + " in spec.etcd.settings").reduce(|all, one| format!("{all}; {one}"))
 }
 
 fn guessed_quota(join: &PlannedJoin<'_>) -> Option<String> {

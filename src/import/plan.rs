@@ -13,9 +13,10 @@ use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
 use crate::etcd_client::V2Keys;
-use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
+use crate::member::comparison::{SEE_PAGE, Verdict};
 use crate::pb::etcdserverpb::Member;
 use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
+use crate::text::{printable, shortened};
 
 const GIBIBYTE: u64 = 1 << 30;
 /// The quota of an etcd that sets none.
@@ -73,14 +74,32 @@ fn release_of_image(image: &str) -> Option<Release> {
 }
 
 /// Says why the comparison of the source's members would prevent a learner's promotion.
-fn disagreement(comparison: &Comparison) -> Option<String> {
+fn disagreement(survey: &Survey) -> Option<String> {
+    /// Longest key in a message, in characters.
+    const KEY_MAX: usize = 200;
+
+    let comparison = survey.comparison.as_ref()?;
+    let key = survey.differing_key.as_ref().map(|key| {
+        format!(". The first key that differs is {}", shortened(&printable(key), KEY_MAX))
+    });
     match comparison.verdict {
         Verdict::Equal | Verdict::NoHash => None,
-        Verdict::Different => Some(format!("{}. {SEE_PAGE}", comparison.message)),
+        Verdict::Different => {
+            Some(format!("{}{}. {SEE_PAGE}", comparison.message, key.unwrap_or_default()))
+        }
         Verdict::Undecided => {
             Some(format!("the members can't be compared now: {}. {SEE_PAGE}", comparison.message))
         }
     }
+}
+
+/// A member of the source's own minor crashes in a cluster whose downgrade is enabled.
+fn enabled_downgrade(survey: &Survey) -> Option<String> {
+    let target = survey.settings.downgrade_target.as_ref()?;
+    Some(format!(
+        "a downgrade to etcd {target} is enabled, so new members would crash: finish it, or run \
+         etcdctl downgrade cancel"
+    ))
 }
 
 /// Derives the manifest, with the faults that would stop the join, and the notes.
@@ -92,7 +111,8 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
 
     let faults = obstacles(survey, &manifest).collect();
     let mut import = Import { faults, notes: notes(survey, wish, &manifest), manifest };
-    import.faults.extend(survey.comparison.as_ref().and_then(disagreement));
+    import.faults.extend(disagreement(survey));
+    import.faults.extend(enabled_downgrade(survey));
     import.faults.extend(other_scheme(survey, wish));
 
     let namespace = wish.namespace.as_deref().unwrap_or("default");
@@ -266,13 +286,22 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
             "authSecretRef": survey.has_authentication.then(|| secret("password"))
         }
     });
-    for spec in [peers, clients, others] {
+    for spec in [peers, clients, others].into_iter().chain(kept_settings(survey)) {
         json_patch::merge(
             &mut manifest,
             &json!({"metadata": {"namespace": wish.namespace}, "spec": spec}),
         );
     }
     manifest
+}
+
+/// Returns the parts of a spec that keep what the source's clients may rely on.
+fn kept_settings(survey: &Survey) -> impl Iterator<Item = Value> {
+    let history = json!({"sharedConfig": {"autoCompactionRetention": "0"}});
+    let history = survey.settings.has_whole_history.then_some(history);
+    let txn_ops = survey.settings.txn_ops;
+    let txn_ops = txn_ops.map(|limit| json!({"etcd": {"settings": {"max-txn-ops": limit}}}));
+    history.into_iter().chain(txn_ops)
 }
 
 /// Chooses the peer URLs that the rules accept. If a member has no such URL, the rules say what is
@@ -289,7 +318,7 @@ fn peer_urls(member: &Member, has_tls: bool) -> Vec<&String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::survey::{Evidence, Silent};
+    use crate::import::survey::{Evidence, Silent, SourceSettings};
     use crate::member::{Alarm, ClusterId, MemberId};
     use crate::pb::etcdserverpb::StatusResponse;
 
@@ -316,6 +345,8 @@ mod tests {
             v2_keys: V2Keys::NoneServed,
             has_kubernetes_keys: false,
             comparison: None,
+            differing_key: None,
+            settings: SourceSettings::default(),
             cluster: ClusterId(7),
             members: (1..=3).map(member).collect(),
             statuses: (1..=3).map(|id| (id, status.clone())).collect(),
@@ -382,6 +413,24 @@ mod tests {
                 member.peer_urls.insert(0, format!("http://localhost:{}", member.id));
             }
             assert_eq!(plan(&survey, &wish()).faults, [""; 0], "{names:?}");
+        }
+    }
+
+    #[test]
+    fn defragmenting_is_advised_only_where_it_gains_room() {
+        for (file, in_use, defragment, raise) in [
+            (30, 30, false, false),
+            (90, 30, true, false),
+            (70, 69, false, true),
+            (95, 60, true, true),
+        ] {
+            let mut survey = survey();
+            let status = survey.statuses.get_mut(&2).unwrap();
+            (status.db_size, status.db_size_in_use, status.db_size_quota) = (file, in_use, 100);
+
+            let notes = plan(&survey, &wish()).notes.join("\n");
+            let advised = ["etcdctl defrag", "raise --quota"].map(|words| notes.contains(words));
+            assert_eq!(advised, [defragment, raise], "{notes}");
         }
     }
 

@@ -15,7 +15,7 @@ use url::Url;
 use crate::agent::decide::facts::{self, Live};
 use crate::agent::etcd::contact::{AtClientPort, Contact, Dial};
 use crate::agent::etcd::observe::why_unhealthy;
-use crate::agent::membership::comparison::{Options, compare};
+use crate::agent::membership::comparison::{Options, compare, find_differing_key};
 use crate::etcd::Release;
 use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Endpoint, Fault, Kind, List, V2Keys};
@@ -45,6 +45,36 @@ pub(crate) struct Survey {
     pub(super) has_kubernetes_keys: bool,
     /// `None` if fewer than two members could be asked.
     pub(crate) comparison: Option<Comparison>,
+    /// The first key in which the members differ. It is for the person who runs `import` alone.
+    pub(super) differing_key: Option<Vec<u8>>,
+    pub(super) settings: SourceSettings,
+}
+
+/// What the source's clients may rely on, or what breaks a new member.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SourceSettings {
+    pub(super) has_whole_history: bool,
+    pub(super) downgrade_target: Option<String>,
+    /// The highest `--max-txn-ops` of the members, if it is above the default.
+    pub(super) txn_ops: Option<usize>,
+}
+
+impl SourceSettings {
+    async fn probe(endpoint: &Endpoint, contacts: &[Contact]) -> Self {
+        let voters = contacts.iter().filter(|contact| !contact.member.is_learner);
+        let txn_ops = join_all(voters.flat_map(|voter| &voter.client).map(probe_txn_ops));
+        let (has_whole_history, downgrade_target, txn_ops) =
+            tokio::join!(endpoint.has_whole_history(), endpoint.downgrade_target(), txn_ops);
+        Self { has_whole_history, downgrade_target, txn_ops: txn_ops.into_iter().flatten().max() }
+    }
+}
+
+/// Asks only a member whose file is known to be below its quota, since no alarm may be raised.
+async fn probe_txn_ops(member: &AtClientPort) -> Option<usize> {
+    if member.status.db_size >= member.quota().await? {
+        return None;
+    }
+    member.endpoint.raised_txn_ops().await.ok()?
 }
 
 /// A member that doesn't answer at its client URLs.
@@ -127,6 +157,8 @@ impl Survey {
             has_authentication: endpoint.has_authentication().await?,
             has_kubernetes_keys: matches!(endpoint.get(KUBERNETES_KEY).await, Ok(Some(_))),
             comparison: None,
+            differing_key: None,
+            settings: SourceSettings::default(),
         };
 
         if survey.has_authentication {
@@ -141,6 +173,7 @@ impl Survey {
                 .map(|member| Contact::find(dial, list.cluster, member.clone(), &known));
             let contacts = join_all(asked).await;
             survey.add_members(&contacts).await;
+            survey.settings = SourceSettings::probe(endpoint, &contacts).await;
             survey.compare(contacts, options).await;
         }
 
@@ -185,9 +218,11 @@ impl Survey {
         for attempt in 0..COMPARISON_ATTEMPTS {
             sleep(pause).await;
             let began = Instant::now();
-            if self.comparison.insert(compare(&contacts, options).await).verdict
-                != Verdict::Undecided
-            {
+            let verdict = self.comparison.insert(compare(&contacts, options).await).verdict;
+            if verdict == Verdict::Different {
+                self.differing_key = find_differing_key(&contacts).await.ok().flatten();
+            }
+            if verdict != Verdict::Undecided {
                 return;
             }
             pause = began.elapsed().max(Duration::from_secs(1 << attempt));

@@ -30,6 +30,8 @@ mod history;
 #[cfg(test)]
 mod identity;
 #[cfg(test)]
+mod importing;
+#[cfg(test)]
 mod interrupted;
 #[cfg(test)]
 mod joining;

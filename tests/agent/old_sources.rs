@@ -1,10 +1,10 @@
 //! Members of etcd 3.4 panic at requests that only 3.5 knows, whichever member has accepted them.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use etcd_warden::member::MEMBER_REPORT;
 
+use super::importing::import;
 use super::shop::{SOON, Shop, etcd};
 use super::source::Traits;
 
@@ -28,27 +28,6 @@ fn assert_every_source_member_writes(shop: &Shop) {
     for number in 1..=3 {
         shop.etcdctl(&shop.source_url(number), &[AS_ROOT, "put", "still", "running"]);
     }
-}
-
-/// Returns the manifest that `import` prints for the endpoint of a source member.
-fn import(shop: &Shop, number: u8, flags: &[&str]) -> String {
-    // Pods can't reach a loopback address.
-    let source = "{members: [{name: a, peerUrls: ['http://a.example:2380']}], clientEndpoints: \
-                  ['http://a.example:2379']}";
-    let patch = format!("{{spec: {{etcd: {{bootstrapWithExistingCluster: {source}}}}}}}");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
-    command.env_clear().args([
-        "import",
-        "main",
-        "--endpoints",
-        &shop.source_url(number),
-        "--patch",
-        &patch,
-    ]);
-
-    let output = command.args(flags).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -25,6 +25,7 @@ pub struct Traits {
     pub private_clients: bool,
     /// The `initial-cluster-token`: etcd computes ids from it, besides names and URLs.
     pub token: Option<&'static str>,
+    pub flags: &'static [&'static str],
 }
 
 impl Shop {
@@ -144,6 +145,7 @@ impl Shop {
             listens.split(',').collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(",");
         command.args(["--listen-client-urls", &listens, "--advertise-client-urls", &advertised]);
         command.args(traits.token.map(|token| format!("--initial-cluster-token={token}")));
+        command.args(traits.flags);
         self.secure(&mut command);
 
         let log = fs::File::create(self.directory().join(format!("log-source-{number}"))).unwrap();

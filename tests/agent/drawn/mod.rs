@@ -224,6 +224,9 @@ impl Site {
         let output = command.output().unwrap();
         let notes = String::from_utf8(output.stderr).unwrap();
         if !output.status.success() {
+            let is_readable = !self.draw.hides_client_port;
+            let names_key = notes.contains("The first key that differs is kept/plain.");
+            assert!(names_key || !(is_readable && notes.contains("different data")), "{notes}");
             return Err(notes);
         }
         if ["must reach the leader", "not compared"].iter().any(|note| notes.contains(note))

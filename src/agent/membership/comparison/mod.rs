@@ -21,6 +21,7 @@ use crate::etcd_client::Fault;
 use crate::member::MemberId;
 use crate::member::comparison::{Comparison, Scope, Verdict};
 pub(in crate::agent) use comparer::{ComparedMembers, Comparer};
+pub(crate) use ranges::find_differing_key;
 use verdict::Sample;
 
 /// Time before a bad hash is checked again. etcd commits a compaction to the database in batches,

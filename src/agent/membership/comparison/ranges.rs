@@ -74,6 +74,33 @@ pub(super) async fn checksum_keys(
     Ok(samples)
 }
 
+/// Returns the first key that not all members have with the same value. The key belongs in no
+/// report.
+pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec<u8>>, Fault> {
+    let (mut readers, _) = find_readers(members).await?;
+    // All members can read the revisions of one that has lost writes.
+    let behind = find_behind(members, highest_revision(members).await?).await?;
+    readers.sort_by_key(|reader| behind.get(&reader.contact.id()).copied().unwrap_or(i64::MAX));
+
+    let mut cursor = Cursor::new();
+    loop {
+        let (pages, slowest) = read_with_retries(&readers, &mut cursor, false).await?;
+        if pages.array_windows().all(|[one, other]| one.checksum == other.checksum) {
+            if !cursor.advance(&pages, slowest) {
+                return Ok(None);
+            }
+        } else if pages.iter().all(|page| page.keys <= 1) {
+            return Ok(pages
+                .into_iter()
+                .filter(|page| page.keys == 1)
+                .map(|page| page.first)
+                .min());
+        } else {
+            cursor.shrink();
+        }
+    }
+}
+
 /// Returns the members whose keys can be read, and the number of keys.
 async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64), Fault> {
     let mut readers = Vec::new();

@@ -65,7 +65,9 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
     let all_groups = group_samples(samples);
     let hashed = all_groups.iter().filter(|group| group.first.keys().is_some());
     let groups: Vec<Vec<MemberId>> = hashed.map(Group::ids).collect();
-    let answers = all_groups.iter().map(Group::describe).collect::<Vec<_>>().join("; ");
+    let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
+    let describe = |group: &Group<'_>| group.describe(!has_lost_writes && !are_comparable(samples));
+    let answers = all_groups.iter().map(describe).collect::<Vec<_>>().join("; ");
     let result = |verdict, message| Comparison {
         verdict,
         groups: groups.clone(),
@@ -73,7 +75,6 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
         ..Comparison::default()
     };
 
-    let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
     let have_different_hashes = are_comparable(samples) && groups.len() > 1;
     if has_lost_writes || have_different_hashes {
         return result(Verdict::Different, format!("the members have different data: {answers}"));
@@ -144,7 +145,9 @@ impl Group<'_> {
         shortened(&names.join(", "), NAMES_MAX)
     }
 
-    fn describe(&self) -> String {
+    /// A hash also covers the keys from before the compaction, so that is named only where it keeps
+    /// hashes from being compared.
+    fn describe(&self, names_compaction: bool) -> String {
         let names = self.names();
         let Some(Hashed { keys, latest }) = self.first.hashed() else {
             let revision = self
@@ -154,10 +157,12 @@ impl Group<'_> {
             return format!("{names}{}", revision.as_deref().unwrap_or(" without a hash"));
         };
 
-        format!(
-            "{names} at revision {latest} (hash {} of revisions {} to {})",
-            keys.hash, keys.compacted, keys.revision
-        )
+        let covered = if names_compaction {
+            format!(" of revision {}, compacted at {}", keys.revision, keys.compacted)
+        } else {
+            String::new()
+        };
+        format!("{names} at revision {latest} (hash {}{covered})", keys.hash)
     }
 }
 
@@ -187,13 +192,13 @@ mod tests {
     fn other_hash_or_lost_writes_are_a_difference() {
         check(sample(3, 8, -1, 56), Verdict::Different, "m3 at revision 56 (hash 8");
         let stuck = Sample { stuck_at: Some(6), ..sample(3, 8, -1, 6) };
-        check(stuck.clone(), Verdict::Different, "to 6); m1, m2 at revision 56");
+        check(stuck.clone(), Verdict::Different, "6 (hash 8); m1, m2 at revision 56");
         check(Sample { hash: Ok(None), ..stuck }, Verdict::Different, "m3 at revision 6");
     }
 
     #[test]
     fn lag_or_a_compaction_decides_nothing() {
-        check(sample(3, 8, 40, 56), Verdict::Undecided, "revisions 40 to 56");
+        check(sample(3, 8, 40, 56), Verdict::Undecided, "revision 56, compacted at 40");
         check(sample(3, 8, -1, 55), Verdict::Undecided, "m3 at revision 55");
         let future =
             Err(Fault::of_answer("http://m3", "mvcc: required revision is a future revision"));

@@ -1,0 +1,88 @@
+//! Finds out settings that etcd doesn't publish. No request here enters the Raft log.
+
+use prost::Message;
+
+use super::endpoint::READ_TIMEOUT;
+use super::kv::RangeRequest;
+use super::method::Method;
+use super::{Cause, Endpoint, Fault};
+use crate::pb::etcdserverpb::StatusRequest;
+
+/// The default of `--max-txn-ops`.
+const DEFAULT_TXN_OPS: usize = 128;
+/// The most that `spec.etcd.settings` allows.
+const TXN_OPS_MAX: usize = 65_536;
+
+/// `TxnRequest` without conditions, so that etcd counts the reads of `failure`, and runs none.
+#[derive(Clone, Message)]
+struct UnusedReads {
+    #[prost(message, repeated, tag = "3")]
+    failure: Vec<Read>,
+}
+
+/// `RequestOp`.
+#[derive(Clone, Message)]
+struct Read {
+    #[prost(message, optional, tag = "1")]
+    range: Option<RangeRequest>,
+}
+
+/// The part of `StatusResponse` that etcd 3.6 has added.
+#[derive(Message)]
+struct DowngradeStatus {
+    #[prost(message, optional, tag = "13")]
+    downgrade: Option<DowngradeInfo>,
+}
+
+#[derive(Message)]
+struct DowngradeInfo {
+    #[prost(bool, tag = "1")]
+    enabled: bool,
+    #[prost(string, tag = "2")]
+    target_version: String,
+}
+
+fn read_one_key(revision: i64) -> RangeRequest {
+    RangeRequest { key: vec![0], revision, serializable: true, ..RangeRequest::default() }
+}
+
+impl Endpoint {
+    /// Whether the member is known to have every revision since the first.
+    pub(crate) async fn has_whole_history(&self) -> bool {
+        self.unary::<_, ()>(Method::Range, READ_TIMEOUT, read_one_key(1)).await.is_ok()
+    }
+
+    /// Returns the version to which a downgrade is enabled.
+    pub(crate) async fn downgrade_target(&self) -> Option<String> {
+        let status: DowngradeStatus =
+            self.unary(Method::Status, READ_TIMEOUT, StatusRequest::default()).await.ok()?;
+        status.downgrade.filter(|info| info.enabled).map(|info| info.target_version)
+    }
+
+    /// Returns `--max-txn-ops`, if it is above the default.
+    ///
+    /// Before 3.6, any transaction raises `NOSPACE` in a member whose file has reached the quota.
+    pub(crate) async fn raised_txn_ops(&self) -> Result<Option<usize>, Fault> {
+        let mut accepted = DEFAULT_TXN_OPS;
+        let mut rejected = TXN_OPS_MAX + 1;
+        let mut next = accepted + 1;
+        while accepted + 1 < rejected {
+            if self.accepts_operations(next).await? {
+                accepted = next;
+            } else {
+                rejected = next;
+            }
+            next = (2 * accepted).min(accepted.midpoint(rejected));
+        }
+        Ok((accepted > DEFAULT_TXN_OPS).then_some(accepted))
+    }
+
+    async fn accepts_operations(&self, count: usize) -> Result<bool, Fault> {
+        let request = UnusedReads { failure: vec![Read { range: Some(read_one_key(0)) }; count] };
+        match self.unary(Method::Txn, READ_TIMEOUT, request).await {
+            Ok(()) => Ok(true),
+            Err(fault) if fault.says(Cause::TooManyOperations) => Ok(false),
+            Err(fault) => Err(fault),
+        }
+    }
+}
