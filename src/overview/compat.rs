@@ -5,9 +5,10 @@
 use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde::Serialize;
 
+use super::line::Line;
 use super::members::{Member, Votes};
 use super::summary::{Event, Summary};
-use super::text::{Ages, Line};
+use super::text::Ages;
 use crate::controller::{Etcd, Pod};
 use crate::etcd::{LastError, OwnedCondition};
 

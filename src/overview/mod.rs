@@ -3,8 +3,10 @@
 //! API server.
 
 mod compat;
+mod line;
 mod members;
 mod message_compat;
+mod migration;
 mod outage;
 pub(crate) mod row;
 mod summary;
@@ -14,7 +16,8 @@ mod text;
 
 #[allow(deprecated)]
 pub use compat::{Overview, lines};
+pub use line::{Line, Mark};
 pub use members::{Member, Of, Votes};
 pub use summary::Event;
 pub(crate) use summary::{Summary, recommendations, sentence};
-pub use text::{Ages, Line, Mark};
+pub use text::Ages;

@@ -3,14 +3,13 @@
 
 use textwrap::{Options, WordSeparator, WordSplitter};
 
+use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of};
 use super::message_compat::{
     NextStep, names_spec_field, quotes_member, split_off_step, without_hint, without_pod_name,
 };
 use super::summary::{Event, Summary};
-use super::text::{
-    Ages, DISASTERS, Line, Mark, clean, errors, join_parts, line, operation, since, titled, votes,
-};
+use super::text::{Ages, DISASTERS, errors, join_parts, operation, since, titled, votes};
 use crate::controller::status::explanations;
 use crate::etcd::{MEMBERS_AGREE, OwnedCondition};
 use crate::member::WaitReason;

@@ -4,8 +4,8 @@ use kube::ResourceExt as _;
 use kube::core::DynamicObject;
 use serde::Serialize;
 
+use super::line::{Line, Mark};
 use super::message_compat::without_hint;
-use super::text::{Line, Mark};
 use crate::controller::Etcd;
 use crate::etcd::{LastError, OwnedCondition};
 use crate::text::{escaped, shortened};

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::members::{self, Member, Votes};
 use super::message_compat::without_hint;
+use super::migration::Migration;
 use crate::controller::observe::Pod;
 use crate::controller::{self, Etcd};
 use crate::etcd::{
@@ -69,6 +70,8 @@ pub(crate) struct Summary {
     /// The condition that shows that clients can't read or write.
     #[serde(skip)]
     pub(crate) outage: Option<OwnedCondition>,
+    #[serde(skip)]
+    pub(crate) migration: Option<Migration>,
 }
 
 /// One event.
@@ -97,6 +100,7 @@ impl Summary {
         let recommendations = recommendations(&etcd, pods);
         let outage = find_outage(&etcd, pods).cloned();
         let votes = members::votes(pods, &members);
+        let migration = Migration::find(&etcd, pods, &members);
         let status = etcd.status;
 
         Self {
@@ -128,6 +132,7 @@ impl Summary {
             autoscaling: status.autoscaling,
             upgrade: status.upgrade,
             outage,
+            migration,
         }
     }
 }

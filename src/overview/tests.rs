@@ -287,3 +287,47 @@ fn rejoined_member_counts_once_despite_a_stale_leader() {
     let votes = Overview::of(&joining(), &pods, None).votes.unwrap();
     assert_eq!((votes.voters, votes.down), (3, 0));
 }
+
+fn status_of(etcd: &Etcd, pods: &[Pod]) -> String {
+    let pods: Vec<_> = pods.iter().map(Pod::to_own).collect();
+    let lines = Summary::new(etcd.clone(), &pods, Some(&[])).all_lines(Ages::Without);
+    lines.into_iter().map(|line| line.text + "\n").collect()
+}
+
+fn set_condition(etcd: &mut Etcd, kind: &str, status: &str, reason: &str) {
+    let [kind, status, reason] = [kind, status, reason].map(str::to_owned);
+    let first = etcd.status.conditions[0].clone();
+    etcd.status.conditions.push(crate::etcd::OwnedCondition { kind, status, reason, ..first });
+}
+
+#[test]
+fn each_step_of_a_move_names_the_next_command() {
+    let mut etcd = joining();
+    let pods = half_joined();
+    let assert_shows = |etcd: &Etcd, step: &str, command: &str| {
+        let text = status_of(etcd, &pods);
+        assert!([step, command, "keep the source"].iter().all(|it| text.contains(it)), "{text}");
+    };
+    assert_shows(&etcd, "step 2", "--for=condition=BootstrappedWithExistingCluster");
+
+    let members = etcd.spec.source().unwrap().members.clone();
+    etcd.status.bootstrap_with_existing_cluster =
+        Some(crate::etcd::OwnedSnapshot { joined_at: STARTED.to_owned(), members });
+    assert_shows(&etcd, "step 3", "kubectl patch etcd/c2 -n shop");
+
+    etcd.spec.etcd.bootstrap_with_existing_cluster = None;
+    assert_shows(&etcd, "step 4", "--for=condition=SourcesLeft");
+
+    set_condition(&mut etcd, "SourcesLeft", "True", "SourceMembersRemoved");
+    assert!(!status_of(&etcd, &pods).contains("migration"));
+}
+
+#[test]
+fn missing_comparison_is_shown_already_during_the_join() {
+    let mut etcd = joining();
+    set_condition(&mut etcd, "MembersAgree", "Unknown", "NotCompared");
+    let text = status_of(&etcd, &half_joined());
+    for expected in ["[NotCompared]", "compare=allow-pause", "allow-source-removal="] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}

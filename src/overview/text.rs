@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 
+use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of, Votes};
 use super::summary::{Event, PARTITIONED, Summary, problems};
 use crate::controller::status::{Explanation, explanations};
@@ -9,11 +10,9 @@ use crate::etcd::MEMBERS_AGREE;
 use crate::etcd::operation::State;
 use crate::etcd::{FormerCluster, Operation, OwnedCondition};
 use crate::member::{Progress, Role};
-use crate::text::{counted, escaped, shortened, size};
+use crate::text::{counted, escaped, size};
 use crate::util::table::aligned;
 
-/// Maximum length of untrusted text in a line, in characters.
-const TEXT_MAX: usize = 600;
 /// A longer message is shown for one condition only.
 const REPEATED_MAX: usize = 80;
 
@@ -22,30 +21,6 @@ pub(super) const DISASTERS: [(&str, &str); 2] = [
     ("QuorumLost", "docs/lost-nodes.md#two-nodes-are-lost"),
     ("NodeLost", "docs/lost-nodes.md#one-node-is-lost"),
 ];
-
-/// One line.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Line {
-    /// The kind of line.
-    pub mark: Mark,
-    /// The text of the line.
-    pub text: String,
-}
-
-/// Kinds of lines, which determine their colours.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mark {
-    /// Nothing special.
-    Plain,
-    /// A title.
-    Title,
-    /// A good state.
-    Good,
-    /// A problem.
-    Bad,
-    /// Something that waits.
-    Waiting,
-}
 
 /// Whether ages are shown next to times. With ages, the text of an unchanged Etcd changes all the
 /// time.
@@ -60,9 +35,11 @@ pub enum Ages {
 impl Summary {
     /// Formats the whole summary.
     pub(crate) fn all_lines(&self, ages: Ages) -> Vec<Line> {
+        let migration = self.migration.as_ref().map(|it| it.lines(&self.name, &self.namespace));
         let parts = [
             head(self),
             titled("next step", advice(self, /* about_disaster */ true)),
+            titled("migration", migration.unwrap_or_default()),
             members(self, ages),
             titled("operations", self.operations.iter().map(|one| operation(one, ages))),
             titled(
@@ -89,15 +66,6 @@ pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line
         .filter(|part| !part.is_empty())
         .collect::<Vec<_>>()
         .join(&line(Mark::Plain, ""))
-}
-
-pub(super) fn line(mark: Mark, text: impl Into<String>) -> Line {
-    Line { mark, text: text.into() }
-}
-
-/// Escapes and shortens untrusted text.
-pub(super) fn clean(text: &str) -> String {
-    escaped(&shortened(text, TEXT_MAX))
 }
 
 fn head(summary: &Summary) -> Vec<Line> {
@@ -142,14 +110,20 @@ fn head(summary: &Summary) -> Vec<Line> {
     lines.push(line(mark, format!("cluster  {clusters}")));
     lines.extend(summary.votes.map(votes));
 
-    if let Some(agreed) = summary
-        .conditions
-        .iter()
-        .find(|condition| condition.kind == MEMBERS_AGREE && condition.status == "True")
-    {
-        lines.push(line(Mark::Good, format!("keys     {}", clean(&agreed.message))));
-    }
+    lines.extend(summary.conditions.iter().find(|it| it.kind == MEMBERS_AGREE).and_then(keys));
     lines
+}
+
+/// Shows the last comparison. A difference is shown with the conditions.
+fn keys(agreement: &OwnedCondition) -> Option<Line> {
+    let mark = match agreement.status.as_str() {
+        "True" => Mark::Good,
+        "Unknown" => Mark::Waiting,
+        _ => return None,
+    };
+    let reason =
+        if mark == Mark::Good { String::new() } else { format!(" [{}]", clean(&agreement.reason)) };
+    Some(line(mark, format!("keys     {}{reason}", clean(&agreement.message))))
 }
 
 pub(super) fn votes(votes: Votes) -> Line {
@@ -206,7 +180,7 @@ fn row(member: &Member) -> [String; 6] {
     });
     let ready = member.ready.map(|ready| if ready { "yes" } else { "no" });
     let name =
-        if member.name.is_empty() { "(never started)".to_owned() } else { clean(&member.name) };
+        if member.name.is_empty() { "(not started)".to_owned() } else { clean(&member.name) };
 
     [
         name,

@@ -164,7 +164,11 @@ impl Member {
 
     /// Identifies the member for a person: by name, if there is one, by id and by peer URLs.
     pub fn title(&self) -> String {
-        let name = if self.name.is_empty() { "a member that never started" } else { &self.name };
+        let name = match self.name.as_str() {
+            "" if self.learner => "a learner that hasn't started",
+            "" => "a member that hasn't started",
+            name => name,
+        };
         format!("{name} ({}, {})", self.id, self.peer_urls.join(" "))
     }
 

@@ -386,7 +386,7 @@ fn unstarted_entry_is_removed_after_patience() {
     (added.learner, added.listed_for) = (true, facts.patience / 2);
     facts.cluster.as_mut().unwrap().members.push(added);
 
-    let words = ["a member that never started (7", "if it hasn't started after 300 s"];
+    let words = ["a learner that hasn't started (7", "if it hasn't started after 300 s"];
     waits(&facts, "collision", WaitReason::Collision, &words);
     facts.config.ending = true;
     waits(&facts, "collision", WaitReason::Collision, &words);

@@ -34,7 +34,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let request =
         Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Operation);
     let preface = match held.first() {
-        Some(next) => format!("{next} is removed once all others are healthy: "),
+        Some(next) => format!("the removal of {next} waits for a comparison of all voters: "),
         None => "the keys are compared again once all members are healthy: ".to_owned(),
     };
 

@@ -176,7 +176,7 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
 
     let proposal = Proposal {
         excused,
-        preface: format!("{} is removed once all others are healthy: ", request.name),
+        preface: format!("the removal of {} waits: ", request.name),
         ..Proposal::new(
             Write::RequestEviction(pod.into(), request.clone()),
             Cost::Voter,

@@ -9,10 +9,10 @@ use crate::controller::plan::{Mechanism, Plan, Write};
 use crate::controller::render::claim_name;
 use crate::etcd::operation::State;
 use crate::etcd::{
-    ALLOW_QUORUM_LOSS, BOOTSTRAPPED, Operation, OwnedCondition, OwnedMemberStatus, OwnedStatus,
-    SCALE_OPERATION_COMPLETE,
+    ALLOW_QUORUM_LOSS, BOOTSTRAPPED, MEMBERS_AGREE, Operation, OwnedCondition, OwnedMemberStatus,
+    OwnedStatus, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
 };
-use crate::member::{Action, Task};
+use crate::member::{Action, Task, WaitReason};
 use crate::text::shortened;
 
 /// One event about an Etcd.
@@ -43,6 +43,9 @@ const CONDITIONS: [&str; 9] = [
     "Writable",
 ];
 
+/// Conditions that appear during a migration, and whose reasons are events.
+const MIGRATION_CONDITIONS: [&str; 2] = [MEMBERS_AGREE, SOURCES_LEFT];
+
 /// Longest text of an event, in bytes. The API server takes 1,024, in which escaped characters
 /// count.
 const TEXT_MAX: usize = 900;
@@ -56,6 +59,7 @@ pub(in crate::controller) fn events(
     let before = &observed.etcd.status;
     let mut all = Vec::new();
     all.extend(CONDITIONS.iter().filter_map(|kind| condition_changed(before, after, kind)));
+    all.extend(MIGRATION_CONDITIONS.iter().filter_map(|kind| reason_changed(before, after, kind)));
     for member in &after.members {
         let known = before.members.iter().find(|known| known.name == member.name);
         all.extend(member_changed(known, member));
@@ -178,6 +182,17 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
     is_news.then_some(EtcdEvent { is_warning, ..event })
 }
 
+fn reason_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> Option<EtcdEvent> {
+    let now = after.condition(kind)?;
+    if before.condition(kind).is_some_and(|then| then.reason == now.reason) {
+        return None;
+    }
+
+    let text = format!("{kind} is {}: {}", now.status, now.message);
+    let event = EtcdEvent::new(&now.reason, "Observe", text);
+    Some(EtcdEvent { is_warning: now.status != "True", ..event })
+}
+
 fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<EtcdEvent> {
     let is_known = before
         .operations
@@ -195,6 +210,11 @@ fn member_changed(
     before: Option<&OwnedMemberStatus>,
     member: &OwnedMemberStatus,
 ) -> Option<EtcdEvent> {
+    // The id on such a volume is in no member list of this cluster.
+    if member.reason == format!("{:?}", WaitReason::ForeignData) {
+        return None;
+    }
+
     let name = &member.name;
     let id = member.id.as_deref().unwrap_or_default();
     if before.is_none_or(|before| before.id != member.id) {

@@ -340,7 +340,9 @@ fn source_stays_while_a_member_is_unhealthy() {
     world.pods[2].is_ready = false;
     assert_eq!(world.settle(), []);
     assert!(
-        scaling(&world).message.contains("src-0 is removed once all others are healthy: main-2"),
+        scaling(&world)
+            .message
+            .contains("the removal of src-0 waits for a comparison of all voters: main-2"),
         "{:?}",
         scaling(&world)
     );
