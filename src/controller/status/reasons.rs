@@ -45,7 +45,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::Authentication => ("prepare-join.md#tls-and-authentication",
             "The cluster demands a user with the role `root`, and the member has none. Name root's \
              password in `spec.etcd.authSecretRef`."),
-        WaitReason::SourceMismatch => ("migrate.md#move-any-cluster",
+        WaitReason::SourceMismatch => ("migrate.md",
             "The spec and the source's member list differ, or the endpoints lead to another \
              cluster. Delete the Etcd, and create it with the manifest of `etcd-warden import`. If \
              the source has a member too many, remove that instead. If the message is about \
@@ -53,7 +53,10 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::Unhealthy => (MEMBER_PAGE,
             "Voters are down or have only just connected, an alarm is raised, or a promotion would \
              endanger the quorum. Repair the voter that the message names. For NOSPACE in a \
-             source, compact and defragment it, and run `etcdctl alarm disarm`."),
+             source, compact and defragment it, and run `etcdctl alarm disarm`. If a join's \
+             learner is withdrawn, no voter is broken: its copy would fill the source's quota. \
+             Defragment the source, or raise its quota: see \
+             `etcd-warden explain docs/prepare-join.md#room-in-the-quota`."),
         WaitReason::OtherLearner => ("",
             "Another member is joining, and a cluster takes one learner at a time. If no pod or \
              machine runs that learner, remove it with `etcdctl member remove`."),

@@ -57,6 +57,18 @@ impl<'a> Shell<'a> {
         self.run(Self::block(heading, number)).ok()
     }
 
+    /// Follows the first two steps of a migration.
+    #[track_caller]
+    pub fn join(&self) {
+        let steps = ["1. Write the manifest", "2. Let the new members join"];
+        self.run(&steps.map(|heading| Self::block(heading, 0)).concat()).ok();
+    }
+
+    #[track_caller]
+    pub fn let_the_source_leave(&self) {
+        self.follow("4. Let the old members leave", 0);
+    }
+
     pub fn run(&self, commands: &str) -> Output {
         Output::run(&mut self.command(&tempfile::tempdir().unwrap(), commands), "")
     }
@@ -80,8 +92,8 @@ impl<'a> Shell<'a> {
             "#,
         );
 
-        write!(script, "{}", commands.replace("shop", &self.shop.name).replace("=15m", "=5m"))
-            .unwrap();
+        let commands = commands.replace("=15m", "=5m").replace("--timeout=1h", "--timeout=5m");
+        write!(script, "{}", commands.replace("shop", &self.shop.name)).unwrap();
         let mut command = Command::new("unshare");
         command
             .args(["--mount", "bash", "-euo", "pipefail", "-c", &script])

@@ -92,7 +92,7 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
     listed.stop(2);
     let refused = shell.run(&format!("etcd-warden import main -n shop {}", by_endpoint(&listed)));
     assert_eq!((refused.status.code(), &*refused.stdout), (Some(1), ""));
-    assert!(refused.stderr.contains("never started"), "{refused:?}");
+    assert!(refused.stderr.contains("hasn't started"), "{refused:?}");
     assert!(
         refused.stderr.contains(&format!("listed-2.listed.{}.svc:2380): it is down", shop.name)),
         "{refused:?}"
@@ -137,10 +137,10 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
             (written, failed)
         });
 
-        shell.follow("Move any cluster", 0);
+        shell.join();
         shop.kubectl(&["set", "selector", "service", "etcd", "app.kubernetes.io/part-of=main"])
             .ok();
-        shell.follow("Move any cluster", 1);
+        shell.let_the_source_leave();
         source.end();
         server.request(MAPS, &[]).unwrap();
         drop(end);

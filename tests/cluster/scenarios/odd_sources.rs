@@ -54,7 +54,7 @@ fn source_of_3_4_with_a_password_and_dotted_names_moves() {
         ("ETCDCTL_USER", "root:secret".to_owned()),
     ]);
 
-    shell.follow("Move any cluster", 0);
+    shell.join();
     let main = Etcd::named(&shop, "main");
     main.until("MembersAgree", "True", "6 members agreed at revision 2");
     assert_eq!(
@@ -65,7 +65,7 @@ fn source_of_3_4_with_a_password_and_dotted_names_moves() {
     assert!(main.shown().contains("6 members agreed at revision 2"), "{}", main.shown());
 
     source.etcdctl(2, &[AS_ROOT, "put", "kept", "too"]);
-    shell.follow("Move any cluster", 1);
+    shell.let_the_source_leave();
     main.until("MembersAgree", "True", "agreed at revision 3");
     source.end();
     main.until_ready();
@@ -107,8 +107,8 @@ fn diverged_source_stalls_and_moves_after_its_restore() {
     source.while_stopped(0, &restore.replace("10.0.0.1", &format!("old-0.old.{}.svc", shop.name)));
     source.etcdctl(0, &["get", "kept"]);
 
-    shell.follow("Move any cluster", 0);
-    shell.follow("Move any cluster", 1);
+    shell.join();
+    shell.let_the_source_leave();
     main.until("MembersAgree", "True", "4 members agreed");
     assert_eq!([main.get(0, "kept"), main.get(2, "later")], ["yes", "too"]);
 }

@@ -98,7 +98,7 @@ fn a_cluster_moves_to_another_bed_although_the_link_is_cut() {
         }
     };
     std::thread::scope(|threads| {
-        let joining = threads.spawn(|| shell.follow("Move any cluster", 0));
+        let joining = threads.spawn(|| shell.join());
         eventually(2 * SOON, "the first member has joined", || {
             main.object()["status"]["join"] == "1/3 joined"
         });
@@ -119,7 +119,7 @@ fn a_cluster_moves_to_another_bed_although_the_link_is_cut() {
     main.etcdctl(0, &["del", "", "--from-key"]).ok();
 
     let writer = Writer::start(&shop, "http://main-client:2379", None);
-    shell.follow("Move any cluster", 1);
+    shell.let_the_source_leave();
     eventually(SOON, "the old side knows that it has left", || {
         old.object()["status"]["otherVoters"] == json!([])
     });

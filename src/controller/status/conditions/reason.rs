@@ -148,7 +148,7 @@ reasons! {
     InvalidSecret: "False", "TLSReady AuthenticationReady", CERTIFICATE_PAGE,
         "A Secret is missing or lacks a key, or its certificate has expired or doesn't fit. \
          Correct the Secret in the message.";
-    SharedCluster: "False", "TLSReady AuthenticationReady", "migrate.md#leave-the-source-behind",
+    SharedCluster: "False", "TLSReady AuthenticationReady", "migrate.md#4-let-the-old-members-leave",
         "The change waits until the members of the source, and of other Etcds, have left the \
          cluster.";
     EnabledByHand: "False", "AuthenticationReady", "users.md#authentication",
@@ -182,7 +182,7 @@ reasons! {
         "The Etcd is to hibernate or is being deleted, and its members keep running, because the \
          other members of the cluster need their votes.";
     BootstrapMembersRemoval: "False", "ScaleOperationComplete",
-    "migrate.md#leave-the-source-behind",
+    "migrate.md#4-let-the-old-members-leave",
         "The members of the source are leaving, one at a time.";
     BootstrapSucceeded: "True", "BootstrappedWithExistingCluster", "",
         "Every new member has a vote in the source's cluster, and every source member was still in \
