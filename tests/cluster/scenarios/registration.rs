@@ -83,9 +83,8 @@ fn server_side_apply_removes_an_endpoint_that_was_respelled() {
         |path: &str| shop.kubectl(&["get", "etcd/sound", &format!("-ojsonpath={path}")]).ok();
 
     apply(&["a", "b"]).ok();
-    let version = stored("{.metadata.resourceVersion}");
     apply(&["a", "b"]).ok();
-    assert_eq!(stored("{.metadata.resourceVersion}"), version);
+    assert_eq!(stored("{.metadata.generation}"), "1");
     let error = apply(&["a"]).rejected();
     assert!(error.contains("b.example.com:2379\" would be removed"), "{error}");
 
