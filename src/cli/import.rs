@@ -25,7 +25,7 @@ const NEW: &str = "The new Etcd";
 #[command(after_help = "\
 Examples:
   etcd-warden import main -n shop --endpoints 10.0.0.7:2379 > main.yaml
-  etcd-warden import main -n shop -d example.org --cacert ca.crt | kubectl apply -f -
+  etcd-warden import main -n shop -d example.org --cacert ca.crt > main.yaml
 
 It changes nothing. If something would stop the join, it prints that with the fix, and no manifest.
 etcdctl's variables work: --endpoints is ETCDCTL_ENDPOINTS, and so on.")]

@@ -80,6 +80,7 @@ pub(crate) enum Cause {
     /// The alarm `CORRUPT` is raised.
     Corrupt,
     NoDowngrade,
+    DowngradeEnabled,
     AlreadyExists,
 }
 
@@ -99,6 +100,7 @@ const CAUSE_BY_WORDS: &[(&str, Cause)] = &[
     ("database space exceeded", Cause::NoSpace),
     ("corrupt cluster", Cause::Corrupt),
     ("no inflight downgrade job", Cause::NoDowngrade),
+    ("downgrade job in progress", Cause::DowngradeEnabled),
     ("already exists", Cause::AlreadyExists),
 ];
 

@@ -20,5 +20,6 @@ pub(crate) use fault::Cause;
 pub use fault::{Fault, Kind};
 pub(crate) use http::{V2Keys, Versions};
 pub(crate) use login::User;
+pub(crate) use settings::DEFAULT_TXN_OPS;
 pub(crate) use tls::Trust;
 pub(crate) use users::UNKNOWN_AUTH_REVISION;

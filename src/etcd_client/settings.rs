@@ -6,10 +6,10 @@ use super::endpoint::READ_TIMEOUT;
 use super::kv::RangeRequest;
 use super::method::Method;
 use super::{Cause, Endpoint, Fault};
-use crate::pb::etcdserverpb::StatusRequest;
+use crate::pb::etcdserverpb::{DowngradeAction, StatusRequest};
 
 /// The default of `--max-txn-ops`.
-const DEFAULT_TXN_OPS: usize = 128;
+pub(crate) const DEFAULT_TXN_OPS: usize = 128;
 /// The most that `spec.etcd.settings` allows.
 const TXN_OPS_MAX: usize = 65_536;
 
@@ -56,25 +56,32 @@ impl Endpoint {
     pub(crate) async fn downgrade_target(&self) -> Option<String> {
         let status: DowngradeStatus =
             self.unary(Method::Status, READ_TIMEOUT, StatusRequest::default()).await.ok()?;
-        status.downgrade.filter(|info| info.enabled).map(|info| info.target_version)
+        if let Some(info) = status.downgrade {
+            return info.enabled.then_some(info.target_version);
+        }
+
+        // etcd 3.5 shows it only by rejecting a validation.
+        let fault = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
+        fault.says(Cause::DowngradeEnabled).then(|| "3.4".to_owned())
     }
 
-    /// Returns `--max-txn-ops`, if it is above the default.
+    /// Returns how many operations a transaction is proved to take, and at least the default.
     ///
     /// Before 3.6, any transaction raises `NOSPACE` in a member whose file has reached the quota.
-    pub(crate) async fn raised_txn_ops(&self) -> Result<Option<usize>, Fault> {
+    pub(crate) async fn txn_ops(&self) -> Result<usize, Fault> {
         let mut accepted = DEFAULT_TXN_OPS;
         let mut rejected = TXN_OPS_MAX + 1;
         let mut next = accepted + 1;
         while accepted + 1 < rejected {
-            if self.accepts_operations(next).await? {
-                accepted = next;
-            } else {
-                rejected = next;
+            match self.accepts_operations(next).await {
+                Ok(true) => accepted = next,
+                Err(fault) if accepted == DEFAULT_TXN_OPS => return Err(fault),
+                // A long transaction may exceed another limit first.
+                Ok(false) | Err(_) => rejected = next,
             }
             next = (2 * accepted).min(accepted.midpoint(rejected));
         }
-        Ok((accepted > DEFAULT_TXN_OPS).then_some(accepted))
+        Ok(accepted)
     }
 
     async fn accepts_operations(&self, count: usize) -> Result<bool, Fault> {

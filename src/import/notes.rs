@@ -6,7 +6,7 @@ use super::survey::{Evidence, Silent, Survey};
 use super::wish::{Wish, names_in_spec};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, Minor};
-use crate::etcd_client::V2Keys;
+use crate::etcd_client::{DEFAULT_TXN_OPS, V2Keys};
 use crate::member::comparison::Verdict;
 use crate::text::size;
 
@@ -27,7 +27,8 @@ const NOTES: &[fn(&PlannedJoin<'_>) -> Option<String>] = &[
     password_secret,
     network,
     compaction,
-    limits,
+    transaction_limit,
+    request_limit,
     guessed_quota,
 ];
 
@@ -275,24 +276,35 @@ fn compaction(join: &PlannedJoin<'_>) -> Option<String> {
         )),
         Some("0") if join.survey.settings.has_whole_history => Some(format!(
             "the source has never compacted, so the manifest keeps its history too. The database \
-             then grows with each write, until it reaches its quota and rejects writes. If no \
-             client needs old revisions, remove {RETENTION}, which keeps 30 minutes"
+             then grows with each write, until it reaches its quota and rejects writes. If the \
+             source has --auto-compaction-retention, write that in {RETENTION}. If no client needs \
+             old revisions, remove the field, which keeps 30 minutes"
         )),
         Some(_) => None,
     }
 }
 
-fn limits(join: &PlannedJoin<'_>) -> Option<String> {
-    let settings = at(join.manifest, "spec.etcd.settings");
-    let txn_ops = join.survey.settings.txn_ops.map(|limit| {
-        format!("the source accepts transactions of {limit} operations, which is max-txn-ops")
-    });
-    let request_bytes = at(settings, "max-request-bytes").is_null().then(|| {
-        "new members accept requests of up to 1.5 MiB, unless you set max-request-bytes".to_owned()
-    });
+fn transaction_limit(join: &PlannedJoin<'_>) -> Option<String> {
+    let Some(limit) = join.survey.settings.txn_ops else {
+        return Some(format!(
+            "the source's --max-txn-ops couldn't be found out: if it is above {DEFAULT_TXN_OPS}, \
+             set max-txn-ops in spec.etcd.settings"
+        ));
+    };
+    (limit > DEFAULT_TXN_OPS).then(|| {
+        format!(
+            "the source accepts transactions of at least {limit} operations: keep max-txn-ops in \
+             spec.etcd.settings as high"
+        )
+    })
+}
 
-    let limits = txn_ops.into_iter().chain(request_bytes);
-    limits.map(|limit| limit + " in spec.etcd.settings").reduce(|all, one| format!("{all}; {one}"))
+fn request_limit(join: &PlannedJoin<'_>) -> Option<String> {
+    at(join.manifest, "spec.etcd.settings.max-request-bytes").is_null().then(|| {
+        "new members accept requests of up to 1.5 MiB, unless you set max-request-bytes in \
+         spec.etcd.settings"
+            .to_owned()
+    })
 }
 
 fn guessed_quota(join: &PlannedJoin<'_>) -> Option<String> {

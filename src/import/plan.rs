@@ -12,7 +12,7 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
-use crate::etcd_client::V2Keys;
+use crate::etcd_client::{DEFAULT_TXN_OPS, V2Keys};
 use crate::member::comparison::{SEE_PAGE, Verdict};
 use crate::pb::etcdserverpb::Member;
 use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
@@ -80,7 +80,8 @@ fn disagreement(survey: &Survey) -> Option<String> {
 
     let comparison = survey.comparison.as_ref()?;
     let key = survey.differing_key.as_ref().map(|key| {
-        format!(". The first key that differs is {}", shortened(&printable(key), KEY_MAX))
+        let key = shortened(&printable(key), KEY_MAX);
+        format!(". The first key whose value or revision differs is {key}")
     });
     match comparison.verdict {
         Verdict::Equal | Verdict::NoHash => None,
@@ -299,7 +300,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
 fn kept_settings(survey: &Survey) -> impl Iterator<Item = Value> {
     let history = json!({"sharedConfig": {"autoCompactionRetention": "0"}});
     let history = survey.settings.has_whole_history.then_some(history);
-    let txn_ops = survey.settings.txn_ops;
+    let txn_ops = survey.settings.txn_ops.filter(|limit| *limit > DEFAULT_TXN_OPS);
     let txn_ops = txn_ops.map(|limit| json!({"etcd": {"settings": {"max-txn-ops": limit}}}));
     history.into_iter().chain(txn_ops)
 }

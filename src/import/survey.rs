@@ -16,7 +16,7 @@ use crate::agent::decide::facts::{self, Live};
 use crate::agent::etcd::contact::{AtClientPort, Contact, Dial};
 use crate::agent::etcd::observe::why_unhealthy;
 use crate::agent::membership::comparison::{Options, compare, find_differing_key};
-use crate::etcd::Release;
+use crate::etcd::{Minor, Release};
 use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Endpoint, Fault, Kind, List, V2Keys};
 use crate::member::comparison::{Comparison, Verdict};
@@ -55,7 +55,7 @@ pub(crate) struct Survey {
 pub(super) struct SourceSettings {
     pub(super) has_whole_history: bool,
     pub(super) downgrade_target: Option<String>,
-    /// The highest `--max-txn-ops` of the members, if it is above the default.
+    /// The highest `--max-txn-ops` of the members that could be asked.
     pub(super) txn_ops: Option<usize>,
 }
 
@@ -69,12 +69,13 @@ impl SourceSettings {
     }
 }
 
-/// Asks only a member whose file is known to be below its quota, since no alarm may be raised.
+/// Asks no member in which the question could raise an alarm.
 async fn probe_txn_ops(member: &AtClientPort) -> Option<usize> {
-    if member.status.db_size >= member.quota().await? {
+    let release: Release = member.status.version.parse().ok()?;
+    if release.minor < Minor::new(3, 6) && member.status.db_size >= member.quota().await? {
         return None;
     }
-    member.endpoint.raised_txn_ops().await.ok()?
+    member.endpoint.txn_ops().await.ok()
 }
 
 /// A member that doesn't answer at its client URLs.

@@ -4,10 +4,8 @@
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of};
 use crate::controller::Etcd;
-use crate::controller::observe::Pod;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE};
-use crate::etcd::{BOOTSTRAPPED, MEMBERS_AGREE, SOURCES_LEFT};
-use crate::member::comparison::Verdict;
+use crate::etcd::{BOOTSTRAPPED, MEMBERS_AGREE, OwnedCondition, SOURCES_LEFT};
 
 const DROP_SOURCE: &str = r#"{"spec":{"etcd":{"bootstrapWithExistingCluster":null}}}"#;
 
@@ -15,9 +13,11 @@ const DROP_SOURCE: &str = r#"{"spec":{"etcd":{"bootstrapWithExistingCluster":nul
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Migration {
     step: Step,
-    /// The source members that no comparison covers, if that needs a person's decision. Empty if no
-    /// pod says which they are.
-    uncompared: Option<Vec<String>>,
+    /// The names of the source's members that are still listed.
+    sources: Vec<String>,
+    has_difference: bool,
+    /// Whether a running source member can't be compared, which needs a person's decision.
+    lacks_comparison: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ enum Step {
 }
 
 impl Migration {
-    pub(super) fn find(etcd: &Etcd, pods: &[Pod], members: &[Member]) -> Option<Self> {
+    pub(super) fn find(etcd: &Etcd, members: &[Member]) -> Option<Self> {
         let sources: Vec<&Member> = members.iter().filter(|it| it.of == Of::Source).collect();
         let is_joined = etcd.status.bootstrap_with_existing_cluster.is_some();
         let names_source = etcd.spec.source().is_some();
@@ -45,9 +45,14 @@ impl Migration {
         };
 
         let agreement = etcd.status.condition(MEMBERS_AGREE);
-        let needs_decision = step != Step::Cancel
-            && agreement.is_some_and(|condition| condition.reason == "NotCompared");
-        Some(Self { step, uncompared: needs_decision.then(|| find_uncompared(pods, &sources)) })
+        let are_running = sources.iter().all(|source| source.ready != Some(false));
+        Some(Self {
+            step,
+            sources: sources.iter().map(|source| source.name.clone()).collect(),
+            has_difference: agreement.is_some_and(OwnedCondition::is_bad),
+            lacks_comparison: are_running
+                && agreement.is_some_and(|condition| condition.reason == "NotCompared"),
+        })
     }
 
     pub(super) fn lines(&self, name: &str, namespace: &str) -> Vec<Line> {
@@ -71,20 +76,26 @@ impl Migration {
                 wait(&format!("condition={SOURCES_LEFT}")),
             ),
             Step::Cancel => (
-                "cancelled: the new members leave".to_owned(),
-                "point the clients back at the source, and wait".to_owned(),
+                format!("cancelled: the cluster stays with {}", clean(&self.sources.join(", "))),
+                "point the clients back at those members, and wait".to_owned(),
                 wait("delete"),
             ),
         };
 
-        let mut lines = vec![line(Mark::Plain, format!("  {now}"))];
-        if self.step != Step::Cancel {
-            let warning = "  keep the source running until its members have left";
-            lines.push(line(Mark::Waiting, warning));
+        let until = if self.step == Step::Cancel { "" } else { " until they have left" };
+        let keep_running =
+            line(Mark::Waiting, format!("  keep the source's members running{until}"));
+        if self.has_difference {
+            let halt = line(Mark::Bad, "  halted: the members have different data");
+            let page = "etcd-warden explain docs/members-differ.md";
+            let choose = instruction("next: choose the right copy before any other step", page);
+            return [halt, keep_running].into_iter().chain(choose).collect();
         }
+
+        let mut lines = vec![line(Mark::Plain, format!("  {now}")), keep_running];
         lines.extend(instruction(&format!("next: {next}"), &command));
-        if let Some(names) = &self.uncompared {
-            lines.extend(ways_without_comparison(&etcd, names));
+        if self.lacks_comparison && self.step != Step::Cancel {
+            lines.extend(ways_without_comparison(&etcd));
         }
         lines
     }
@@ -94,21 +105,8 @@ fn instruction(text: &str, command: &str) -> [Line; 2] {
     [line(Mark::Plain, format!("  {text}:")), line(Mark::Plain, format!("    {command}"))]
 }
 
-fn find_uncompared(pods: &[Pod], sources: &[&Member]) -> Vec<String> {
-    let mut comparisons = pods.iter().filter_map(|pod| pod.stamp.comparison.as_ref());
-    let Some(comparison) = comparisons.find(|it| it.verdict == Verdict::NoHash) else {
-        return Vec::new();
-    };
-
-    let compared: Vec<String> =
-        comparison.groups.iter().flatten().map(ToString::to_string).collect();
-    let is_compared = |source: &Member| source.id.as_ref().is_some_and(|id| compared.contains(id));
-    sources.iter().filter(|it| !is_compared(it)).map(|source| source.name.clone()).collect()
-}
-
-fn ways_without_comparison(etcd: &str, names: &[String]) -> Vec<Line> {
+fn ways_without_comparison(etcd: &str) -> Vec<Line> {
     let annotate = |key, value: &str| format!("kubectl annotate {etcd} --overwrite {key}={value}");
-    let names = if names.is_empty() { "MEMBER".to_owned() } else { clean(&names.join(",")) };
 
     let mut lines = vec![line(
         Mark::Waiting,
@@ -123,8 +121,8 @@ fn ways_without_comparison(etcd: &str, names: &[String]) -> Vec<Line> {
         &annotate(COMPARE, ALLOW_PAUSE),
     ));
     lines.extend(instruction(
-        "or check its keys yourself, and let it leave",
-        &annotate(ALLOW_SOURCE_REMOVAL, &names),
+        "or check its keys yourself, and add its name to this annotation",
+        &annotate(ALLOW_SOURCE_REMOVAL, "NAME"),
     ));
     lines
 }

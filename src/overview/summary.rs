@@ -100,7 +100,7 @@ impl Summary {
         let recommendations = recommendations(&etcd, pods);
         let outage = find_outage(&etcd, pods).cloned();
         let votes = members::votes(pods, &members);
-        let migration = Migration::find(&etcd, pods, &members);
+        let migration = Migration::find(&etcd, &members);
         let status = etcd.status;
 
         Self {

@@ -331,3 +331,14 @@ fn missing_comparison_is_shown_already_during_the_join() {
         assert!(text.contains(expected), "{expected}: {text}");
     }
 }
+
+#[test]
+fn no_step_is_advised_while_members_differ() {
+    for is_terminating in [false, true] {
+        let mut etcd = Etcd { is_terminating, ..joining() };
+        set_condition(&mut etcd, "MembersAgree", "False", "DataDiffers");
+        let text = status_of(&etcd, &half_joined());
+        assert!(text.contains("choose the right copy"), "{text}");
+        assert!(!text.contains("point the clients"), "{text}");
+    }
+}

@@ -79,26 +79,33 @@ async fn import_finds_a_raised_limit_with_one_token() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn import_raises_no_alarm_in_a_source_at_its_quota() {
-    let mut shop = open_with_source("3.5", &[]).await;
-    shop.stop_source(1);
-    let full = Traits { flags: &["--quota-backend-bytes=4096"], ..Traits::default() };
-    shop.start_source(1, 1, &etcd("3.5"), full);
-    let source = shop.source_url(1);
-    until("answered", || shop.try_etcdctl(&source, &["get", "before"]).status.success());
-    // The member has raised the alarm while it applied its log again.
-    shop.etcdctl(&source, &["alarm", "disarm"]);
+    for minor in ["3.5", "3.6", "3.7"] {
+        let mut shop = open_with_source(minor, &[]).await;
+        shop.stop_source(1);
+        let full = Traits { flags: &["--quota-backend-bytes=4096"], ..Traits::default() };
+        shop.start_source(1, 1, &etcd(minor), full);
+        let source = shop.source_url(1);
+        until("answered", || shop.try_etcdctl(&source, &["get", "before"]).status.success());
+        // The member has raised the alarm while it applied its log again.
+        shop.etcdctl(&source, &["alarm", "disarm"]);
 
-    import(&shop, 1, &[]);
-    assert_eq!(shop.etcdctl(&source, &["alarm", "list"]), "");
+        import(&shop, 1, &[]);
+        assert_eq!(shop.etcdctl(&source, &["alarm", "list"]), "", "{minor}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn import_rejects_an_enabled_downgrade() {
-    for (minor, target) in [("3.6", "3.5"), ("3.7", "3.6")] {
+    for (minor, target) in [("3.5", "3.4"), ("3.6", "3.5"), ("3.7", "3.6")] {
         let shop = open_with_source(minor, &[]).await;
-        let run = |words: &[&str]| shop.try_etcdctl(&shop.source_url(1), words).status.success();
-        until("enabled it", || run(&["downgrade", "enable", target]));
+        // At etcd 3.5, the request takes effect without an answer.
+        let enable = ["--command-timeout=1s", "downgrade", "enable", target];
+        until("enabled it", || {
+            let output = shop.try_etcdctl(&shop.source_url(1), &enable);
+            let errors = String::from_utf8_lossy(&output.stderr);
+            output.status.success() || errors.contains("in progress")
+        });
 
         let output = try_import(&shop, 1, &[]);
         let errors = String::from_utf8(output.stderr).unwrap();

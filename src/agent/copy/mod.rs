@@ -168,14 +168,13 @@ async fn follow_snapshots(
 /// Explains why a learner was withdrawn, and when the member joins again.
 pub(in crate::agent) fn explain_shortage(shortage: Shortage) -> Blocked {
     let fragmented = shortage.fragmented_bytes.filter(|bytes| *bytes >= shortage.needed_bytes / 4);
-    let defragment = fragmented.map(|bytes| {
-        format!("defragmented the source's members, which gains {}, or ", size(bytes))
-    });
+    let defragment = fragmented
+        .map(|bytes| format!("defragment the source's members, which gains {}, ", size(bytes)));
     let message = format!(
         "its learner is withdrawn, since the leader's database would grow by {} during the copy, \
-         and fill its quota. It joins again once you have {}raised the source's \
-         --quota-backend-bytes, or clients write much less. If the link is faster now, delete this \
-         pod",
+         and fill its quota. It joins again once the quota has a quarter more room than that: \
+         {}raise the source's --quota-backend-bytes, or let clients write much less. If the link \
+         is faster now, delete this pod",
         size(shortage.needed_bytes),
         defragment.unwrap_or_default()
     );

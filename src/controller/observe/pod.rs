@@ -65,7 +65,7 @@ pub(crate) struct Pod {
     pub(in crate::controller) usage: Usage,
     /// Valid only while the agent's report is current.
     pub(in crate::controller) security: SecurityReport,
-    pub(crate) stamp: Stamp,
+    pub(in crate::controller) stamp: Stamp,
     /// The names in etcd of the members that the report lists under an alias.
     pub(in crate::controller) real_names: BTreeMap<MemberId, String>,
     pub(in crate::controller) node: Option<String>,

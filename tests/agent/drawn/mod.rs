@@ -225,7 +225,7 @@ impl Site {
         let notes = String::from_utf8(output.stderr).unwrap();
         if !output.status.success() {
             let is_readable = !self.draw.hides_client_port;
-            let names_key = notes.contains("The first key that differs is kept/plain.");
+            let names_key = notes.contains("or revision differs is kept/plain.");
             assert!(names_key || !(is_readable && notes.contains("different data")), "{notes}");
             return Err(notes);
         }

@@ -24,6 +24,8 @@ struct MemberReader<'a> {
     endpoint: &'a Endpoint,
     /// Covers all pages so far.
     checksum: u32,
+    /// Whether the member has lost writes, and so lacks the others' latest revision.
+    is_behind: bool,
 }
 
 /// Returns a checksum of the keys of each member that lets this client read keys. With
@@ -74,13 +76,15 @@ pub(super) async fn checksum_keys(
     Ok(samples)
 }
 
-/// Returns the first key that not all members have with the same value. The key belongs in no
+/// Returns the first key that not all members have with the same value and revisions. The key belongs in no
 /// report.
 pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec<u8>>, Fault> {
     let (mut readers, _) = find_readers(members).await?;
-    // All members can read the revisions of one that has lost writes.
     let behind = find_behind(members, highest_revision(members).await?).await?;
-    readers.sort_by_key(|reader| behind.get(&reader.contact.id()).copied().unwrap_or(i64::MAX));
+    for reader in &mut readers {
+        reader.is_behind = behind.contains_key(&reader.contact.id());
+    }
+    readers.sort_by_key(|reader| reader.is_behind);
 
     let mut cursor = Cursor::new();
     loop {
@@ -112,7 +116,12 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64
             Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => continue,
             Err(fault) => return Err(fault),
         }
-        readers.push(MemberReader { contact, endpoint: &client.endpoint, checksum: 0 });
+        readers.push(MemberReader {
+            contact,
+            endpoint: &client.endpoint,
+            checksum: 0,
+            is_behind: false,
+        });
     }
 
     Ok((readers, all))
@@ -143,7 +152,8 @@ async fn read_from_each(
     let mut pages: Vec<Summary> = Vec::new();
     let mut slowest = Duration::ZERO;
     for reader in readers {
-        let revision = pages.first().map_or(Hashed::LATEST, |page| page.latest);
+        let first = pages.first().filter(|_| !reader.is_behind);
+        let revision = first.map_or(Hashed::LATEST, |page| page.latest);
         let deadline = Instant::now() + APPLY_TIMEOUT;
         loop {
             let began = Instant::now();
