@@ -4,8 +4,10 @@
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of};
 use crate::controller::Etcd;
+use crate::controller::status::unnamed::UNNAMED_VOTER;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE};
 use crate::etcd::{BOOTSTRAPPED, MEMBERS_AGREE, OwnedCondition, SOURCES_LEFT};
+use crate::text::escaped;
 
 const DROP_SOURCE: &str = r#"{"spec":{"etcd":{"bootstrapWithExistingCluster":null}}}"#;
 
@@ -15,6 +17,8 @@ pub(crate) struct Migration {
     step: Step,
     /// The names of the source's members that are still listed.
     sources: Vec<String>,
+    /// The command that removes a source member which the join hasn't named.
+    removal_by_hand: Option<String>,
     has_difference: bool,
     /// Whether a running source member can't be compared, which needs a person's decision.
     lacks_comparison: bool,
@@ -33,11 +37,14 @@ impl Migration {
         let sources: Vec<&Member> = members.iter().filter(|it| it.of == Of::Source).collect();
         let is_joined = etcd.status.bootstrap_with_existing_cluster.is_some();
         let names_source = etcd.spec.source().is_some();
-        let has_left = etcd.status.is_true(SOURCES_LEFT) || sources.is_empty();
+        let unnamed = etcd.status.recommendations.iter().find(|it| it.kind == UNNAMED_VOTER);
+        let has_left =
+            etcd.status.is_true(SOURCES_LEFT) || (sources.is_empty() && unnamed.is_none());
 
         let step = match (is_joined, names_source) {
             (false, false) => return None,
             (true, _) if has_left => return None,
+            _ if etcd.is_terminating && sources.is_empty() => return None,
             _ if etcd.is_terminating => Step::Cancel,
             (false, true) => Step::Join,
             (true, true) => Step::MoveClients,
@@ -49,6 +56,7 @@ impl Migration {
         Some(Self {
             step,
             sources: sources.iter().map(|source| source.name.clone()).collect(),
+            removal_by_hand: unnamed.map(|recommendation| escaped(&recommendation.command)),
             has_difference: agreement.is_some_and(OwnedCondition::is_bad),
             lacks_comparison: are_running
                 && agreement.is_some_and(|condition| condition.reason == "NotCompared"),
@@ -69,6 +77,11 @@ impl Migration {
                 format!("step 3 of 4: {clients}"),
                 "let the source's members leave, after which you can't cancel".to_owned(),
                 format!("kubectl patch {etcd} --type=merge -p '{DROP_SOURCE}'"),
+            ),
+            Step::Leave if let Some(removal) = &self.removal_by_hand => (
+                "step 4 of 4: the source's members leave".to_owned(),
+                "remove the member that the join hasn't named, while all others are healthy".into(),
+                removal.clone(),
             ),
             Step::Leave => (
                 "step 4 of 4: the source's members leave".to_owned(),
@@ -95,7 +108,7 @@ impl Migration {
         let mut lines = vec![line(Mark::Plain, format!("  {now}")), keep_running];
         lines.extend(instruction(&format!("next: {next}"), &command));
         if self.lacks_comparison && self.step != Step::Cancel {
-            lines.extend(ways_without_comparison(&etcd));
+            lines.extend(ways_without_comparison(&etcd, self.step));
         }
         lines
     }
@@ -105,12 +118,13 @@ fn instruction(text: &str, command: &str) -> [Line; 2] {
     [line(Mark::Plain, format!("  {text}:")), line(Mark::Plain, format!("    {command}"))]
 }
 
-fn ways_without_comparison(etcd: &str) -> Vec<Line> {
+fn ways_without_comparison(etcd: &str, step: Step) -> Vec<Line> {
     let annotate = |key, value: &str| format!("kubectl annotate {etcd} --overwrite {key}={value}");
 
+    let when = if step == Step::Join { " after the join" } else { "" };
     let mut lines = vec![line(
         Mark::Waiting,
-        "  a source member that isn't compared doesn't leave. After the join, choose one way:",
+        format!("  a source member that isn't compared doesn't leave. Choose one way{when}:"),
     )];
     lines.extend(instruction(
         "let the pods reach its client port, and compare again",

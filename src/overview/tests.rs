@@ -318,6 +318,10 @@ fn each_step_of_a_move_names_the_next_command() {
     etcd.spec.etcd.bootstrap_with_existing_cluster = None;
     assert_shows(&etcd, "step 4", "--for=condition=SourcesLeft");
 
+    let removal = json!({"type": "UnnamedVoter", "command": "member remove 9"});
+    etcd.status.recommendations = vec![serde_json::from_value(removal).unwrap()];
+    assert_shows(&etcd, "step 4", "healthy:\n    member remove 9");
+
     set_condition(&mut etcd, "SourcesLeft", "True", "SourceMembersRemoved");
     assert!(!status_of(&etcd, &pods).contains("migration"));
 }

@@ -11,7 +11,7 @@ mod phase;
 mod reasons;
 mod recommendations;
 mod takeover;
-mod unnamed;
+pub(crate) mod unnamed;
 mod unsupported;
 
 use jiff::Timestamp;

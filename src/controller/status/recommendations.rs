@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::unnamed::UnnamedVoters;
+use super::unnamed::{UNNAMED_VOTER, UnnamedVoters};
 use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
@@ -52,7 +52,7 @@ const CHECKS: [RecommendationCheck; 15] = [
     ("UsersNotIsolated", users_not_isolated),
     ("CertificateExpires", certificate_expires),
     ("QuotaNearlyFull", quota_nearly_full),
-    ("UnnamedVoter", unnamed_voter),
+    (UNNAMED_VOTER, unnamed_voter),
     ("VotersOnOneNode", voters_on_one_node),
     ("EvenVoters", even_voters),
     ("NoBackup", no_backup),
@@ -415,7 +415,7 @@ fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
 
 fn unnamed_voter(facts: AdviceInputs<'_>) -> Option<Advice> {
     let UnnamedVoters { evidence, command, .. } = UnnamedVoters::find(facts.observed?)?;
-    let action = format!("when the source leaves, and {}", UnnamedVoters::ACTION);
+    let action = format!("to complete the migration, {}", UnnamedVoters::ACTION);
     Some(Advice { action, evidence, command })
 }
 

@@ -4,6 +4,9 @@ use crate::controller::observe::Derived;
 use crate::controller::observe::membership::unnamed_members;
 use crate::member::Listed;
 
+/// The type of the recommendation.
+pub(crate) const UNNAMED_VOTER: &str = "UnnamedVoter";
+
 /// The voters that no change of the spec removes.
 pub(super) struct UnnamedVoters {
     pub(super) evidence: String,
@@ -14,12 +17,18 @@ pub(super) struct UnnamedVoters {
 }
 
 impl UnnamedVoters {
-    pub(super) const ACTION: &str = "once its keys aren't needed and all other voters are healthy, \
-                                     remove such a member yourself";
+    pub(super) const ACTION: &str = "remove the source's further member yourself, while all other \
+                                     voters are healthy";
 
     pub(super) fn find(observed: &Derived) -> Option<Self> {
         let voters = unnamed_members(observed);
-        let command = format!("etcdctl member remove {}", voters.first()?.id);
+        // The source's endpoints may no longer answer.
+        let command = format!(
+            "etcd-warden etcdctl {} -n {} -- member remove {}",
+            observed.etcd.name,
+            observed.etcd.namespace,
+            voters.first()?.id
+        );
         let titles: Vec<String> = voters.iter().copied().map(title).collect();
         let evidence = format!(
             "the controller removes only the source members that the join has named, and not {}",

@@ -146,7 +146,7 @@ fn voter_that_replaced_a_source_member_is_named_with_its_command() {
     world.settle();
     let advice = &world.etcd.status.recommendations;
     let advice = advice.iter().find(|advice| advice.kind == "UnnamedVoter").unwrap();
-    assert_eq!(advice.command, "etcdctl member remove 3");
+    assert_eq!(advice.command, "etcd-warden etcdctl main -n shop -- member remove 3");
     assert_eq!(world.condition("Stalled").status, "False");
 
     drop_source(&mut world);
@@ -155,7 +155,7 @@ fn voter_that_replaced_a_source_member_is_named_with_its_command() {
     let stalled = world.condition("Stalled");
     assert_eq!(stalled.status, "True");
     assert!(stalled.message.contains("src-9 (3)"), "{stalled:?}");
-    assert!(stalled.message.ends_with("etcdctl member remove 3"), "{stalled:?}");
+    assert!(stalled.message.ends_with("-- member remove 3"), "{stalled:?}");
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn learner_of_the_source_is_named_while_it_holds_up_the_removals() {
         world.settle();
 
         let stalled = world.condition("Stalled");
-        assert!(stalled.message.ends_with("etcdctl member remove 4"), "{stalled:?}");
+        assert!(stalled.message.ends_with("-- member remove 4"), "{stalled:?}");
     }
 }
 

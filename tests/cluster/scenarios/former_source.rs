@@ -108,7 +108,7 @@ fn voter_that_the_source_has_added_leaves_by_the_advised_command() {
         let (_, message) = main.condition("Stalled");
         if message.contains("and not added-0") { Ok(message) } else { Err(message) }
     });
-    let command: Vec<&str> = message.rsplit_once("etcdctl ").unwrap().1.split(' ').collect();
+    let command: Vec<&str> = message.rsplit_once(" -- ").unwrap().1.split(' ').collect();
     eventually(SOON, "it is removed", || main.etcdctl(0, &command).attempt());
     main.until("SourcesLeft", "True", "");
     main.until("Stalled", "False", "");

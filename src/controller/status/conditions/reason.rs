@@ -208,7 +208,8 @@ reasons! {
         "The comparison that the annotation `etcd-warden.dev/compare` requests has found the same \
          keys on all voters.";
     SourceMembersRemoved: "True", "SourcesLeft", "",
-        "The source's members have left, and the cluster belongs to this Etcd alone.";
+        "The source's members have left, and the cluster belongs to this Etcd alone. Until then the \
+         condition is absent, and `etcd-warden status` says what the migration waits for.";
     LeaveInProgress: "False", "Left", "migrate.md#cancel-a-move",
         "The Etcd is being deleted, and its members first leave the cluster that they share with \
          others.";
