@@ -78,7 +78,7 @@ impl Agent {
                 return Ok(CheckOutcome::Again(BUSY_INTERVAL));
             }
             Some(Err(fault)) => {
-                return self.supervise_starting(facts, run, &fault.to_string()).await;
+                return self.supervise_starting(facts, run, pod.as_ref(), &fault.to_string()).await;
             }
             None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };

@@ -11,11 +11,15 @@ use crate::agent::copy::{self, CopyWatch};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::Checked;
-use crate::agent::decide::running::{JoinFacts, RunningFacts, RunningStep, decide_running};
+use crate::agent::decide::running::{
+    JoinFacts, Requests, RunningFacts, RunningStep, decide_running,
+};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::ComparedMembers;
+use crate::agent::membership::leave;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::Stage;
+use crate::agent::report::api::OwnPod;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome, Next, pace};
 use crate::agent::volume::record::MembershipState;
 use crate::data_dir::database::position;
@@ -245,6 +249,7 @@ impl Agent {
         &mut self,
         facts: &Facts,
         run: &mut EtcdRun,
+        pod: Option<&OwnPod>,
         fault: &str,
     ) -> io::Result<CheckOutcome> {
         let awaits_backlog = run.copy().is_some_and(CopyWatch::awaits_backlog);
@@ -266,8 +271,10 @@ impl Agent {
             reporter.role(None);
         }
 
-        if join.is_stalled
-            && let Some(own) = run.join.as_ref().map(|join| join.id)
+        // A learner that copies for ever must still be able to leave.
+        let removal = pod.and_then(OwnPod::removal_request).map(|request| request.member);
+        if let Some(own) = run.join.as_ref().map(|join| join.id)
+            && (join.is_stalled || removal == Some(own))
         {
             let observed = self.observe_cluster().await;
             let step = decide_running(&RunningFacts {
@@ -276,14 +283,23 @@ impl Agent {
                 is_learner: true,
                 has_leader: false,
                 has_task: false,
-                requests: None,
+                requests: Some(&Requests { removal, ..Requests::default() }),
                 withdrawal: None,
                 now: Instant::now(),
                 members: Some(member_list(&observed)),
                 join: Some(&join),
             });
-            if let (RunningStep::GiveUp(cluster, _), Ok(seen)) = (step, &observed) {
-                return self.give_up_join(run, own, cluster, seen, &blocked).await;
+            match (step, &observed) {
+                (RunningStep::GiveUp(cluster, _), Ok(seen)) => {
+                    return self.give_up_join(run, own, cluster, seen, &blocked).await;
+                }
+                (RunningStep::Leave(cluster), Ok(seen)) if seen.live.is_learner(own) => {
+                    match leave::remove(seen, own).await {
+                        Ok(()) => return self.record_departure(facts, run, own, cluster),
+                        Err(failure) => blocked = failure,
+                    }
+                }
+                _ => {}
             }
         }
         Ok(self.await_promotion(run, Some(&blocked)).await)

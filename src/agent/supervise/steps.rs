@@ -160,7 +160,7 @@ impl Agent {
         }
     }
 
-    fn record_departure(
+    pub(super) fn record_departure(
         &mut self,
         facts: &Facts,
         run: &mut EtcdRun,
