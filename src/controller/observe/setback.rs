@@ -8,7 +8,7 @@ use crate::controller::problem::{Problem, ProblemCode};
 /// How long a write is repeated before the first pause.
 const PATIENCE: SignedDuration = SignedDuration::from_secs(20);
 /// `kubectl drain` tries an eviction every five seconds.
-const PAUSE: SignedDuration = SignedDuration::from_secs(30);
+pub(in crate::controller) const PAUSE: SignedDuration = SignedDuration::from_secs(30);
 /// A write that hasn't been tried for this long isn't wanted any more.
 const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_mins(2);
 

@@ -154,6 +154,10 @@ impl Obstacle {
 
     pub(super) fn correct(self, world: &mut World) {
         world.event(format!("a person corrects {self:?}"));
+        if matches!(self, Self::Rejected(_)) {
+            world.upkeep.rejection_ended = Some(world.time());
+        }
+
         let site = &mut world.sites[0];
         site.next();
         match self {

@@ -50,7 +50,7 @@ impl World {
     /// Returns the member that `Stalled` tells a person to remove.
     fn advised_removal(&self) -> Option<MemberId> {
         let stalled = self.sites[0].etcd.status.condition("Stalled")?;
-        let is_named = |id: &MemberId| stalled.message.contains(&format!("-- member remove {id}"));
+        let is_named = |id: &MemberId| stalled.message.contains(&format!("member remove {id}"));
         self.members(SOURCE).iter().map(|member| member.id).find(is_named)
     }
 }

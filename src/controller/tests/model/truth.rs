@@ -10,6 +10,7 @@ use super::obstacles::Obstacle;
 use super::pod::{ETCD, Pod, TYPO};
 use super::world::{SOURCE, World};
 use crate::controller::change::verification::VERIFICATION_SCHEDULED;
+use crate::controller::observe::setback::PAUSE;
 use crate::controller::status::Phase;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
 use crate::member::quorum;
@@ -253,6 +254,8 @@ impl Truth<'_> {
                 !self.health("Ready") || !world.obstacles.is_empty() || self.has_sources() || self.are_votes_needed()
                     || site.mute_since.is_some() || site.objects.iter().any(|object| object.is_terminating)
                     || site.lacks_trusted_ca(world.time()) || site.has_cost_policy
+                    // Only the attempt after a pause shows that a write is accepted again.
+                    || world.upkeep.rejection_ended.is_some_and(|at| world.time() < at + PAUSE)
                     // A random value may name a Secret that doesn't exist, or request too much.
                     || world.editing.is_some() && site.etcd.generation > 1
             }

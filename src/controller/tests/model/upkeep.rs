@@ -24,6 +24,8 @@ type Place = (usize, u32);
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of the model")]
 pub(super) struct Upkeep {
     pub(super) alarms: BTreeSet<Alarm>,
+    /// When a policy has stopped rejecting a write.
+    pub(super) rejection_ended: Option<jiff::Timestamp>,
     /// Whether the source's members have keys that no other member gets.
     pub(super) source_differs: bool,
     /// The members that have defragmented since the database became full.
