@@ -151,7 +151,8 @@ impl Fault {
         let fault = Self::classify(url, &text, otherwise, "client certificate");
 
         let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
-        Self { cause: fault.cause.or(is_timeout.then_some(Cause::Timeout)), ..fault }
+        let timeout = is_timeout.then_some(Cause::Timeout);
+        Self { cause: fault.cause.or(timeout), ..fault }
     }
 
     /// Creates the fault for an error at a peer URL.

@@ -301,9 +301,9 @@ fn choose_etcd(
                 return Err(ObjectsError::Unchosen(all));
             }
 
-            let named = name.map(|name| format!("named {name}"));
+            let called = name.map(|name| format!("named {name}"));
             let placed = namespace.map(|namespace| format!("in the namespace {namespace}"));
-            let wanted: Vec<String> = named.into_iter().chain(placed).collect();
+            let wanted: Vec<String> = called.into_iter().chain(placed).collect();
             Err(ObjectsError::NotFound { wanted: escaped(&wanted.join(" ")), all })
         }
     }

@@ -171,7 +171,8 @@ impl Attempt {
             let both = self.written.at(field).unwrap().as_str().unwrap();
             let list = field.rsplit_once('[').unwrap().0;
             let parts = both.split([',', ' ']).filter(|part| !part.is_empty());
-            let parts = parts.map(|part| quoted.map_or(part.into(), |form| in_form(part, form)));
+            let parts =
+                parts.map(|part| quoted.map_or_else(|| part.into(), |form| in_form(part, form)));
             self.written = self.written.with(list, parts.collect::<Value>());
             "split"
         } else if says("write one URL in the form") || object.contains("://HOST:") {
@@ -213,8 +214,7 @@ fn read_ways(response: &Value) -> Vec<(&str, Vec<&str>)> {
     causes
         .map(|cause| {
             let message = cause["message"].as_str().unwrap();
-            let fix =
-                message.rsplit_once("; ").map_or_else(|| message.split_once(": "), |it| Some(it));
+            let fix = message.rsplit_once("; ").or_else(|| message.split_once(": "));
             let ways = fix.unwrap().1.split(", or ");
             let ways = ways.map(|way| way.trim_start_matches("else "));
             (cause["field"].as_str().unwrap(), ways.collect())

@@ -86,7 +86,7 @@ impl Edit for Value {
         self.pointer(&format!("/{}", steps(field).join("/")))
     }
 
-    fn with(&self, field: &str, value: impl Into<Value>) -> Self {
+    fn with(&self, field: &str, value: impl Into<Self>) -> Self {
         let mut edited = self.clone();
         *steps(field).into_iter().fold(&mut edited, child) = value.into();
         edited

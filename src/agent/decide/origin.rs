@@ -241,7 +241,9 @@ mod tests {
         is_removed: impl Fn(MemberId) -> bool + Sync,
     ) -> Option<Unseen> {
         let evidence = Evidence::Volume { facts, starts, is_removed: &is_removed };
-        select(evidence, &[facts.live().unwrap().clone()]).err()
+        let lists = Vec::from_iter(facts.live().cloned());
+        assert_eq!(lists.len(), 1);
+        select(evidence, &lists).err()
     }
 
     /// Returns the facts of an empty volume in a joined Etcd. Only the source answers.

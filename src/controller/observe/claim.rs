@@ -18,6 +18,7 @@ const AWAITS_NODE: &str = "FileSystemResizePending";
 
 /// The claim of a member's volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Claim {
     pub(crate) name: String,
     /// The PVC's UID, which identifies the volume.

@@ -58,8 +58,8 @@ pub(in crate::rules) fn is_reordered(change: &Change<'_>) -> bool {
 fn named_urls<'v>(view: &'v View<'_>) -> HashSet<(Option<&'v str>, ComparableUrl<'v>)> {
     let names: HashMap<usize, &str> =
         view.members.iter().filter_map(|(index, it)| Some((*index, it.name.text()?))).collect();
-    let named = |url: &'v UrlAt<'_>| (names.get(&url.place.owner()).copied(), url.comparable());
-    view.peer_urls.iter().map(named).collect()
+    let pair = |url: &'v UrlAt<'_>| (names.get(&url.place.owner()).copied(), url.comparable());
+    view.peer_urls.iter().map(pair).collect()
 }
 
 fn member_names<'b>(bootstrap: &'b Bootstrap<'_>) -> Vec<Option<&'b str>> {

@@ -86,7 +86,7 @@ fn server_side_apply_removes_an_endpoint_that_was_respelled() {
     apply(&["a", "b"]).ok();
     assert_eq!(stored("{.metadata.generation}"), "1");
     let error = apply(&["a"]).rejected();
-    assert!(error.contains("b.example.com:2379\" would be removed"), "{error}");
+    assert!(error.contains("[bootstrap-frozen]"), "{error}");
 
     complete_join(&shop);
     apply(&["c"]).ok();
