@@ -129,7 +129,8 @@ impl Security {
             wanted.authentication = None;
         }
 
-        let has_others = observed.target.others.all > 0;
+        // An operation is admitted by the stored status, which follows the member list later.
+        let has_others = observed.target.others.all > 0 || etcd.sources() > 0;
         let has_related_members = observed
             .related_etcds
             .iter()
