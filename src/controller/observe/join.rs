@@ -1,13 +1,13 @@
-//! The controller's part of a join: what the pods are told, when the join is complete, and what the
-//! status says about it. The agents add and promote their own members.
+//! The controller's part of a join: the configuration of the pods, when the join is complete, and
+//! what the status says about it. The agents add and promote their own members.
 //!
-//! | stage | the pods are told | `BootstrappedWithExistingCluster` | snapshot |
+//! | stage | the pods are configured with | `BootstrappedWithExistingCluster` | snapshot |
 //! |---|---|---|---|
 //! | [`Join::Waits`] | the source's members and endpoints | `False` | none |
 //! | [`Join::Unrecorded`] | the same, while the cluster's id is recorded | `False` | none |
 //! | [`Join::Proved`] | the same | `True` | is written, with `joinedAt` |
 //! | [`Join::Done`] | the endpoints that they have, whatever the spec says | `True` | never changes |
-//! | the source has left | to ignore those endpoints | `True` | never changes |
+//! | the source has left | a flag to ignore those endpoints | `True` | never changes |
 
 use std::collections::BTreeSet;
 
@@ -67,8 +67,8 @@ impl Derived {
         self.etcd.status.is_true(SOURCES_LEFT) || (self.is_joined() && has_only_own_members(self))
     }
 
-    /// Decides what the pods are told about the source. Until the join is done, that is what the
-    /// spec says.
+    /// Decides which source the pods are configured with. Until the join is done, that is the one
+    /// in the spec.
     pub(in crate::controller) fn shape_join(&mut self) {
         let in_pods = self.last_set().as_deref().and_then(source_endpoints);
         // A restored Etcd may have no status that would show a completed migration.

@@ -27,7 +27,7 @@ fn joined() -> World {
     world
 }
 
-/// What the pods are told about the source.
+/// The source in the configuration of the pods.
 #[derive(Debug, PartialEq, Eq)]
 enum Told {
     Join,

@@ -76,8 +76,8 @@ pub(super) async fn checksum_keys(
     Ok(samples)
 }
 
-/// Returns the first key that not all members have with the same value and revisions. The key belongs in no
-/// report.
+/// Returns the first key that not all members have with the same value and revisions. The key
+/// belongs in no report.
 pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec<u8>>, Fault> {
     let (mut readers, _) = find_readers(members).await?;
     let behind = find_behind(members, highest_revision(members).await?).await?;
