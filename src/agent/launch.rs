@@ -91,6 +91,7 @@ impl Agent {
             is_unconfirmed: facts.controller_view.is_err(),
             has_fitting_list: false,
             is_without_quorum: false,
+            alerted_at: None,
             handshakes: Handshakes::default(),
             logins: LoginCheck::default(),
         };

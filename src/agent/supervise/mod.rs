@@ -37,6 +37,9 @@ use crate::member::MemberId;
 
 /// Time between two checks of a settled voter.
 const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a voter keeps checking often after a comparison or a member's removal. The next
+/// request of a move or a scale-in follows once every other voter has reported.
+const ALERT_TIME: Duration = SETTLED_INTERVAL.saturating_mul(2);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the
 /// drain time.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(18);
@@ -72,6 +75,8 @@ pub(super) struct EtcdRun {
     pub(super) has_fitting_list: bool,
     /// Whether the member has waited in vain for an election.
     pub(super) is_without_quorum: bool,
+    /// When the voter last compared the members, or saw that one had left.
+    pub(super) alerted_at: Option<Instant>,
     pub(super) handshakes: Handshakes,
     pub(super) logins: LoginCheck,
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::{EtcdRun, NO_QUORUM, RESOLVED_WITHIN, SETTLED_INTERVAL};
+use super::{ALERT_TIME, EtcdRun, NO_QUORUM, RESOLVED_WITHIN, SETTLED_INTERVAL};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::membership::handshake::find_unreached;
@@ -46,10 +46,15 @@ impl Agent {
             }
         }
 
+        let listed_before = self.count_listed();
         let outcome = self.check_voter(facts, run, status, departure).await?;
+        if run.comparer.is_running() || self.count_listed() < listed_before {
+            run.alerted_at = Some(Instant::now());
+        }
+
         let is_busy = evicts
             || departure.is_some()
-            || run.comparer.is_running()
+            || run.alerted_at.is_some_and(|at| at.elapsed() < ALERT_TIME)
             || self.withdrawal.is_some()
             || run.task.is_some()
             || self.volume_task.is_running();
@@ -62,6 +67,10 @@ impl Agent {
             return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
         Ok(outcome)
+    }
+
+    fn count_listed(&mut self) -> usize {
+        self.reporter.as_mut().map_or(0, |reporter| reporter.report().members.len())
     }
 
     /// Checks and reports a voter's quorum, authentication, peer URL and alarms.
