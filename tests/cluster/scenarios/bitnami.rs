@@ -41,8 +41,8 @@ fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     });
     let mut shell = Shell::new(&shop, IMAGE_3_6);
     shell.variables.push(("ETCDCTL_ENDPOINTS", address));
-    shell.follow(PAGE, 0);
-    shell.follow(PAGE, 1);
+    shell.run(&[0, 1].map(|number| Shell::block(PAGE, number)).concat()).ok();
+    shell.follow(PAGE, 2);
 
     let mut main = Etcd::named(&shop, "main");
     main.flags.push(format!("--user={ROOT}"));
@@ -55,13 +55,13 @@ fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     assert_eq!(main.voters(0).len(), 6);
     let term = || main.endpoint_status(0)["raftTerm"].as_u64().unwrap();
     let before = term();
-    shell.follow(PAGE, 2);
+    shell.follow(PAGE, 3);
     assert!(term() <= before + 1, "leadership has moved from one old member to the next");
     assert_eq!(
         shop.kubectl(&["get", "statefulset", "etcd", "--output=jsonpath={.spec.replicas}"]).ok(),
         "0"
     );
-    shell.follow(PAGE, 3);
+    shell.follow(PAGE, 4);
     main.until("AuthenticationReady", "True", "with the passwords in the Secrets");
     main.until_ready();
     assert_eq!(main.voters(0), ["main-0", "main-1", "main-2"]);
