@@ -21,6 +21,7 @@ pub(crate) const CIPHERS: &str = "cipher-suites";
 pub(crate) const REQUEST_BYTES: &str = "max-request-bytes";
 pub(crate) const WALS: &str = "max-wals";
 pub(crate) const TLS_MINIMUM: &str = "tls-min-version";
+pub(crate) const TXN_OPS_MAX: u32 = 65_536;
 
 /// The field that decides the setting `auth-token-ttl`.
 pub(crate) const TOKEN_LIFETIME: &str = "spec.security.authentication.tokenLifetime";
@@ -82,7 +83,7 @@ const SUPPORTED_SETTINGS: &[(&str, AllowedValues, Spelling)] = &[
     ("initial-election-tick-advance", Switch, Same),
     // A request is one message between peers, and peers drop a message of 512 MiB.
     (REQUEST_BYTES, Number(65_536, 268_435_456), Same),
-    ("max-txn-ops", Number(16, 65_536), Same),
+    ("max-txn-ops", Number(16, TXN_OPS_MAX as u64), Same),
     ("max-concurrent-streams", Number(100, 4_294_967_295), Same),
     // Backups read the WAL files, so no fewer are kept than by default.
     (WALS, Number(5, 1000), Same),

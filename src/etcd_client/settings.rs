@@ -6,12 +6,11 @@ use super::endpoint::READ_TIMEOUT;
 use super::kv::RangeRequest;
 use super::method::Method;
 use super::{Cause, Endpoint, Fault};
+use crate::etcd::settings::TXN_OPS_MAX;
 use crate::pb::etcdserverpb::{DowngradeAction, StatusRequest};
 
 /// The default of `--max-txn-ops`.
 pub(crate) const DEFAULT_TXN_OPS: usize = 128;
-/// The most that `spec.etcd.settings` allows.
-const TXN_OPS_MAX: usize = 65_536;
 
 /// `TxnRequest` without conditions, so that etcd counts the reads of `failure`, and runs none.
 #[derive(Clone, Message)]
@@ -70,7 +69,7 @@ impl Endpoint {
     /// Before 3.6, any transaction raises `NOSPACE` in a member whose file has reached the quota.
     pub(crate) async fn txn_ops(&self) -> Result<usize, Fault> {
         let mut accepted = DEFAULT_TXN_OPS;
-        let mut rejected = TXN_OPS_MAX + 1;
+        let mut rejected = TXN_OPS_MAX as usize + 1;
         let mut next = accepted + 1;
         while accepted + 1 < rejected {
             match self.accepts_operations(next).await {

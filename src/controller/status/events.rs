@@ -171,15 +171,10 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
 
     // An obstacle that passes is no news either.
     let is_news = is_news && (kind != super::STALLED || is_bad);
-    let event = EtcdEvent::new(
-        &now.reason,
-        "Observe",
-        format!("{kind} is {}: {}", now.status, now.message),
-    );
 
     // A join and a leave are `False` until they are done.
     let is_warning = is_bad && ![BOOTSTRAPPED, "Left", SCALE_OPERATION_COMPLETE].contains(&kind);
-    is_news.then_some(EtcdEvent { is_warning, ..event })
+    is_news.then(|| condition_event(kind, now, is_warning))
 }
 
 fn reason_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> Option<EtcdEvent> {
@@ -188,9 +183,12 @@ fn reason_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> Opti
         return None;
     }
 
-    let text = format!("{kind} is {}: {}", now.status, now.message);
-    let event = EtcdEvent::new(&now.reason, "Observe", text);
-    Some(EtcdEvent { is_warning: now.status != "True", ..event })
+    Some(condition_event(kind, now, now.status != "True"))
+}
+
+fn condition_event(kind: &str, condition: &OwnedCondition, is_warning: bool) -> EtcdEvent {
+    let text = format!("{kind} is {}: {}", condition.status, condition.message);
+    EtcdEvent { is_warning, ..EtcdEvent::new(&condition.reason, "Observe", text) }
 }
 
 fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<EtcdEvent> {

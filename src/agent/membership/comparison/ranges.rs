@@ -1,5 +1,8 @@
 //! Reads the present keys of members in small serializable ranges, from one member at a time.
 //!
+//! Reading all members at once would be quicker, but one page of large values could then exhaust
+//! the memory of a whole quorum.
+//!
 //! Each page is read at the latest revision, so a compaction costs one page, however long the whole
 //! comparison takes.
 
@@ -152,8 +155,10 @@ async fn read_from_each(
     let mut pages: Vec<Summary> = Vec::new();
     let mut slowest = Duration::ZERO;
     for reader in readers {
-        let first = pages.first().filter(|_| !reader.is_behind);
-        let revision = first.map_or(Hashed::LATEST, |page| page.latest);
+        let revision = match pages.first() {
+            Some(first) if !reader.is_behind => first.latest,
+            _ => Hashed::LATEST,
+        };
         let deadline = Instant::now() + APPLY_TIMEOUT;
         loop {
             let began = Instant::now();
