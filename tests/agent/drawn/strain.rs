@@ -61,7 +61,7 @@ impl Strain {
         room_mebibytes: Some(18),
         bytes_per_second: Some(3_000_000),
         writes_per_second: 3,
-        value_bytes: 200_000,
+        value_bytes: 140_000,
         ..Self::NONE
     };
 
