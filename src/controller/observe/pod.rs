@@ -296,6 +296,11 @@ impl Pod {
         has_id && (self.gave_up_joining() || self.wait_reason() == Some(WaitReason::Removed))
     }
 
+    /// Whether the agent has set an unfinished copy aside, and waits for room in the leader's quota.
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        self.stamp.shortage.is_some() && self.wait_reason() == Some(WaitReason::Unhealthy)
+    }
+
     /// Returns the reason for which the agent reports to wait.
     pub(crate) fn wait_reason(&self) -> Option<WaitReason> {
         Some(self.report()?.waiting.as_ref()?.why)

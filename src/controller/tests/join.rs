@@ -248,3 +248,23 @@ fn alarm_of_a_source_member_names_its_quota_and_is_cleared_when_it_leaves() {
     let writes = world.settle();
     assert!(matches!(writes[..], [Write::RequestTask(..)]), "{writes:?}");
 }
+
+#[test]
+fn withdrawn_learner_has_lost_no_disk() {
+    let reason = |shortage, why| {
+        let mut world = World::running(&joining());
+        world.pods[2].is_ready = false;
+        world.pods[2].stamp.shortage = shortage;
+        let report = report_mut(&mut world.pods[2]);
+        report.volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
+        report.role = None;
+        report.waiting = waits(why);
+        world.settle();
+        world.condition("DataVolumesReady").reason.clone()
+    };
+
+    let shortage = Some(crate::member::stamp::Shortage::default());
+    assert_ne!(reason(shortage, WaitReason::Unhealthy), "VolumeUnreadable");
+    assert_eq!(reason(shortage, WaitReason::DataLost), "VolumeUnreadable");
+    assert_eq!(reason(None, WaitReason::Unhealthy), "VolumeUnreadable");
+}

@@ -222,7 +222,8 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Findin
         return Some(finding(Reason::ClaimDeleted, why));
     }
 
-    let unreadable = observed.pods.iter().find_map(|pod| match &pod.report()?.volume {
+    let mut expected_whole = observed.pods.iter().filter(|pod| !pod.is_withdrawn());
+    let unreadable = expected_whole.find_map(|pod| match &pod.report()?.volume {
         Volume::Unreadable(why) => Some(format!("the volume of {}: {why}", pod.name)),
         Volume::Empty | Volume::Data { .. } => None,
     });
