@@ -15,8 +15,8 @@ use crate::agent::decide::origin::{Checked, Evidence};
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::volume::Volume;
 use crate::etcd_client::Endpoint;
-use crate::member::WaitReason;
 use crate::member::stamp::Shortage;
+use crate::member::{MemberId, WaitReason};
 use crate::text::size;
 use transfer::{Reading, Transfer, has_shortage_ended};
 
@@ -186,23 +186,42 @@ pub(in crate::agent) fn explain_shortage(shortage: Shortage) -> Blocked {
 pub(in crate::agent) struct WriteCount(Option<Reading>);
 
 impl WriteCount {
-    /// Whether a finished count shows that another copy can succeed.
-    pub(in crate::agent) async fn shows_room(
+    /// Returns why no other copy may begin, or `None` once a finished count shows that one can
+    /// succeed.
+    pub(in crate::agent) async fn blocker(
         &mut self,
         observer: &Observer,
         seen: &Checked<Seen>,
         shortage: Shortage,
-    ) -> bool {
-        let Some(leader) = seen.leader() else { return false };
+    ) -> Option<Blocked> {
+        let Some(leader) = seen.leader() else { return Some(explain_shortage(shortage)) };
         let own = Evidence::Member(leader, seen.live.cluster);
-        let Some(sender) = SnapshotSender::find(observer, own).await else { return false };
-        let Some(now) = sender.read().await else { return false };
-        let earlier = *self.0.get_or_insert(now);
-        if now.at - earlier.at < WRITE_COUNT_DURATION {
-            return false;
-        }
+        let Some(now) = read_with_quota(observer, own).await else {
+            let name = seen.live.member(leader).map_or("", |member| &member.name);
+            return Some(explain_unread_leader(name, leader));
+        };
 
-        self.0 = None;
-        has_shortage_ended(shortage, &earlier, &now)
+        let earlier = *self.0.get_or_insert(now);
+        if now.at - earlier.at >= WRITE_COUNT_DURATION {
+            self.0 = None;
+            if has_shortage_ended(shortage, &earlier, &now) {
+                return None;
+            }
+        }
+        Some(explain_shortage(shortage))
     }
+}
+
+async fn read_with_quota(observer: &Observer, own: Evidence<'_>) -> Option<Reading> {
+    let reading = SnapshotSender::find(observer, own).await?.read().await?;
+    reading.quota.is_some().then_some(reading)
+}
+
+fn explain_unread_leader(name: &str, id: MemberId) -> Blocked {
+    let message = format!(
+        "its learner is withdrawn, and the quota of the leader {name} ({id}) can't be read, so \
+         nothing shows whether a copy fits now: let the pods reach that member's client port, or \
+         let another member lead with etcdctl move-leader"
+    );
+    Blocked::new(WaitReason::Unhealthy, message)
 }

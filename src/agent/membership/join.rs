@@ -7,7 +7,6 @@ use tokio::time::sleep;
 
 use crate::member::{MemberId, Owner, WaitReason};
 
-use crate::agent::copy;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::Checked;
 use crate::agent::decide::{Blocked, entry};
@@ -183,8 +182,8 @@ impl Agent {
             return Some(Blocked::new(WaitReason::OtherLearner, message));
         };
 
-        if !self.write_count.shows_room(&self.observer, seen, shortage).await {
-            return Some(copy::explain_shortage(shortage));
+        if let Some(blocked) = self.write_count.blocker(&self.observer, seen, shortage).await {
+            return Some(blocked);
         }
         self.reporter.as_mut()?.stamp().shortage = None;
         None
