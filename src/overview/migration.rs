@@ -106,6 +106,13 @@ impl Migration {
         }
 
         let mut lines = vec![line(Mark::Plain, format!("  {now}")), keep_running];
+        if self.lacks_comparison && self.step == Step::MoveClients {
+            // The decision comes first, while the migration can still be cancelled.
+            lines.extend(ways_without_comparison(&etcd, self.step));
+            lines.extend(instruction(&format!("after that: {next}"), &command));
+            return lines;
+        }
+
         lines.extend(instruction(&format!("next: {next}"), &command));
         if self.lacks_comparison && self.step != Step::Cancel {
             lines.extend(ways_without_comparison(&etcd, self.step));

@@ -337,6 +337,18 @@ fn missing_comparison_is_shown_already_during_the_join() {
 }
 
 #[test]
+fn missing_comparison_is_decided_before_the_source_is_dropped() {
+    let mut etcd = joining();
+    let members = etcd.spec.source().unwrap().members.clone();
+    etcd.status.bootstrap_with_existing_cluster =
+        Some(crate::etcd::OwnedSnapshot { joined_at: STARTED.to_owned(), members });
+    set_condition(&mut etcd, "MembersAgree", "Unknown", "NotCompared");
+
+    let text = status_of(&etcd, &half_joined());
+    assert!(text.find("Choose one way").unwrap() < text.find("can't cancel").unwrap(), "{text}");
+}
+
+#[test]
 fn no_step_is_advised_while_members_differ() {
     for is_terminating in [false, true] {
         let mut etcd = Etcd { is_terminating, ..joining() };
