@@ -100,7 +100,7 @@ tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/run tests/scripts/* tests/{alerts,browser}/run \
-    tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/{build,contents,notices},chart/package} \
+    tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/{build,contents,notices,train},chart/package} \
     examples/demo{,-cluster.sh}
   tests/scripts/json-schema
   tests/scripts/argo-health
@@ -148,8 +148,10 @@ prepare_apps() {
 }
 
 tier_artifacts() {
+  local profiles
   tests/scripts/release
-  tests/scripts/image
+  profiles=("target/releases/$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)"/*.profdata)
+  tests/scripts/image --pgo="${profiles[0]}"
   touch "$results/.image"
 }
 
