@@ -6,14 +6,29 @@ released_profile() { echo "etcd-warden-linux-$(cpu_of "$(native_architecture)").
 
 builds_native() { [[ " ${architectures[*]:-} " == *" $(native_architecture) "* ]]; }
 
-# rustc only warns of a file that is no profile, and then builds without one.
-locate_profile() ( # locate_profile DIRECTORY FILE: prints the absolute path
-  cd "$1" || return 1
-  if [ ! -f "$2" ] || ! cmp -s -n 8 -- "$2" <(printf '\xfflprofi\x81'); then
-    echo "--pgo=$2 names no profile: give the .profdata file of an earlier build or of a release, or --pgo alone to train one" >&2
+require_native() {
+  builds_native || {
+    echo "--pgo optimises only $(native_architecture), which this machine runs: add that to ARCHITECTURES, or leave out --pgo" >&2
     return 1
+  }
+}
+
+# rustc only warns of a profile that it can't read, and then builds without one.
+is_readable_profile() { # is_readable_profile FILE
+  local said
+  said=$(rustc -O --crate-type lib "-Cprofile-use=$1" --emit asm=- - <<<'#[no_mangle] pub fn f() {}' 2>&1 >/dev/null) && [ -z "$said" ]
+}
+
+locate_profile() ( # locate_profile DIRECTORY FILE: prints the absolute path
+  local path problem=''
+  path=$(cd "$1" && realpath -qm -- "$2") || true
+  if [ ! -f "$path" ] || [ ! -s "$path" ] || ! is_readable_profile "$path"; then
+    problem='is no whole profile: give the .profdata file of an earlier build or of a release'
+  elif [[ ${2##*/} == etcd-warden-linux-*.profdata && ${2##*/} != "$(released_profile)" ]]; then
+    problem='is of another architecture: build on a machine of that architecture'
   fi
-  realpath -- "$2"
+  [ -z "$problem" ] || { echo "--pgo=$2 $problem, or give --pgo alone to train a new profile" >&2 && return 1; }
+  echo "$path"
 )
 
 # Only the llvm-profdata of rustc's own LLVM is sure to read its raw profiles.

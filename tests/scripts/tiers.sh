@@ -150,6 +150,7 @@ prepare_apps() {
 tier_artifacts() {
   local profiles
   tests/scripts/release
+  [ -z "${ETCD_WARDEN_LONG:-}" ] || tests/scripts/image
   profiles=("target/releases/$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)"/*.profdata)
   tests/scripts/image --pgo="${profiles[0]}"
   touch "$results/.image"
