@@ -92,22 +92,25 @@ fn however_targets_are_deleted_their_members_leave_one_by_one_and_a_leader_hands
 /// Prints each pod whenever it changes: its name, its removal request and its report.
 const REMOVAL_REQUESTS: &str = r#"--output=jsonpath={.metadata.name}{"@"}{.metadata.annotations.etcd-warden\.dev/removal-request}{"@"}{.metadata.annotations.etcd-warden\.dev/member-report}{"\n"}"#;
 
-/// Checks that the controller requests a removal only after the member before has left.
+/// Checks that the controller requests a removal only after the member before has left: by that
+/// member's own report, or by a member list.
 fn one_at_a_time(requests: &str) {
-    let (mut requested, mut leaving) = (BTreeSet::new(), BTreeSet::new());
+    let mut requested = BTreeSet::new();
+    let mut leaving = BTreeSet::new();
     for line in requests.lines() {
         let [pod, request, report] = line.splitn(3, '@').collect::<Vec<_>>()[..] else {
             panic!("{line}")
         };
-        if request.is_empty() {
-            continue;
+        if !request.is_empty() && requested.insert(pod) {
+            leaving.insert(pod);
         }
 
-        requested.insert(pod);
-        if report.contains(r#""left":true"#) {
+        let report: Value = serde_json::from_str(report).unwrap_or_default();
+        if report["left"] == true {
             leaving.remove(pod);
-        } else {
-            leaving.insert(pod);
+        }
+        if let Some(members) = report["members"].as_array().filter(|members| !members.is_empty()) {
+            leaving.retain(|name| members.iter().any(|member| member["name"] == *name));
         }
         assert!(leaving.len() <= 1, "{leaving:?} at once");
     }
