@@ -109,7 +109,7 @@ impl Migration {
         if self.lacks_comparison && self.step == Step::MoveClients {
             // The decision comes first, while the migration can still be cancelled.
             lines.extend(ways_without_comparison(&etcd, self.step));
-            lines.extend(instruction(&format!("after that: {next}"), &command));
+            lines.extend(instruction(&format!("then: {next}"), &command));
             return lines;
         }
 

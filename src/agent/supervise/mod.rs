@@ -38,7 +38,7 @@ use crate::member::MemberId;
 /// Time between two checks of a settled voter.
 const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a voter keeps checking often after a comparison or a member's removal. The next
-/// request of a move or a scale-in follows once every other voter has reported.
+/// request of a move follows once every other voter has reported.
 const ALERT_TIME: Duration = SETTLED_INTERVAL.saturating_mul(2);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the
 /// drain time.

@@ -1,7 +1,7 @@
 //! Reads the present keys of members in small serializable ranges, from one member at a time.
 //!
-//! Reading all members at once would be quicker, but one page of large values could then exhaust
-//! the memory of a whole quorum.
+//! Reading all members at once would be quicker, but would load the disks of a whole quorum, and
+//! one page of large values could exhaust its memory.
 //!
 //! Each page is read at the latest revision, so a compaction costs one page, however long the whole
 //! comparison takes.
