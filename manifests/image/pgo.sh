@@ -22,8 +22,10 @@ is_readable_profile() { # is_readable_profile FILE
 locate_profile() ( # locate_profile DIRECTORY FILE: prints the absolute path
   local path problem=''
   path=$(cd "$1" && realpath -qm -- "$2") || true
-  if [ ! -f "$path" ] || [ ! -s "$path" ] || ! is_readable_profile "$path"; then
-    problem='is no whole profile: give the .profdata file of an earlier build or of a release'
+  if [ ! -f "$path" ]; then
+    problem='names no file: correct the path'
+  elif [ ! -s "$path" ] || ! is_readable_profile "$path"; then
+    problem="is damaged, or isn't a profile: give the .profdata file of an earlier build or of a release"
   elif [[ ${2##*/} == etcd-warden-linux-*.profdata && ${2##*/} != "$(released_profile)" ]]; then
     problem='is of another architecture: build on a machine of that architecture'
   fi
