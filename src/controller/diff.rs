@@ -1,12 +1,13 @@
 //! Compares a rendered object with the existing one, so that an up-to-date object isn't written.
 //!
 //! The API server adds fields and defaults, and other clients may add fields too: only what is
-//! rendered has to be there. A hash of what was applied last shows whether a field that isn't
-//! rendered any more has to go.
+//! rendered has to be there. The controller's own probes, variables and mounts are compared as a
+//! whole. A hash of what was applied last shows whether a field that isn't rendered any more has to
+//! go.
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 use super::render::{RETENTION, annotation, hash};
 use crate::etcd::annotations::PREFIX;
@@ -15,6 +16,9 @@ use crate::etcd::raw::{at, items_of};
 
 /// Annotation with the hash of what was applied last.
 const APPLIED_ANNOTATION: &str = "etcd-warden.dev/applied";
+
+/// Stands for the index of a list's entry, where no message shows it.
+const ANY_INDEX: &str = "-";
 
 /// A place at which an object differs from the wanted one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,39 +132,86 @@ pub(super) fn differences(wanted: &Value, existing: &Value) -> Vec<Difference> {
 }
 
 fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
-    // In these lists an added element takes effect, so the lists must be equal as a whole.
-    let is_whole = matches!(keys, ["rules" | "subjects"]);
-    for (key, value) in existing.as_object().into_iter().flatten() {
-        if is_conflicting_field(wanted, key, value) {
-            found.push(Difference::new(&[keys, &[key.as_str()]].concat(), value));
-        }
-    }
-
+    let is_whole = is_in_own_entry(keys);
+    // In a Role and a RoleBinding, an added element grants more.
+    let is_exact_list = is_whole || matches!(keys, ["rules" | "subjects"]);
     match (wanted, existing) {
-        (Value::Object(wanted), _) => {
-            for (key, wanted) in wanted {
-                let existing = existing.get(key).unwrap_or(&Value::Null);
-                if wanted != existing {
-                    compare(wanted, existing, &[keys, &[key.as_str()]].concat(), found);
+        _ if wanted == existing => {}
+        (Value::Object(fields), _) if is_whole => {
+            let present = existing.as_object().into_iter().flat_map(Map::keys);
+            for key in fields.keys().chain(present.filter(|key| !fields.contains_key(*key))) {
+                let stored = existing.get(key).cloned().unwrap_or_else(|| default_of(key));
+                if wanted[key] != stored {
+                    compare(&as_stored(key, &wanted[key]), &stored, &below(keys, key), found);
                 }
+            }
+        }
+        (Value::Object(fields), _) => {
+            for (key, wanted) in fields {
+                compare(wanted, &existing[key], &below(keys, key), found);
             }
         }
         // Objects may be in any order, scalars may not.
         (Value::Array(wanted), Value::Array(_))
-            if wanted.first().is_some_and(Value::is_object) && !is_whole =>
+            if wanted.first().is_some_and(Value::is_object) && !is_exact_list =>
         {
             compare_in_any_order(wanted, existing, keys, found);
         }
         (Value::Array(wanted), Value::Array(all))
             if wanted.len() == all.len()
-                && all.iter().zip(wanted).all(|(one, wanted)| contains(one, wanted)) => {}
+                && all.iter().zip(wanted).all(|(one, wanted)| has_entry(keys, one, wanted)) => {}
         // The API server drops empty values.
         (Value::Array(wanted), Value::Null) if wanted.is_empty() => {}
         (Value::String(wanted), Value::Null) if wanted.is_empty() => {}
         (Value::String(wanted), Value::String(existing)) if same_quantity(wanted, existing) => {}
-        _ if wanted == existing => {}
         _ => found.push(Difference::new(keys, existing)),
     }
+}
+
+fn below<'k>(keys: &[&'k str], key: &'k str) -> Vec<&'k str> {
+    [keys, &[key]].concat()
+}
+
+/// Whether the keys lead into a probe, a variable or a mount of a container. Any field that is added
+/// to one of these changes its meaning, or keeps the pod from being created.
+fn is_in_own_entry(keys: &[&str]) -> bool {
+    let container = keys.iter().position(|key| ["containers", "initContainers"].contains(key));
+    matches!(
+        container.and_then(|list| keys.get(list + 2..)),
+        Some(
+            ["livenessProbe" | "readinessProbe" | "startupProbe", ..]
+                | ["env" | "volumeMounts", _, ..]
+        )
+    )
+}
+
+/// Returns what the API server stores in an unset field of a probe, a variable or a mount.
+fn default_of(field: &str) -> Value {
+    match field {
+        "timeoutSeconds" | "successThreshold" => json!(1),
+        "periodSeconds" => json!(10),
+        "failureThreshold" => json!(3),
+        "path" => json!("/"),
+        "scheme" => json!("HTTP"),
+        "service" => json!(""),
+        "apiVersion" => json!("v1"),
+        "divisor" => json!("0"),
+        "optional" => json!(false),
+        _ => Value::Null,
+    }
+}
+
+/// Returns a field of a probe, a variable or a mount as the API server stores it: a zero is unset.
+fn as_stored(field: &str, value: &Value) -> Value {
+    let is_unset = value.is_null() || *value == 0 || *value == false || *value == "";
+    if is_unset { default_of(field) } else { value.clone() }
+}
+
+/// Whether an entry of the list at `keys` has all that is wanted.
+fn has_entry(keys: &[&str], entry: &Value, wanted: &Value) -> bool {
+    let mut found = Vec::new();
+    compare(wanted, entry, &below(keys, ANY_INDEX), &mut found);
+    found.is_empty()
 }
 
 /// Compares each wanted object that a list lacks with the entry of the same name.
@@ -172,16 +223,15 @@ fn compare_in_any_order(
 ) {
     let all = items_of(existing);
     for (index, wanted) in entries.iter().enumerate() {
-        let list = keys.last().copied().unwrap_or_default();
-        if all.iter().any(|one| contains(one, wanted)) {
-            if all.iter().any(|one| is_edited_copy(list, wanted, one) && !entries.contains(one)) {
+        if all.iter().any(|one| has_entry(keys, one, wanted)) {
+            if all.iter().any(|one| is_edited_copy(keys, wanted, one) && !entries.contains(one)) {
                 found.push(Difference::new(keys, existing));
             }
             continue;
         }
 
         let index = index.to_string();
-        let keys = [keys, &[index.as_str()]].concat();
+        let keys = below(keys, &index);
         match all.iter().find(|one| wanted.get("name").is_some_and(|name| one["name"] == *name)) {
             Some(namesake) => compare(wanted, namesake, &keys, found),
             None => found.push(Difference::new(&keys, existing)),
@@ -189,19 +239,19 @@ fn compare_in_any_order(
     }
 }
 
-/// Whether an entry of a list is the wanted one with an edited key. An apply would keep both, and
-/// no pod could run.
-fn is_edited_copy(list: &str, wanted: &Value, entry: &Value) -> bool {
+/// Whether an entry of the list at `keys` is the wanted one with an edited key. An apply would keep
+/// both, and no pod could run.
+fn is_edited_copy(keys: &[&str], wanted: &Value, entry: &Value) -> bool {
     let has_same_name = agree_on(&["name"], wanted, entry);
-    match list {
-        "ports" => {
+    match keys {
+        [.., "ports"] => {
             let has_same_key = agree_on(&["port", "containerPort"], wanted, entry)
                 && protocol(wanted) == protocol(entry);
             has_same_name && !has_same_key
         }
         // Of two variables with one name, the later one counts.
-        "env" => has_same_name && !contains(entry, wanted),
-        "containers" | "initContainers" => {
+        [.., "env"] => has_same_name && !has_entry(keys, entry, wanted),
+        [.., "containers" | "initContainers"] => {
             !has_same_name && agree_on(&["image", "command", "args"], wanted, entry)
         }
         _ => false,
@@ -217,33 +267,19 @@ fn protocol(port: &Value) -> &str {
     at(port, "protocol").as_str().unwrap_or("TCP")
 }
 
-/// Whether an added field invalidates the wanted ones, or changes what they mean. An apply would
-/// keep the added field, which isn't rendered.
-fn is_conflicting_field(wanted: &Value, name: &str, value: &Value) -> bool {
-    let is_wanted = |field: &str| wanted.get(field).is_some();
-    let conflicts = match name {
-        // The API server adds no default to a mount.
-        _ if is_wanted("mountPath") => true,
-        "exec" | "tcpSocket" | "grpc" | "initialDelaySeconds" => is_wanted("httpGet"),
-        "host" => is_wanted("path") && is_wanted("port"),
-        "successThreshold" => is_wanted("httpGet") && value.as_u64() != Some(1),
-        "value" => is_wanted("valueFrom"),
-        _ => false,
-    };
-    conflicts && !is_wanted(name)
-}
-
-/// Returns a value in which the wanted entries replace their edited copies. `name` is the name of
-/// the field that has the value.
-pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value) -> Value {
+/// Returns the value at `keys` without the edits that an apply would keep: edited copies of wanted
+/// entries, and fields that were added to a wanted probe, variable or mount.
+pub(super) fn without_edits(keys: &[&str], wanted: &Value, existing: &Value) -> Value {
     match (wanted, existing) {
-        (Value::Object(_), Value::Object(fields)) => fields
+        (Value::Object(own), Value::Object(fields)) => fields
             .iter()
-            .filter(|(name, field)| !is_conflicting_field(wanted, name, field))
-            .map(|(name, field)| (name, without_edited_copies(name, &wanted[name], field)))
+            .filter(|(key, value)| {
+                !is_in_own_entry(keys) || own.contains_key(*key) || **value == default_of(key)
+            })
+            .map(|(key, value)| (key, without_edits(&below(keys, key), &wanted[key], value)))
             .collect(),
         (Value::Array(wanted), Value::Array(entries)) => {
-            replace_edited_entries(name, wanted, entries).into()
+            replace_edited_entries(keys, wanted, entries).into()
         }
         _ => existing.clone(),
     }
@@ -251,7 +287,7 @@ pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value
 
 /// Drops the edited copies from the entries of a list, and appends each original whose name the
 /// list lacks then.
-fn replace_edited_entries(list: &str, wanted: &[Value], entries: &[Value]) -> Vec<Value> {
+fn replace_edited_entries(keys: &[&str], wanted: &[Value], entries: &[Value]) -> Vec<Value> {
     let mut kept = Vec::new();
     let mut originals = Vec::new();
     for entry in entries {
@@ -263,9 +299,10 @@ fn replace_edited_entries(list: &str, wanted: &[Value], entries: &[Value]) -> Ve
 
         // A volume can be mounted at several paths.
         let namesake = wanted.iter().find(|wanted| agree_on(&["name", "mountPath"], wanted, entry));
-        match wanted.iter().find(|wanted| is_edited_copy(list, wanted, entry)) {
+        let namesake = namesake.unwrap_or(&Value::Null);
+        match wanted.iter().find(|wanted| is_edited_copy(keys, wanted, entry)) {
             Some(original) => originals.push(original),
-            None => kept.push(without_edited_copies("", namesake.unwrap_or(&Value::Null), entry)),
+            None => kept.push(without_edits(&below(keys, ANY_INDEX), namesake, entry)),
         }
     }
 
@@ -289,8 +326,6 @@ pub(super) fn same_quantity(one: &str, other: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn difference(wanted: &Value, existing: &Value) -> Option<String> {
@@ -397,73 +432,82 @@ mod tests {
             }),
         ] {
             assert!(!contains(&edited, &wanted));
-            assert_eq!(without_edited_copies("", &wanted, &edited), sound);
+            assert_eq!(without_edits(&[], &wanted, &edited), sound);
         }
         assert!(contains(&sound, &wanted));
     }
 
-    #[test]
-    fn fields_with_which_no_pod_can_be_created_go() {
-        let get = json!({"path": "/livez"});
-        let probe = json!({"httpGet": get});
-        let variable = json!({"name": "POD_NAME", "valueFrom": {"fieldRef": {}}});
-        let set = |probe: &Value, variable: &Value| {
-            json!({
-                "containers": [{"name": "etcd", "livenessProbe": probe, "env": [variable]}]
-            })
-        };
-        let wanted = set(&probe, &variable);
-
-        for edited in [
-            set(&json!({"httpGet": get, "successThreshold": 2}), &variable),
-            set(&json!({"httpGet": get, "exec": {"command": ["true"]}}), &variable),
-            set(&probe, &json!({"name": "POD_NAME", "valueFrom": {"fieldRef": {}}, "value": "a"})),
-        ] {
-            assert!(!contains(&edited, &wanted), "{edited}");
-            assert_eq!(without_edited_copies("", &wanted, &edited), wanted);
-        }
-        assert!(contains(
-            &set(&json!({"httpGet": get, "successThreshold": 1}), &variable),
-            &wanted
-        ));
+    fn pod(container: &Value) -> Value {
+        json!({"containers": [container]})
     }
 
-    #[test]
-    fn additions_that_change_an_own_entry_go() {
+    /// Returns a container as it is wanted, and as kube-apiserver stores it.
+    fn container() -> (Value, Value) {
         let wanted = json!({
-            "env": [{"name": "POD_NAME", "value": "main-0"}],
-            "readinessProbe": {"httpGet": {"path": "/readyz", "port": 8080}},
+            "name": "etcd",
+            "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+            "readinessProbe": {"httpGet": {"port": 8080}, "timeoutSeconds": 0},
+            "volumeMounts": [{"name": "data", "mountPath": "/var/etcd/data", "readOnly": false}],
+        });
+        let field = json!({"apiVersion": "v1", "fieldPath": "metadata.name"});
+        let stored = json!({
+            "name": "etcd",
+            "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": field}}],
+            "readinessProbe": {
+                "httpGet": {"path": "/", "port": 8080, "scheme": "HTTP"},
+                "timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3,
+            },
             "volumeMounts": [{"name": "data", "mountPath": "/var/etcd/data"}],
         });
-        for (path, value) in [
-            ("/volumeMounts/0/subPath", json!("sub")),
-            ("/volumeMounts/0/readOnly", json!(true)),
-            ("/env/-", json!({"name": "POD_NAME", "value": "x"})),
-            ("/readinessProbe/httpGet/host", json!("10.0.0.1")),
-            ("/readinessProbe/initialDelaySeconds", json!(3000)),
-        ] {
-            let mut edited = wanted.clone();
-            let patch = json!([{"op": "add", "path": path, "value": value}]);
-            json_patch::patch(
-                &mut edited,
-                &serde_json::from_value::<json_patch::Patch>(patch).unwrap(),
-            )
-            .unwrap();
+        (pod(&wanted), pod(&stored))
+    }
 
+    fn add(pod: &Value, path: &str, value: &Value) -> Value {
+        let patch = json!([{"op": "add", "path": format!("/containers/0/{path}"), "value": value}]);
+        let mut edited = pod.clone();
+        let patch: json_patch::Patch = serde_json::from_value(patch).unwrap();
+        json_patch::patch(&mut edited, &patch).unwrap();
+        edited
+    }
+
+    #[test]
+    fn any_addition_to_an_own_entry_goes() {
+        let (wanted, stored) = container();
+        for (path, value) in [
+            ("volumeMounts/0/subPath", json!("sub")),
+            ("env/-", json!({"name": "POD_NAME", "value": "x"})),
+            ("env/0/value", json!("x")),
+            ("env/0/valueFrom/secretKeyRef", json!({"name": "x", "key": "y"})),
+            ("readinessProbe/exec", json!({"command": ["true"]})),
+            ("readinessProbe/httpGet/host", json!("10.0.0.1")),
+            ("readinessProbe/successThreshold", json!(2)),
+            ("readinessProbe/terminationGracePeriodSeconds", json!(5)),
+            ("readinessProbe/fieldOfALaterKubernetes", json!(0)),
+        ] {
+            let edited = add(&stored, path, &value);
             assert!(!contains(&edited, &wanted), "{path}");
-            assert_eq!(without_edited_copies("", &wanted, &edited), wanted);
+            assert!(contains(&without_edits(&[], &wanted, &edited), &wanted), "{path}");
         }
     }
 
     #[test]
-    fn further_mount_of_an_own_volume_stays_as_it_is() {
-        let own = json!({"name": "data", "mountPath": "/var/etcd/data"});
-        let further = json!({"name": "data", "mountPath": "/look", "readOnly": true});
-        let wanted = json!({"volumeMounts": [own]});
-        let existing = json!({"volumeMounts": [further, own]});
+    fn defaults_and_further_entries_stay() {
+        let (wanted, stored) = container();
+        for (path, value) in [
+            ("volumeMounts/0", json!({"name": "data", "mountPath": "/look", "readOnly": true})),
+            ("env/0", json!({"name": "TZ", "value": "UTC"})),
+            ("startupProbe", json!({"tcpSocket": {"port": 2379}})),
+        ] {
+            let edited = add(&stored, path, &value);
+            assert_eq!(difference(&wanted, &edited), None);
+            assert_eq!(without_edits(&[], &wanted, &edited), edited);
+        }
+    }
 
-        assert!(contains(&existing, &wanted));
-        assert_eq!(without_edited_copies("", &wanted, &existing), existing);
+    #[test]
+    fn annotation_is_no_mount() {
+        let wanted = json!({"metadata": {"annotations": {"mountPath": "/x"}}});
+        assert_eq!(difference(&wanted, &with_hash(wanted.clone())), None);
     }
 
     #[test]
@@ -476,7 +520,7 @@ mod tests {
             }),
             json!({"env": [{"name": "TZ", "value": "UTC"}, {"name": "TZ", "value": "CET"}]}),
         ] {
-            assert_eq!(without_edited_copies("", &kept, &kept), kept);
+            assert_eq!(without_edits(&[], &kept, &kept), kept);
             // Equal lists aren't compared by their entries.
             let mut longer = kept.clone();
             let list = longer.as_object_mut().unwrap().values_mut().next().unwrap();

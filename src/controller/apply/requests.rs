@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::client::{Namespaced, any_version, version_preconditions};
 use crate::controller::change::record::record_object;
-use crate::controller::diff::without_edited_copies;
+use crate::controller::diff::without_edits;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::REVISION;
@@ -198,7 +198,7 @@ impl Namespaced<'_> {
 
     /// An apply knows the entries of a list by their keys, such as a port's number and protocol.
     /// After a person has edited a key, the rendered entry would be a duplicate, so the edited
-    /// entry is replaced first.
+    /// entry is replaced first. An apply also keeps fields that others have added.
     async fn apply_object(
         self,
         kind: Kind,
@@ -208,23 +208,21 @@ impl Namespaced<'_> {
         let resource = Resource::Object(kind);
         let wanted = at(object, "spec");
         let applied = self.apply(resource, object, uid).await;
-        let has_copy = match &applied {
-            Ok(stored) => {
-                without_edited_copies("", wanted, at(stored, "spec")) != *at(stored, "spec")
-            }
+        let is_edited = match &applied {
+            Ok(stored) => without_edits(&[], wanted, at(stored, "spec")) != *at(stored, "spec"),
             Err(error) => error.answer().is_some_and(|rejection| {
                 ["Duplicate value", "may not"].into_iter().any(|words| rejection.contains(words))
             }),
         };
 
         let Some(uid) = uid else { return applied };
-        if !has_copy {
+        if !is_edited {
             return applied;
         }
 
         let name = at(object, "metadata.name").as_str().unwrap_or_default();
         let Some(live) = self.get(resource, name).await? else { return applied };
-        let spec = without_edited_copies("", wanted, at(&live.data, "spec"));
+        let spec = without_edits(&[], wanted, at(&live.data, "spec"));
         let resource_version = live.metadata.resource_version.unwrap_or_default();
         self.merge(
             resource,
