@@ -1,11 +1,47 @@
 //! etcd-warden protects etcd clusters on Kubernetes from manifests that would break them, and can
-//! run the clusters.
+//! run the clusters. [`review()`] decides an AdmissionReview as its admission server does:
+//!
+//! ```
+//! use etcd_warden::{Stage, review};
+//! use serde_json::{Value, json};
+//!
+//! let request = json!({
+//!     "apiVersion": "admission.k8s.io/v1",
+//!     "kind": "AdmissionReview",
+//!     "request": {
+//!         "uid": "1",
+//!         "operation": "CREATE",
+//!         "kind": {"group": "druid.gardener.cloud", "version": "v1alpha1", "kind": "Etcd"},
+//!         "resource": {"group": "druid.gardener.cloud", "version": "v1alpha1", "resource": "etcds"},
+//!         "object": {
+//!             "apiVersion": "druid.gardener.cloud/v1alpha1",
+//!             "kind": "Etcd",
+//!             "metadata": {"name": "main", "namespace": "shop"},
+//!             "spec": {"replicas": -1, "labels": {}, "etcd": {}, "backup": {}},
+//!         },
+//!     },
+//! });
+//!
+//! let answer: Value = serde_json::from_str(&review(Stage::Validate, &request.to_string())?)?;
+//! assert_eq!(answer["response"]["allowed"], false);
+//! assert_eq!(answer["response"]["status"]["details"]["causes"][0]["field"], "spec.replicas");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! For more, you need four modules:
+//!
+//! - [`admission`] takes your own settings, and also returns the audit record.
+//! - [`rules`] has those settings, and validates an Etcd without an AdmissionReview.
+//! - [`etcd`] parses an Etcd from JSON.
+//! - [`lint`] applies the rules to manifests in files.
+//!
+//! # Layers
 //!
 //! The modules form six parts. The webhook, the backups and the controller share only the base. The
 //! agent also uses the backups, and the commands use all parts. Each module depends only on `text`
 //! and on those that its row names, which are all above it. `tests/project/layers.rs` checks both.
 //!
-//! # Base
+//! ## Base
 //!
 //! | module | contents | depends on |
 //! |---|---|---|
@@ -19,7 +55,7 @@
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
 //! | [`pki`] | CAs and certificates: those of the admission server, and those of etcd clusters | `kubernetes` |
 //!
-//! # Webhook
+//! ## Webhook
 //!
 //! | module | contents | depends on |
 //! |---|---|---|
@@ -32,7 +68,7 @@
 //! | `stored_etcds` | the watch cache of Etcds, and the scan of a cluster | `admission`, `etcd`, `kubernetes`, `rules` |
 //! | [`server`] | HTTPS, limits, TLS with reload, probes, metrics, shutdown | `admission`, `audit`, `pki`, `rules`, `util` |
 //!
-//! # Backups
+//! ## Backups
 //!
 //! | module | contents | depends on |
 //! |---|---|---|
@@ -40,19 +76,19 @@
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `member`, `pb` |
 //! | [`backup`] | backups in object stores, and point-in-time recovery | `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `telemetry`, `util` |
 //!
-//! # Controller
+//! ## Controller
 //!
 //! | module | contents | depends on |
 //! |---|---|---|
 //! | [`controller`] | reconciles the objects of an Etcd, its operations and its status | `etcd`, `kubernetes`, `member`, `pki`, `util` |
 //!
-//! # Agent
+//! ## Agent
 //!
 //! | module | contents | depends on |
 //! |---|---|---|
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `backup`, `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `pki`, `telemetry`, `util` |
 //!
-//! # Commands
+//! ## Commands
 //!
 //! | module | contents | depends on |
 //! |---|---|---|
@@ -100,6 +136,10 @@ mod import;
 pub mod overview;
 mod remote;
 mod ui;
+
+pub use admission::NoReview;
+pub use admission::json::review;
+pub use audit::Stage;
 
 #[cfg(test)]
 #[path = "../tests/support/long.rs"]

@@ -17,6 +17,7 @@ mod compose;
 mod context;
 mod hibernation;
 mod hint;
+pub(crate) mod json;
 mod managed_fields;
 mod manifest;
 mod mutate;

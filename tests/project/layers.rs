@@ -162,7 +162,7 @@ mod tests {
         let mut rows = Vec::new();
         let mut part = "";
         for line in include_str!("../../src/lib.rs").lines() {
-            if let Some(heading) = line.strip_prefix("//! # ") {
+            if let Some(heading) = line.strip_prefix("//! ## ") {
                 part = heading;
             }
 

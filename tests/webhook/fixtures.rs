@@ -8,6 +8,7 @@ mod tests {
     use std::fs;
     use std::path::{Path, PathBuf};
 
+    use etcd_warden::Stage;
     use etcd_warden::rules::{RULES, WARNINGS};
     use serde_json::Value;
 
@@ -144,6 +145,23 @@ mod tests {
             }
             Err(error) => Err(format!("{}: {error}; got\n{text}", path.display())),
         }
+    }
+
+    #[test]
+    fn library_answers_as_a_server_without_flags() {
+        let mut compared = 0;
+        for folder in folders().iter().filter(|folder| folder.flags.is_empty()) {
+            let stage = if folder.hook == "/mutate" { Stage::Mutate } else { Stage::Validate };
+            for fixture in &folder.fixtures {
+                let Ok(request) = fs::read_to_string(fixture) else { continue };
+                let expected = fs::read_to_string(fixture.with_extension("answer.json")).ok();
+                let answer = etcd_warden::review(stage, &request).ok();
+                let parse = |text: String| serde_json::from_str::<Value>(&text).unwrap();
+                assert_eq!(answer.map(parse), expected.map(parse), "{}", fixture.display());
+                compared += 1;
+            }
+        }
+        assert!(compared > 500, "{compared}");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
