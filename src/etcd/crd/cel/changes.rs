@@ -2,12 +2,14 @@
 //! the status. No rule here can fail if neither spec nor status changes.
 
 use super::fragments::{
-    ADVERTISED, BOOTSTRAP, has, has_tls, matches, not_joining, same_urls, takes_members_out,
-    urls_within,
+    ADVERTISED, BOOTSTRAP, all_of, any_of, has, has_tls, matches, not_joining, same_optional_urls,
+    takes_members_out, urls_within,
 };
 use super::{Validation, literal};
 use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, CLIENT_PORT, PEER_PORT};
+
+const REPLICAS: &str = "spec.replicas";
 
 pub(super) fn validations() -> Vec<Validation> {
     let mut all =
@@ -93,17 +95,14 @@ fn frozen_list(list: &str, same: &str) -> Validation {
 fn frozen_members() -> Validation {
     let old = format!("oldSelf.{BOOTSTRAP}.members");
     let new = format!("self.{BOOTSTRAP}.members");
-    let name = |member: &str| format!("(has({member}.name) ? {member}.name : '')");
+    let [name, old_name] =
+        ["m", "o"].map(|member| format!("(has({member}.name) ? {member}.name : '')"));
+    let same_names = format!("{old}.map(m, {name}) == {new}.map(m, {name})");
+    let is_stored =
+        format!("{old}.exists(o, {old_name} == {name} && {})", same_optional_urls("peerUrls"));
     frozen_list(
         "members",
-        &format!(
-            "{old}.map(m, {0}) == {new}.map(m, {0}) && ({new} == {old} || {new}.all(m, \
-             {old}.exists(o, {1} == {0} && has(o.peerUrls) == has(m.peerUrls) && (!has(m.peerUrls) \
-             || {2}))))",
-            name("m"),
-            name("o"),
-            same_urls("o.peerUrls", "m.peerUrls")
-        ),
+        &format!("{same_names} && ({new} == {old} || {new}.all(m, {is_stored}))"),
     )
     .with_field_path(".spec.etcd.bootstrapWithExistingCluster.members")
 }
@@ -122,13 +121,12 @@ fn bootstrap_replicas_frozen() -> Validation {
     Validation::change(
         "bootstrap-replicas-frozen",
         "",
-        format!(
-            "{} || !{} || oldSelf.spec.replicas == 0 || {} && self.spec.replicas == \
-             oldSelf.spec.replicas",
-            not_joining(),
-            has("oldSelf", "spec.replicas"),
-            has("self", "spec.replicas")
-        ),
+        any_of(&[
+            &not_joining(),
+            &format!("!{}", has("oldSelf", REPLICAS)),
+            "oldSelf.spec.replicas == 0",
+            &format!("{} && self.spec.replicas == oldSelf.spec.replicas", has("self", REPLICAS)),
+        ]),
         literal(&format!(
             "can't change {BEFORE_JOINED}: each new member changes the quorum of the existing \
              cluster. Write the stored number, and scale after the join"
@@ -195,11 +193,9 @@ fn count_named_entries(object: &str) -> String {
 /// Returns the condition that the advertised URLs are unchanged. The order of the entries makes no
 /// difference. An absent list equals an empty list, and entries without a name are ignored.
 fn same_advertised() -> String {
-    let found = format!(
-        "oldSelf.{ADVERTISED}.exists(o, has(o.memberName) && o.memberName == m.memberName && \
-         has(o.urls) == has(m.urls) && (!has(m.urls) || {}))",
-        same_urls("o.urls", "m.urls")
-    );
+    let same =
+        all_of(&["has(o.memberName) && o.memberName == m.memberName", &same_optional_urls("urls")]);
+    let found = format!("oldSelf.{ADVERTISED}.exists(o, {same})");
     format!(
         "{} == {} && (!{} || !{} || self.{ADVERTISED}.all(m, !has(m.memberName) || {found}))",
         count_named_entries("self"),
@@ -209,20 +205,18 @@ fn same_advertised() -> String {
     )
 }
 
-/// Before a join is complete, `bootstrap-replicas-frozen_list` applies instead.
+/// Before a join is complete, `bootstrap-replicas-frozen` applies instead.
 fn replicas_no_shrink() -> Validation {
     // `replicas-range` rejects a negative number.
+    let grows = "self.spec.replicas <= 0 || self.spec.replicas >= oldSelf.spec.replicas";
     Validation::change(
         "replicas-no-shrink",
         "",
-        format!(
-            "!{} || {} && (self.spec.replicas <= 0 || self.spec.replicas >= oldSelf.spec.replicas \
-             || {}) || oldSelf.spec.replicas != 0 && !({})",
-            has("oldSelf", "spec.replicas"),
-            has("self", "spec.replicas"),
-            takes_members_out(),
-            not_joining()
-        ),
+        any_of(&[
+            &format!("!{}", has("oldSelf", REPLICAS)),
+            &format!("{} && ({grows} || {})", has("self", REPLICAS), takes_members_out()),
+            &format!("oldSelf.spec.replicas != 0 && !({})", not_joining()),
+        ]),
         literal(
             "can't shrink: no controller here removes members from a cluster, so the stopped ones \
              would still count as voters, and the cluster could lose its quorum. Write the stored \
@@ -237,13 +231,12 @@ fn replicas_wake() -> Validation {
     Validation::change(
         "replicas-no-shrink",
         "",
-        format!(
-            "!{} || oldSelf.spec.replicas != 0 || !{} || self.spec.replicas <= 0 || !{} || \
-             self.spec.replicas >= size(oldSelf.status.members)",
-            has("oldSelf", "spec.replicas"),
-            has("self", "spec.replicas"),
-            has("oldSelf", "status.members")
-        ),
+        any_of(&[
+            &format!("!{} || oldSelf.spec.replicas != 0", has("oldSelf", REPLICAS)),
+            &format!("!{} || self.spec.replicas <= 0", has("self", REPLICAS)),
+            &format!("!{}", has("oldSelf", "status.members")),
+            "self.spec.replicas >= size(oldSelf.status.members)",
+        ]),
         literal(
             "can't wake with fewer members than are known (status.members): they may have no \
              quorum. Write their number",
@@ -264,20 +257,21 @@ fn image_minor(object: &str) -> String {
 fn image_minor_jump() -> Validation {
     // A tag that is an etcd version: `3.<minor>`, further numbers, a suffix.
     let version_tag = r":v?3\.(0|[1-9][0-9]{0,3})(\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$";
+    let old = image_minor("oldSelf");
+    let may_downgrade = format!("has(self.allowDowngrade) && self.allowDowngrade && {old} >= 6");
 
     Validation::change(
         "image-minor-jump",
         "spec.etcd",
-        format!(
-            "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !{} || !{} \
-             || ({} - {}) in (has(self.allowDowngrade) && self.allowDowngrade && {} >= 6 ? [-1, 0, \
-             1] : [0, 1])",
-            matches("self.image", version_tag),
-            matches("oldSelf.image", version_tag),
-            image_minor("self"),
-            image_minor("oldSelf"),
-            image_minor("oldSelf")
-        ),
+        any_of(&[
+            "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image",
+            &format!("!{}", matches("self.image", version_tag)),
+            &format!("!{}", matches("oldSelf.image", version_tag)),
+            &format!(
+                "({} - {old}) in ({may_downgrade} ? [-1, 0, 1] : [0, 1])",
+                image_minor("self")
+            ),
+        ]),
         literal(
             "etcd's minor version can stay or rise by one: an older one can't read the data, and \
              skipping one destroys the cluster. Write an image with the stored minor version or \
@@ -307,13 +301,11 @@ fn immutable() -> Vec<Validation> {
     ]
     .into_iter()
     .map(|(rule, name, field, (unless, advice))| {
+        let same = format!("!has(self.{name}) || self.{name} == oldSelf.{name}");
         Validation::change(
             rule,
             "spec",
-            format!(
-                "{unless}has(self.{name}) == has(oldSelf.{name}) && (!has(self.{name}) || \
-                 self.{name} == oldSelf.{name})"
-            ),
+            format!("{unless}has(self.{name}) == has(oldSelf.{name}) && ({same})"),
             literal(&format!("{IMMUTABLE}{advice}")),
         )
         .with_field_path(field)

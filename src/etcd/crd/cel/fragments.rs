@@ -22,14 +22,23 @@ pub(super) fn has(object: &str, path: &str) -> String {
     format!("({})", parts.join(" && "))
 }
 
+/// Joins conditions with `||`, without parentheses.
+pub(super) fn any_of(conditions: &[&str]) -> String {
+    conditions.join(" || ")
+}
+
+/// Joins conditions with `&&`, without parentheses.
+pub(super) fn all_of(conditions: &[&str]) -> String {
+    conditions.join(" && ")
+}
+
 /// Returns the condition that the join of the stored object is complete: the status has the
 /// condition, with the value `True`.
 fn is_join_complete() -> String {
-    format!(
-        "({} && oldSelf.status.conditions.exists(c, c.type == '{BOOTSTRAPPED}') && \
-         oldSelf.status.conditions.all(c, c.type != '{BOOTSTRAPPED}' || c.status == 'True'))",
-        has("oldSelf", "status.conditions")
-    )
+    let conditions = "oldSelf.status.conditions";
+    let exists = format!("{conditions}.exists(c, c.type == '{BOOTSTRAPPED}')");
+    let is_true = format!("{conditions}.all(c, c.type != '{BOOTSTRAPPED}' || c.status == 'True')");
+    format!("({} && {exists} && {is_true})", has("oldSelf", "status.conditions"))
 }
 
 /// Returns the condition that the stored object isn't joining: the spec names no existing cluster,
@@ -41,11 +50,15 @@ pub(super) fn not_joining() -> String {
 /// Returns the condition that a controller removes the members that the spec no longer has from the
 /// stored cluster. Only such a controller writes this condition.
 pub(super) fn takes_members_out() -> String {
-    format!(
-        "{} && oldSelf.status.conditions.exists(c, has(c.type) && c.type == \
-         '{SCALE_OPERATION_COMPLETE}')",
-        has("oldSelf", "status.conditions")
-    )
+    let is_scaling = format!("has(c.type) && c.type == '{SCALE_OPERATION_COMPLETE}'");
+    let has_conditions = has("oldSelf", "status.conditions");
+    format!("{has_conditions} && oldSelf.status.conditions.exists(c, {is_scaling})")
+}
+
+/// Returns the condition that the entries `o` and `m` both lack a list of URLs, or have the same.
+pub(super) fn same_optional_urls(field: &str) -> String {
+    let same = same_urls(&format!("o.{field}"), &format!("m.{field}"));
+    format!("has(o.{field}) == has(m.{field}) && (!has(m.{field}) || {same})")
 }
 
 /// Returns a URL in lower case and without a dot before the port, so that case and dot make no
@@ -74,7 +87,7 @@ pub(super) fn urls_within(some: &str, others: &str) -> String {
 
 /// Returns the condition that two lists without duplicates contain the same URLs. Comparing the
 /// sizes saves the search in one direction, and thus half of the cost.
-pub(super) fn same_urls(one: &str, other: &str) -> String {
+fn same_urls(one: &str, other: &str) -> String {
     format!("(size({one}) == size({other}) && {})", urls_within(one, other))
 }
 
@@ -94,6 +107,11 @@ pub(super) fn unchanged(path: &str) -> String {
         "(oldSelf.hasValue() && {} && oldSelf.value().{path} == self.{path})",
         has("oldSelf.value()", path)
     )
+}
+
+/// Like [`unchanged`], where the stored object and the field's parents are known to exist.
+pub(super) fn is_stored(path: &str) -> String {
+    format!("has(oldSelf.value().{path}) && oldSelf.value().{path} == self.{path}")
 }
 
 /// Returns the path of a field that gives a port TLS, from the spec on.

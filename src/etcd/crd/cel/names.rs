@@ -1,6 +1,6 @@
 //! CEL rules about names, labels, and the presence of `spec`.
 
-use super::fragments::{has, matches, quoted, text_rule};
+use super::fragments::{any_of, has, is_stored, matches, quoted, text_rule};
 use super::{Reason, Validation, literal};
 
 const MEMBER_NAME: &str = "spec.etcd.bootstrapWithExistingCluster.members[].name";
@@ -62,21 +62,21 @@ fn member_name_prefix() -> Validation {
 
 /// Checks that `<prefix>-<name>-<ordinal>` fits a label, with an ordinal of at least one digit.
 fn member_name_length() -> Validation {
-    let digits = "(self.spec.replicas <= 10 ? 1 : self.spec.replicas <= 100 ? 2 : \
-                  self.spec.replicas <= 1000 ? 3 : 10)";
-    let same = "(oldSelf.hasValue() && has(oldSelf.value().spec.memberNamePrefix) && \
-                oldSelf.value().spec.memberNamePrefix == self.spec.memberNamePrefix && \
-                has(oldSelf.value().spec.replicas) && oldSelf.value().spec.replicas == \
-                self.spec.replicas)";
+    let n = "self.spec.replicas";
+    let digits = format!("({n} <= 10 ? 1 : {n} <= 100 ? 2 : {n} <= 1000 ? 3 : 10)");
+    let [same_prefix, same_size] = ["spec.memberNamePrefix", "spec.replicas"].map(is_stored);
 
     Validation::new(
         "member-name-prefix",
         "",
-        format!(
-            "!{} || !has(self.spec.replicas) || size(self.metadata.name) > 52 || {same} || \
-             size(self.spec.memberNamePrefix) + size(self.metadata.name) + {digits} + 2 <= 63",
-            has("self", "spec.memberNamePrefix")
-        ),
+        any_of(&[
+            &format!("!{}", has("self", "spec.memberNamePrefix")),
+            "!has(self.spec.replicas) || size(self.metadata.name) > 52",
+            &format!("(oldSelf.hasValue() && {same_prefix} && {same_size})"),
+            &format!(
+                "size(self.spec.memberNamePrefix) + size(self.metadata.name) + {digits} + 2 <= 63"
+            ),
+        ]),
         literal(
             "makes a member name (<prefix>-<name>-<ordinal>) of more than 63 characters; shorten \
              the prefix or the Etcd's name",

@@ -2,7 +2,8 @@
 //! Etcd's name is available.
 
 use super::fragments::{
-    ADVERTISED, BOOTSTRAP, equals_normalized_url, has, matches, unchanged, with_normalized_url,
+    ADVERTISED, BOOTSTRAP, any_of, equals_normalized_url, has, is_stored, matches, unchanged,
+    with_normalized_url,
 };
 use super::{Validation, literal};
 
@@ -18,8 +19,7 @@ pub(super) fn validations() -> Vec<Validation> {
 }
 
 /// The names of the Etcd's members without their ordinals: `<name>-` or `<prefix>-<name>-`.
-const STEM: &str = "((has(self.spec.memberNamePrefix) ? self.spec.memberNamePrefix + '-' : '') + \
-                    self.metadata.name + '-')";
+const STEM: &str = "((has(self.spec.memberNamePrefix) ? self.spec.memberNamePrefix + '-' : '') + self.metadata.name + '-')";
 
 /// Returns a condition in which the variable `stem` is [`STEM`]. CEL then evaluates the stem only
 /// once, which reduces the cost.
@@ -122,23 +122,17 @@ fn peer_url_advertised() -> Validation {
     const PEERS: &str = "bootstrapWithExistingCluster.members";
     const OWN_URLS: &str = "additionalAdvertisePeerURLs";
 
+    let same = equals_normalized_url("v");
+    let is_foreign = format!("!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {same}))");
+    let is_foreign = with_normalized_url("u", &is_foreign);
     Validation::new(
         "bootstrap-peer-url-own",
         "spec.etcd",
-        format!(
-            "!{} || !has(self.{OWN_URLS}) || ({} && {}) || self.{PEERS}.all(m, !has(m.peerUrls) || \
-             m.peerUrls.all(u, {}))",
-            has("self", PEERS),
-            unchanged(PEERS),
-            unchanged(OWN_URLS),
-            with_normalized_url(
-                "u",
-                &format!(
-                    "!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {}))",
-                    equals_normalized_url("v")
-                )
-            )
-        ),
+        any_of(&[
+            &format!("!{} || !has(self.{OWN_URLS})", has("self", PEERS)),
+            &format!("({} && {})", unchanged(PEERS), unchanged(OWN_URLS)),
+            &format!("self.{PEERS}.all(m, !has(m.peerUrls) || m.peerUrls.all(u, {is_foreign}))"),
+        ]),
         literal(
             "one of them is an address that additionalAdvertisePeerURLs advertises for a member of \
              this Etcd; a source member has another",
@@ -182,14 +176,12 @@ fn advertised_ordinal() -> Validation {
     Validation::new(
         "advertise-peer-urls",
         "",
-        format!(
-            "!{} || !has(self.spec.replicas) || self.spec.replicas <= 0 || ({} && \
-             has(oldSelf.value().spec.replicas) && oldSelf.value().spec.replicas == \
-             self.spec.replicas) || {}",
-            has("self", ADVERTISED),
-            unchanged(ADVERTISED),
-            with_stem(&format!("self.{ADVERTISED}.all(m, {within})"))
-        ),
+        any_of(&[
+            &format!("!{}", has("self", ADVERTISED)),
+            "!has(self.spec.replicas) || self.spec.replicas <= 0",
+            &format!("({} && {})", unchanged(ADVERTISED), is_stored("spec.replicas")),
+            &with_stem(&format!("self.{ADVERTISED}.all(m, {within})")),
+        ]),
         literal("a memberName is beyond the last member; write ordinals from 0 to replicas - 1"),
     )
     .with_field_path(".spec.etcd.additionalAdvertisePeerURLs")

@@ -1,7 +1,7 @@
 //! CEL rules about the immutable parts of a completed join's status. These rules are at the root,
 //! because there is no node for a status that is removed as a whole.
 
-use super::fragments::has;
+use super::fragments::{any_of, has};
 use super::{Validation, literal};
 use crate::etcd::BOOTSTRAPPED;
 
@@ -30,18 +30,19 @@ fn status_snapshot_write_once() -> Validation {
 }
 
 fn status_bootstrap_sticky() -> Validation {
+    let is_join = format!("c.type == '{BOOTSTRAPPED}'");
+    let stays = format!("{} && self.{CONDITIONS}.exists(c, {is_join})", has("self", CONDITIONS));
+    let was_open = format!("oldSelf.{CONDITIONS}.exists(c, {is_join} && c.status != 'True')");
+    let is_true =
+        format!("self.{CONDITIONS}.all(c, c.type != '{BOOTSTRAPPED}' || c.status == 'True')");
     Validation::change(
         "status-bootstrap-sticky",
         "",
-        format!(
-            "!{} || !{} || !oldSelf.{CONDITIONS}.exists(c, c.type == '{BOOTSTRAPPED}') || \
-             {} && self.{CONDITIONS}.exists(c, c.type == '{BOOTSTRAPPED}') && \
-             (oldSelf.{CONDITIONS}.exists(c, c.type == '{BOOTSTRAPPED}' && c.status != 'True') || \
-             self.{CONDITIONS}.all(c, c.type != '{BOOTSTRAPPED}' || c.status == 'True'))",
-            has("oldSelf", SNAPSHOT),
-            has("oldSelf", CONDITIONS),
-            has("self", CONDITIONS)
-        ),
+        any_of(&[
+            &format!("!{} || !{}", has("oldSelf", SNAPSHOT), has("oldSelf", CONDITIONS)),
+            &format!("!oldSelf.{CONDITIONS}.exists(c, {is_join})"),
+            &format!("{stays} && ({was_open} || {is_true})"),
+        ]),
         literal(&format!(
             "{BOOTSTRAPPED} can't be removed and must stay True while \
              status.bootstrapWithExistingCluster is set: the members have joined. Keep the \

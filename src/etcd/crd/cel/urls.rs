@@ -210,10 +210,8 @@ const DUPLICATE_MESSAGE: &str = "an address appears twice (upper case and a fina
 /// that contains its URLs.
 fn unique_in_entries(rule: &'static str, path: &'static str, urls: &str) -> Validation {
     let same = equals_normalized_url("v");
-    let once = format!(
-        "m.{urls}.exists_one(v, {same}) && self.exists_one(n, has(n.{urls}) && n.{urls}.exists(v, \
-         {same}))"
-    );
+    let in_one_entry = format!("self.exists_one(n, has(n.{urls}) && n.{urls}.exists(v, {same}))");
+    let once = format!("m.{urls}.exists_one(v, {same}) && {in_one_entry}");
 
     Validation::new(
         rule,

@@ -1,6 +1,6 @@
 //! CEL rules about the values of single fields, and about fields that depend on each other.
 
-use super::fragments::{has, matches, quoted, text_rule};
+use super::fragments::{all_of, any_of, has, is_stored, matches, quoted, text_rule};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
 use crate::etcd::json::declaration::Check;
@@ -109,13 +109,11 @@ fn free_port(path: &'static str) -> Validation {
 fn different_ports() -> Validation {
     let new = list_ports("self");
     let old = list_ports("oldSelf.value()");
+    let once = "p < 1 || p > 65535 || l.exists_one(q, q == p)";
     Validation::new(
         "ports",
         "spec",
-        format!(
-            "(oldSelf.hasValue() && [{old}] == [{new}]) || [[{new}]].all(l, l.all(p, p < 1 || p > \
-             65535 || l.exists_one(q, q == p)))"
-        ),
+        format!("(oldSelf.hasValue() && [{old}] == [{new}]) || [[{new}]].all(l, l.all(p, {once}))"),
         literal(&format!(
             "one pod can't listen on a port twice: etcd.serverPort ({PEER_PORT} if absent), \
              etcd.clientPort ({CLIENT_PORT}), etcd.wrapperPort ({READINESS_PORT}) and backup.port \
@@ -139,12 +137,15 @@ fn list_ports(spec: &str) -> String {
 }
 
 fn quantity(path: &'static str) -> Validation {
+    let is_valid_text = all_of(&[
+        "!string(self).matches('[eE][+-]?[0-9]{3}') && isQuantity(string(self))",
+        "quantity(string(self)).isGreaterThan(quantity('0'))",
+        "quantity(string(self)).isLessThan(quantity('8Ei'))",
+    ]);
     Validation::new(
         "quantities",
         path,
-        "type(self) == int ? int(self) > 0 : (!string(self).matches('[eE][+-]?[0-9]{3}') && \
-         isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0')) && \
-         quantity(string(self)).isLessThan(quantity('8Ei')))",
+        format!("type(self) == int ? int(self) > 0 : ({is_valid_text})"),
         literal(
             "is no quantity above 0: write a number with a unit, such as 8Gi or 512Mi, or remove \
              the field for the default",
@@ -302,15 +303,15 @@ fn backup_periods() -> Validation {
     Validation::new(
         "backup-periods",
         "spec.backup",
-        format!(
-            "!has({delta}) || !has({garbage}) || !({} && {}) || duration({delta}) < \
-             duration({garbage}) || (oldSelf.hasValue() && \
-             has(oldSelf.value().deltaSnapshotPeriod) && \
-             has(oldSelf.value().garbageCollectionPeriod) && oldSelf.value().deltaSnapshotPeriod \
-             == {delta} && oldSelf.value().garbageCollectionPeriod == {garbage})",
-            is_positive(delta),
-            is_positive(garbage)
-        ),
+        any_of(&[
+            &format!("!has({delta}) || !has({garbage})"),
+            &format!("!({} && {})", is_positive(delta), is_positive(garbage)),
+            &format!("duration({delta}) < duration({garbage})"),
+            &format!(
+                "(oldSelf.hasValue() && {})",
+                ["deltaSnapshotPeriod", "garbageCollectionPeriod"].map(is_stored).join(" && ")
+            ),
+        ]),
         format!(
             "{} + {} + {delta} + {}",
             quoted(garbage),
