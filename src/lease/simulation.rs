@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use proptest::prelude::*;
+use proptest::test_runner::FileFailurePersistence;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -164,7 +165,10 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig {
+        failure_persistence: Some(Box::new(FileFailurePersistence::WithSource("seeds"))),
+        ..ProptestConfig::with_cases(400)
+    })]
 
     #[test]
     fn two_candidates_never_act_at_once(
