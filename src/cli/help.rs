@@ -104,6 +104,12 @@ mod tests {
     }
 
     #[test]
+    fn help_fits_80_columns() {
+        let help = command().term_width(80).render_help().to_string();
+        assert_eq!(help.lines().find(|line| line.chars().count() > 80), None);
+    }
+
+    #[test]
     fn help_shows_the_common_flags_and_help_all_every_flag() {
         let root = command();
         let serve = root.find_subcommand("serve").unwrap();

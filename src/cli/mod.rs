@@ -90,13 +90,13 @@ enum Command {
     Controller(Box<controller::Args>),
     /// Run a member, in a pod that the controller has created
     Agent(Box<agent::Args>),
-    /// List Etcds, or show the members, the quorum and the problems of one
+    /// List Etcds, or show the members and problems of one
     Status(status::Args),
-    /// Show clusters, backups and rejected manifests in a browser
+    /// Show clusters, backups and rejections in a browser
     Ui(Box<ui::Args>),
-    /// List what should be done about clusters, with the commands
+    /// List what to do about clusters, with the commands
     Recommendations(recommendations::Args),
-    /// Show what fills the database of an Etcd, a backup or a snapshot file
+    /// Show what fills an Etcd, a backup or a snapshot file
     Top(Box<backup::top::Args>),
     /// Run etcdctl as root in the pod of a member
     Etcdctl(etcdctl::Args),
@@ -104,9 +104,9 @@ enum Command {
     Import(Box<import::Args>),
     /// Check manifests in files, as the server does
     Lint(lint::Args),
-    /// Print the AdmissionReview for a manifest, to post it with curl
+    /// Print the AdmissionReview for a manifest
     Review(review::Args),
-    /// Print what the controller would do with an Etcd, without a cluster
+    /// Print what the controller would do, without a cluster
     Render(Box<render::Args>),
     /// Check the Etcds that a cluster has stored
     Scan(Box<scan::Args>),
@@ -125,7 +125,7 @@ enum Command {
     Completions(completions::Args),
     /// Print the manual page
     Man(man::Args),
-    /// Write an archive for a bug report, without Secrets or stored values
+    /// Write an archive for a bug report, without Secrets
     Report(report::Args),
     /// Print the version of this program
     Version(version::Args),

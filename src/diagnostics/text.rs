@@ -8,6 +8,7 @@ use annotate_snippets::{
     Annotation, AnnotationKind, Group, Level as SnippetLevel, Origin, Renderer, Snippet,
 };
 use std::ops::{Range, RangeInclusive};
+use textwrap::{Options, WordSplitter::NoHyphenation};
 
 /// Maximum width of a line if the output is no terminal, in columns.
 const DEFAULT_WIDTH: usize = 140;
@@ -32,20 +33,21 @@ const ALIAS_DISTANCE_MAX: usize = 8 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Style {
     coloured: bool,
-    width: usize,
+    /// The terminal's width in columns. `None` if the output is no terminal.
+    width: Option<usize>,
 }
 
 impl Style {
     /// Without colours.
-    pub const PLAIN: Self = Self { coloured: false, width: DEFAULT_WIDTH };
+    pub const PLAIN: Self = Self { coloured: false, width: None };
     /// With colours, as ANSI escapes.
-    pub const COLOURED: Self = Self { coloured: true, width: DEFAULT_WIDTH };
+    pub const COLOURED: Self = Self { coloured: true, width: None };
 
     /// Adapts the style to a terminal with this number of columns. Longer lines are cut around the
     /// underlined text, so that the terminal doesn't wrap a line and each mark stays below the
-    /// marked text.
+    /// marked text. A longer headline is wrapped, which elsewhere stays one line for `grep`.
     pub fn for_terminal(self, columns: usize) -> Self {
-        Self { width: columns.clamp(*WIDTH_RANGE.start(), *WIDTH_RANGE.end()), ..self }
+        Self { width: Some(columns.clamp(*WIDTH_RANGE.start(), *WIDTH_RANGE.end())), ..self }
     }
 }
 
@@ -68,10 +70,15 @@ pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
     }
 
     let shown = renderer(style).render(&[group]);
-    match finding.place {
+    let shown = match finding.place {
         Some(place) => correct_column(shown, source.position(clipped(source, place.span).start)),
         None => shown,
-    }
+    };
+
+    let Some(width) = style.width else { return shown };
+    let (headline, rest) = shown.split_once('\n').unwrap_or((&shown, ""));
+    let options = Options::new(width).subsequent_indent("    ").word_splitter(NoHyphenation);
+    format!("{}\n{rest}", textwrap::fill(headline, options))
 }
 
 /// Corrects the column in the line below the title. The renderer only gets a part of the line, and
@@ -126,7 +133,7 @@ fn snippet_level(level: Level) -> SnippetLevel<'static> {
 
 fn renderer(style: Style) -> Renderer {
     let renderer = if style.coloured { Renderer::styled() } else { Renderer::plain() };
-    renderer.term_width(style.width).decor_style(DecorStyle::Ascii)
+    renderer.term_width(style.width.unwrap_or(DEFAULT_WIDTH)).decor_style(DecorStyle::Ascii)
 }
 
 /// Returns the lines of a value, with the value underlined. Also underlines a nearby alias of the
@@ -265,7 +272,8 @@ mod tests {
     fn lines_fit_the_terminal() {
         let line = format!("{}VALUE{}", "x ".repeat(200), " y".repeat(200));
         let source = Source::new("a.yaml", line);
-        let finding = finding(&source, Span::new(400, 405), None);
+        let mut finding = finding(&source, Span::new(400, 405), None);
+        finding.message = "this is wrong, ".repeat(30);
         for (columns, widest) in
             [(10, 40), (60, 60), (100, 100), (140, 140), (200, 200), (5000, 280)]
         {
@@ -273,6 +281,7 @@ mod tests {
             let line = shown.lines().find(|line| line.starts_with("1 | ")).unwrap();
             let length = line.chars().count();
             assert!(line.contains("VALUE"), "{columns}: {length}\n{shown}");
+            assert!(shown.lines().all(|line| line.len() <= widest), "{shown}");
             assert!((widest - 10..=widest).contains(&length), "{columns}: {length}\n{shown}");
         }
     }

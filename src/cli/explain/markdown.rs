@@ -9,7 +9,7 @@ use super::text::{HEADING, INDENT, inline, push_wrapped};
 /// What begins each line of a warning.
 const WARNING_PREFIX: &str = "| ";
 
-/// Formats an excerpt, followed by the commands that print the linked pages.
+/// Formats an excerpt. The commands that print the linked pages follow their table row, or the text.
 pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     let mut text = String::new();
     let mut lines =
@@ -47,6 +47,7 @@ pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
             // The first row only separates the titles from the other rows.
             for row in rows.skip(1) {
                 push_row(&mut text, content, row, width);
+                text += &format_links(excerpt, row);
             }
         } else {
             let mut paragraph = content.to_owned();
@@ -58,7 +59,9 @@ pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
         }
     }
 
-    text + &format_links(excerpt)
+    let prose = excerpt.text.lines().filter(|line| !line.trim_start().starts_with('|'));
+    let links = format_links(excerpt, &prose.collect::<String>());
+    if links.is_empty() { text } else { format!("{text}\n{HEADING}See also{HEADING:#}\n{links}") }
 }
 
 fn continues_paragraph(line: &str) -> bool {
@@ -100,22 +103,14 @@ fn format_prose(markdown: &str) -> String {
     inline(&markdown.replace("\\|", "|").replace("<br>", " "))
 }
 
-/// Lists the commands that print what the excerpt links to, each once.
-fn format_links(excerpt: &Excerpt) -> String {
+/// Lists the commands that print what a part of the excerpt links to, each once.
+fn format_links(excerpt: &Excerpt, part: &str) -> String {
     let mut targets = Vec::new();
-    for link in excerpt.text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
+    for link in part.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
         let target = resolve(excerpt.page, link);
         targets.extend(target.filter(|target| *target != excerpt.id && !targets.contains(target)));
     }
-
-    let mut text = String::new();
-    if !targets.is_empty() {
-        let _ = writeln!(text, "\n{HEADING}See also{HEADING:#}");
-    }
-    for target in targets {
-        let _ = writeln!(text, "{INDENT}etcd-warden explain {target}");
-    }
-    text
+    targets.iter().map(|target| [INDENT, "etcd-warden explain ", target, "\n"].concat()).collect()
 }
 
 #[cfg(test)]
@@ -131,11 +126,12 @@ mod tests {
     fn text_is_wrapped_and_code_is_not() {
         let text = "## Title\n\n<!-- x -->\n1. Do [this](operate.md#scale) and\n   then that, \
                     [too](operate.md#scale):\n\n   ```sh\n   # a comment that is longer than a \
-                    line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | b<br>\\| c |\n| | d \
+                    line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | [b](tls.md)<br>\\| c |\n| | d \
                     |\n";
         let expected = "Title\n\n1. Do this and then\n   that, too:\n\n# a comment that is longer \
                         than a line\n2. End\n\n\
-                        - if: a\n  then: b | c\n- then: d\n\nSee also\n    etcd-warden explain \
+                        - if: a\n  then: b | c\n    etcd-warden explain docs/tls.md\n\
+                        - then: d\n\nSee also\n    etcd-warden explain \
                         docs/operate.md#scale\n";
         assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 20), expected);
     }

@@ -62,12 +62,14 @@ pub(super) fn count_findings(found: &BatchResult, level: Level) -> usize {
 
 /// Prints the findings and the summary on standard output.
 pub(super) fn print(args: &Args, found: &BatchResult) -> Result<(), Failure> {
+    let summary = || format_summary(&summarize(found));
     let text = match args.format {
         Format::Text => {
             let style = Style::from(args.color);
-            format_as_text(found, |source, finding| text::render(source, finding, style) + "\n")
+            let render = |source: &_, finding: &_| text::render(source, finding, style) + "\n";
+            format_findings(found, render) + &name_explain(found) + &summary()
         }
-        Format::Github => format_as_text(found, github::line),
+        Format::Github => format_findings(found, github::line) + &summary(),
         Format::Json => pretty_json(&json_document(found))?,
         Format::Yaml => printable_yaml(&json_document(found))?,
         Format::Sarif => pretty_json(&sarif_log(found))?,
@@ -75,15 +77,21 @@ pub(super) fn print(args: &Args, found: &BatchResult) -> Result<(), Failure> {
     print_as_is(text.as_bytes())
 }
 
-/// Returns the text of each finding, and then the summary.
-fn format_as_text(found: &BatchResult, render: impl Fn(&Source, &Finding) -> String) -> String {
+fn format_findings(found: &BatchResult, render: impl Fn(&Source, &Finding) -> String) -> String {
     let mut out = String::new();
     for Linted { report, .. } in found.all() {
         for finding in &report.findings {
             let _ = writeln!(out, "{}", render(&report.source, finding));
         }
     }
-    out + &format_summary(&summarize(found))
+    out
+}
+
+/// Returns the line that names `explain` for the first of the most severe findings.
+fn name_explain(found: &BatchResult) -> String {
+    let findings = found.all().flat_map(|linted| &linted.report.findings);
+    let Some(first) = findings.min_by_key(|finding| finding.level) else { return String::new() };
+    format!("For details, run: etcd-warden explain {}\n", first.rule)
 }
 
 fn json_document(found: &BatchResult) -> JsonDocument<'_> {
