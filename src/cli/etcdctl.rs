@@ -13,8 +13,8 @@ use crate::agent::etcd::tls::Mounted;
 use crate::agent::report::api::{ApiServer, Identity};
 use crate::controller::Etcd;
 use crate::controller::render::{PROGRAM_DIRECTORY, root_password};
-use crate::etcd::MemberUrl;
 use crate::etcd::desired::CONTAINER;
+use crate::etcd::{MemberReadiness, MemberUrl};
 use crate::kubernetes::Cluster;
 use crate::member::security::ROOT;
 use crate::member::{PasswordRef, TlsFiles};
@@ -89,7 +89,7 @@ async fn kubectl_exec_command(args: &Args) -> Result<Command, Failure> {
 }
 
 fn ready_ordinals(etcd: &Etcd) -> impl Iterator<Item = u32> {
-    let ready = etcd.status.members.iter().filter(|member| member.status == "Ready");
+    let ready = etcd.status.members.iter().filter(|member| member.status == MemberReadiness::Ready);
     ready.filter_map(|member| etcd.ordinal(&member.name))
 }
 

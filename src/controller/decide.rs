@@ -21,9 +21,8 @@ use super::observe::deadline::Waits;
 use super::observe::trial::trial_pod;
 use super::observe::{Derived, Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
-use super::status::{AUTHENTICATION_READY, TLS_READY};
 use super::status::{EtcdEvent, events, status, takeover_phase, takeover_status};
-use crate::etcd::{Operation, OwnedCondition, OwnedStatus};
+use crate::etcd::{ConditionType, Operation, OwnedCondition, OwnedStatus};
 
 /// How soon an Etcd is reconciled again during a takeover. Objects of etcd-druid aren't watched.
 const REQUEUE_AT_WORK: Duration = Duration::from_secs(1);
@@ -147,8 +146,8 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
 
     let status = takeover_status(derived, &plan, state);
     let mut events = Vec::new();
-    if let Some(condition) = status.condition(takeover::TAKEN_OVER)
-        && derived.etcd.status.condition(takeover::TAKEN_OVER) != Some(condition)
+    if let Some(condition) = status.find(ConditionType::TakenOver)
+        && derived.etcd.status.find(ConditionType::TakenOver) != Some(condition)
     {
         events.push(EtcdEvent::new(&condition.reason, "Takeover", condition.message.clone()));
     }
@@ -262,7 +261,7 @@ fn lacks_pod(observed: &Derived) -> bool {
     let is_late = |ready: &OwnedCondition| {
         observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
     };
-    is_short && observed.etcd.status.condition("Ready").is_some_and(is_late)
+    is_short && observed.etcd.status.find(ConditionType::Ready).is_some_and(is_late)
 }
 
 /// Returns when the Etcd is reconciled again, unless a watch brings a change before.
@@ -278,17 +277,18 @@ fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Dura
         _ => REQUEUE_WAITING,
     });
     let mut times: Vec<Duration> = of_mechanisms.collect();
-    let is_bad = |kind| status.condition(kind).is_some_and(OwnedCondition::is_bad);
+    let is_bad = |kind| status.find(kind).is_some_and(OwnedCondition::is_bad);
 
     let has_written = plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. }));
-    let lacks_security = is_bad(TLS_READY) || is_bad(AUTHENTICATION_READY);
+    let lacks_security =
+        is_bad(ConditionType::TlsReady) || is_bad(ConditionType::AuthenticationReady);
     // Another Etcd that joins the same cluster changes no object that this Etcd watches.
     if observed.is_joining() || has_written || lacks_security || !observed.broken_links().is_empty()
     {
         times.push(REQUEUE_SOON);
     }
 
-    let has_trouble = !plan.problems.is_empty() || is_bad("AllMembersReady");
+    let has_trouble = !plan.problems.is_empty() || is_bad(ConditionType::AllMembersReady);
     if has_trouble || plan.holds_evictions || is_verifying(observed) {
         times.push(REQUEUE_WAITING);
     }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::own::read_owned;
 use crate::etcd::{
-    ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, MemberNames, OwnedSpec, OwnedStatus, SOURCES_LEFT,
+    ALLOW_QUORUM_LOSS, ConditionType, LEAVE_FINALIZER, MemberNames, OwnedSpec, OwnedStatus,
 };
 
 /// An Etcd.
@@ -120,7 +120,7 @@ impl Etcd {
     /// Counts the members of a combined cluster that came from the source cluster.
     pub(super) fn sources(&self) -> usize {
         let status = &self.status;
-        if status.is_true(SOURCES_LEFT) {
+        if status.holds(ConditionType::SourcesLeft) {
             return 0;
         }
 

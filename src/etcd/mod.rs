@@ -12,6 +12,7 @@ mod backup_place;
 mod backup_places;
 pub mod checks;
 pub(crate) mod ciphers;
+pub(crate) mod conditions;
 pub mod crd;
 pub(crate) mod desired;
 pub(crate) mod effects;
@@ -33,6 +34,7 @@ pub use address::{Address, MemberUrl, Place, canonical};
 pub use annotations::{ANNOTATIONS, Annotation};
 pub use backup_place::BackupPlace;
 pub(crate) use backup_places::BackupPlaces;
+pub(crate) use conditions::{ConditionStatus, ConditionType, MemberReadiness, Reason};
 pub use fault::Fault;
 pub(crate) use json::declaration::Effect;
 pub use json::field::{Decode, Field, Json, Wrong};
@@ -100,15 +102,15 @@ pub const RESOURCE: &str = "etcds";
 pub(crate) const REPLICAS_MAX: i64 = 99;
 
 /// Type of the condition that reports the progress of a join.
-pub const BOOTSTRAPPED: &str = "BootstrappedWithExistingCluster";
+pub const BOOTSTRAPPED: &str = ConditionType::Bootstrapped.into_str();
 /// Until when a join freezes settings, in the words of messages.
 pub(crate) const BEFORE_JOINED: &str =
     "during the join (until the condition BootstrappedWithExistingCluster is True)";
 /// Type of the condition that is `True` once every source member has left a combined cluster.
-pub const SOURCES_LEFT: &str = "SourcesLeft";
+pub const SOURCES_LEFT: &str = ConditionType::SourcesLeft.into_str();
 /// Condition that members are neither joining nor leaving. Only a controller that can remove
 /// members writes this condition.
-pub const SCALE_OPERATION_COMPLETE: &str = "ScaleOperationComplete";
+pub const SCALE_OPERATION_COMPLETE: &str = ConditionType::ScaleOperationComplete.into_str();
 
 /// Annotation that allows a combined cluster to lose its quorum. Only the value `"true"` counts.
 pub const ALLOW_QUORUM_LOSS: &str = "etcd-warden.dev/allow-quorum-loss";
@@ -139,6 +141,3 @@ pub const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";
 pub const LEAVE_FINALIZER: &str = "etcd-warden.dev/leave";
 /// Finalizer of each Etcd that etcd-druid runs.
 pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
-
-/// Condition with the last comparison of the members' keys during a migration.
-pub(crate) const MEMBERS_AGREE: &str = "MembersAgree";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use crate::controller::observe::Pod;
+use crate::controller::observe::{Membership, Pod};
 use crate::controller::{self, Etcd, ReportState};
 use crate::member::{Listed, MemberId, Progress, Role, WaitReason, Waiting, quorum};
 
@@ -196,7 +196,9 @@ fn trouble(etcd: &Etcd, ordinal: u32, pod: Option<&Pod>) -> Option<String> {
     match pod {
         None if etcd.spec.replicas == 0 => None,
         None => Some(format!("{} has no pod", etcd.member(ordinal))),
-        Some(pod) if pod.has_left() => Some(format!("{} has left the cluster", pod.name)),
+        Some(pod) if pod.membership() == Membership::Left => {
+            Some(format!("{} has left the cluster", pod.name))
+        }
         Some(pod) if pod.is_terminating || !matches!(pod.report_state, ReportState::Current(_)) => {
             pod.waits_for()
         }

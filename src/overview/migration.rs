@@ -6,7 +6,7 @@ use super::members::{Member, Of};
 use crate::controller::Etcd;
 use crate::controller::status::unnamed::UNNAMED_VOTER;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE};
-use crate::etcd::{BOOTSTRAPPED, MEMBERS_AGREE, OwnedCondition, SOURCES_LEFT};
+use crate::etcd::{BOOTSTRAPPED, ConditionType, OwnedCondition, Reason, SOURCES_LEFT};
 use crate::text::escaped;
 
 const DROP_SOURCE: &str = r#"{"spec":{"etcd":{"bootstrapWithExistingCluster":null}}}"#;
@@ -38,8 +38,8 @@ impl Migration {
         let is_joined = etcd.status.bootstrap_with_existing_cluster.is_some();
         let names_source = etcd.spec.source().is_some();
         let unnamed = etcd.status.recommendations.iter().find(|it| it.kind == UNNAMED_VOTER);
-        let has_left =
-            etcd.status.is_true(SOURCES_LEFT) || (sources.is_empty() && unnamed.is_none());
+        let has_left = etcd.status.holds(ConditionType::SourcesLeft)
+            || (sources.is_empty() && unnamed.is_none());
 
         let step = match (is_joined, names_source) {
             (false, false) => return None,
@@ -51,7 +51,7 @@ impl Migration {
             (true, false) => Step::Leave,
         };
 
-        let agreement = etcd.status.condition(MEMBERS_AGREE);
+        let agreement = etcd.status.find(ConditionType::MembersAgree);
         let are_running = sources.iter().all(|source| source.ready != Some(false));
         Some(Self {
             step,
@@ -59,7 +59,7 @@ impl Migration {
             removal_by_hand: unnamed.map(|recommendation| escaped(&recommendation.command)),
             has_difference: agreement.is_some_and(OwnedCondition::is_bad),
             lacks_comparison: are_running
-                && agreement.is_some_and(|condition| condition.reason == "NotCompared"),
+                && agreement.is_some_and(|condition| condition.reason == Reason::NotCompared),
         })
     }
 

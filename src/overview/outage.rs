@@ -11,7 +11,7 @@ use super::message_compat::{
 use super::summary::{Event, Summary};
 use super::text::{Ages, DISASTERS, errors, join_parts, operation, since, titled, votes};
 use crate::controller::status::explanations;
-use crate::etcd::{MEMBERS_AGREE, OwnedCondition};
+use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
 use crate::member::WaitReason;
 
 const WIDTH: usize = 100;
@@ -29,7 +29,7 @@ impl Summary {
     /// Formats what a person needs now.
     pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
         let Some(outage) = &self.outage else { return self.all_lines(ages) };
-        let state = if outage.kind == "Ready" { "down" } else { "rejects writes" };
+        let state = if outage.kind == ConditionType::Ready { "down" } else { "rejects writes" };
         let time = since(&outage.last_transition_time, ages);
         let mut head = vec![line(
             Mark::Title,
@@ -132,8 +132,9 @@ impl Summary {
 
     /// Returns what hinders the controller, apart from an alarm.
     fn obstacle(&self) -> Option<&str> {
-        let stalled = self.conditions.iter().find(|condition| condition.kind == "Stalled")?;
-        (stalled.status != "False" && stalled.reason != "NotWritable")
+        let stalled =
+            self.conditions.iter().find(|condition| condition.kind == ConditionType::Stalled)?;
+        (stalled.status != ConditionStatus::False && stalled.reason != Reason::NotWritable)
             .then(|| without_hint(&stalled.message))
     }
 
@@ -176,7 +177,7 @@ impl Summary {
             |reason: &str| explanations().find(|explanation| explanation.id == reason)?.steps;
         // The steps for any other outage may end the pod that keeps the volume.
         if let Some(deleted) =
-            self.conditions.iter().find(|condition| condition.reason == "ClaimDeleted")
+            self.conditions.iter().find(|condition| condition.reason == Reason::ClaimDeleted)
         {
             return steps_for(&deleted.reason);
         }
@@ -188,12 +189,11 @@ impl Summary {
             return Some((*page).to_owned());
         }
 
-        let bad_certificate = self
-            .conditions
-            .iter()
-            .find(|condition| condition.kind == "TLSReady" && condition.reason == "InvalidSecret");
+        let bad_certificate = self.conditions.iter().find(|condition| {
+            condition.kind == ConditionType::TlsReady && condition.reason == Reason::InvalidSecret
+        });
         match bad_certificate {
-            Some(condition) if outage.kind == "Ready" => steps_for(&condition.reason),
+            Some(condition) if outage.kind == ConditionType::Ready => steps_for(&condition.reason),
             _ => steps_for(&outage.reason),
         }
     }
@@ -219,9 +219,11 @@ impl OutageCause {
 }
 
 fn is_cause_of_outage(condition: &OwnedCondition) -> bool {
-    let can_stop_cluster =
-        ["Writable", "TLSReady", MEMBERS_AGREE].contains(&condition.kind.as_str());
-    condition.reason == "ClaimDeleted" || (can_stop_cluster && condition.is_bad())
+    let can_stop_cluster = matches!(
+        condition.kind.parse(),
+        Ok(ConditionType::Writable | ConditionType::TlsReady | ConditionType::MembersAgree)
+    );
+    condition.reason == Reason::ClaimDeleted || (can_stop_cluster && condition.is_bad())
 }
 
 fn is_failed_mount(event: &Event, pod: &str) -> bool {

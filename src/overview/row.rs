@@ -7,7 +7,8 @@ use serde::Serialize;
 use super::line::{Line, Mark};
 use super::message_compat::without_hint;
 use crate::controller::Etcd;
-use crate::etcd::{LastError, OwnedCondition};
+use crate::controller::status::Phase;
+use crate::etcd::{ConditionType, LastError, MemberReadiness, OwnedCondition};
 use crate::text::{escaped, shortened};
 use crate::util::table::aligned;
 
@@ -57,14 +58,14 @@ impl Row {
         let status = &etcd.status;
         let phase = status.phase.clone().unwrap_or_default();
         let is_bad = |condition: &&OwnedCondition| condition.is_bad();
-        let outage = ["Ready", "Writable"]
+        let outage = [ConditionType::Ready, ConditionType::Writable]
             .into_iter()
-            .filter_map(|kind| status.condition(kind))
+            .filter_map(|kind| status.find(kind))
             .find(is_bad);
 
         // An error says more than that the controller is at work.
         let is_telling = |condition: &&OwnedCondition| {
-            condition.kind != "Reconciling" || status.last_errors.is_empty()
+            condition.kind != ConditionType::Reconciling || status.last_errors.is_empty()
         };
         let bad = outage.or_else(|| status.conditions.iter().filter(is_telling).find(is_bad));
         let problem = bad
@@ -73,31 +74,37 @@ impl Row {
             problem.or_else(|| status.last_errors.first().map(|error| error.description.clone()));
 
         let is_current = status.observed_generation == Some(etcd.generation);
-        let is_hindered = !status.last_errors.is_empty() || status.is_true("Stalled");
-        let level = match phase.as_str() {
-            "" | "Unmanaged" => Level::Unknown,
-            "Hibernated" if is_current && status.last_errors.is_empty() => Level::Hibernated,
-            "Bootstrapping" | "Joining" | "Hibernating" | "Hibernated" | "Deleting"
-                if !is_hindered =>
-            {
-                Level::Changing
+        let is_hindered = !status.last_errors.is_empty() || status.holds(ConditionType::Stalled);
+        let level = match Phase::from_status(status) {
+            _ if phase.is_empty() => Level::Unknown,
+            Some(Phase::Unmanaged) => Level::Unknown,
+            Some(Phase::Hibernated) if is_current && status.last_errors.is_empty() => {
+                Level::Hibernated
             }
+            Some(
+                Phase::Bootstrapping
+                | Phase::Joining
+                | Phase::Hibernating
+                | Phase::Hibernated
+                | Phase::Deleting,
+            ) if !is_hindered => Level::Changing,
             _ if outage.is_some() => Level::Down,
-            "Running" if problem.is_some() => Level::Degraded,
+            Some(Phase::Running) if problem.is_some() => Level::Degraded,
             _ if is_hindered => Level::Degraded,
-            _ if !status.is_true("Ready") => Level::Unknown,
-            "Running" if is_current => Level::Healthy,
+            _ if !status.holds(ConditionType::Ready) => Level::Unknown,
+            Some(Phase::Running) if is_current => Level::Healthy,
             _ => Level::Changing,
         };
 
-        let ready = status.members.iter().filter(|member| member.status == "Ready").count();
+        let ready =
+            status.members.iter().filter(|member| member.status == MemberReadiness::Ready).count();
         let problem = if level == Level::Hibernated { None } else { problem };
         Self {
             namespace: etcd.namespace.clone(),
             name: etcd.name.clone(),
             level,
             phase: match &status.join {
-                Some(join) if phase == "Joining" => format!("{phase}, {join}"),
+                Some(join) if phase.parse() == Ok(Phase::Joining) => format!("{phase}, {join}"),
                 _ => phase,
             },
             ready: format!("{ready}/{}", etcd.spec.replicas),

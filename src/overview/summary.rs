@@ -11,13 +11,9 @@ use super::migration::Migration;
 use crate::controller::observe::Pod;
 use crate::controller::{self, Etcd};
 use crate::etcd::{
-    Autoscaled, FormerCluster, LastError, Operation, OwnedCondition, Recommendation, Upgrade,
+    Autoscaled, ConditionType, FormerCluster, LastError, Operation, OwnedCondition, Reason,
+    Recommendation, Upgrade,
 };
-
-/// The condition that only repeats what the lines of the members show.
-const ALL_MEMBERS_READY: &str = "AllMembersReady";
-/// The only reason of that condition which the members' lines don't show.
-pub(super) const PARTITIONED: &str = "MembersPartitioned";
 
 /// How many of the latest events are shown.
 const EVENTS_MAX: usize = 10;
@@ -138,24 +134,23 @@ impl Summary {
 }
 
 fn find_outage<'e>(etcd: &'e Etcd, pods: &[Pod]) -> Option<&'e OwnedCondition> {
-    let ready = etcd.status.condition("Ready")?;
-    let is_down = match ready.reason.as_str() {
-        "QuorumLost" => true,
-        "NotReported" => pods.iter().all(|pod| !pod.is_ready),
-        _ => false,
-    };
+    let ready = etcd.status.find(ConditionType::Ready)?;
+    let is_down = ready.reason == Reason::QuorumLost
+        || (ready.reason == Reason::NotReported && pods.iter().all(|pod| !pod.is_ready));
     if is_down {
         Some(ready)
     } else {
-        etcd.status.condition("Writable").filter(|writable| writable.is_bad())
+        etcd.status.find(ConditionType::Writable).filter(|writable| writable.is_bad())
     }
 }
 
-/// Lists the conditions with a problem. What members wait for is shown with the members.
+/// Lists the conditions with a problem. The members' own lines show why members aren't ready,
+/// except in a partition.
 pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = OwnedCondition> {
     let bad = conditions.iter().filter(|condition| {
         condition.is_bad()
-            && (condition.kind != ALL_MEMBERS_READY || condition.reason == PARTITIONED)
+            && (condition.kind != ConditionType::AllMembersReady
+                || condition.reason == Reason::MembersPartitioned)
     });
     bad.map(|condition| OwnedCondition {
         message: without_hint(&condition.message).to_owned(),

@@ -4,11 +4,14 @@ use jiff::Timestamp;
 
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of, Votes};
-use super::summary::{Event, PARTITIONED, Summary, problems};
-use crate::controller::status::{Explanation, explanations};
-use crate::etcd::MEMBERS_AGREE;
+use super::summary::{Event, Summary, problems};
+use crate::controller::status::Phase;
+use crate::controller::status::explanations;
+use crate::etcd::conditions::explanation::Explanation;
 use crate::etcd::operation::State;
-use crate::etcd::{FormerCluster, Operation, OwnedCondition};
+use crate::etcd::{
+    ConditionStatus, ConditionType, FormerCluster, Operation, OwnedCondition, Reason,
+};
 use crate::member::{Progress, Role};
 use crate::text::{counted, escaped, size};
 use crate::util::table::aligned;
@@ -71,22 +74,24 @@ pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line
 fn head(summary: &Summary) -> Vec<Line> {
     let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
     let join = summary.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
-    let is_false = |kind: &str| {
+    let is_false = |kind: ConditionType| {
         summary
             .conditions
             .iter()
-            .any(|condition| condition.kind == kind && condition.status == "False")
+            .any(|condition| condition.kind == kind && condition.status == ConditionStatus::False)
     };
     let has_reason =
-        |reason: &str| summary.conditions.iter().any(|condition| condition.reason == reason);
-    let outage = match phase.as_str() {
-        "Running" if is_false("Ready") => ", but down",
-        _ if has_reason("QuorumLost") && has_reason("DataLost") => ", but down",
-        _ if has_reason("ClaimDeleted") => ", but a PVC is deleted",
-        _ if is_false(MEMBERS_AGREE) => ", but members have different data",
-        _ if has_reason(PARTITIONED) => ", but members can't reach each other",
-        "Running" if is_false("Writable") => ", but rejects writes",
-        "Running" if is_false("AllMembersReady") => ", but not all members are ready",
+        |reason: Reason| summary.conditions.iter().any(|condition| condition.reason == reason);
+    let outage = match phase.parse() {
+        Ok(Phase::Running) if is_false(ConditionType::Ready) => ", but down",
+        _ if has_reason(Reason::QuorumLost) && has_reason(Reason::DataLost) => ", but down",
+        _ if has_reason(Reason::ClaimDeleted) => ", but a PVC is deleted",
+        _ if is_false(ConditionType::MembersAgree) => ", but members have different data",
+        _ if has_reason(Reason::MembersPartitioned) => ", but members can't reach each other",
+        Ok(Phase::Running) if is_false(ConditionType::Writable) => ", but rejects writes",
+        Ok(Phase::Running) if is_false(ConditionType::AllMembersReady) => {
+            ", but not all members are ready"
+        }
         _ => "",
     };
 
@@ -110,16 +115,18 @@ fn head(summary: &Summary) -> Vec<Line> {
     lines.push(line(mark, format!("cluster  {clusters}")));
     lines.extend(summary.votes.map(votes));
 
-    lines.extend(summary.conditions.iter().find(|it| it.kind == MEMBERS_AGREE).and_then(keys));
+    lines.extend(
+        summary.conditions.iter().find(|it| it.kind == ConditionType::MembersAgree).and_then(keys),
+    );
     lines
 }
 
 /// Shows the last comparison. A difference is shown with the conditions.
 fn keys(agreement: &OwnedCondition) -> Option<Line> {
-    let mark = match agreement.status.as_str() {
-        "True" => Mark::Good,
-        "Unknown" => Mark::Waiting,
-        _ => return None,
+    let mark = match agreement.status.parse().ok()? {
+        ConditionStatus::True => Mark::Good,
+        ConditionStatus::Unknown => Mark::Waiting,
+        ConditionStatus::False => return None,
     };
     let reason =
         if mark == Mark::Good { String::new() } else { format!(" [{}]", clean(&agreement.reason)) };

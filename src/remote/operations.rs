@@ -13,8 +13,8 @@ use tokio::time::sleep;
 use super::{Named, RemoteError};
 use crate::controller::operation::{Request, annotation_of};
 use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
-use crate::etcd::Operation;
 use crate::etcd::operation::{Source, Stage, State};
+use crate::etcd::{ConditionType, Operation};
 use crate::kubernetes::{CallError, Target};
 use crate::text::escaped;
 
@@ -130,7 +130,7 @@ pub(crate) async fn earlier_request(
 fn has_lost_quorum(etcd: &Etcd, operation: &Operation) -> bool {
     operation.cluster_id.is_some()
         && operation.is_at(&[Stage::Join])
-        && !etcd.status.is_true("Ready")
+        && !etcd.status.holds(ConditionType::Ready)
 }
 
 fn is_for_request(operation: &Operation, request: &Request) -> bool {

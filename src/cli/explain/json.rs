@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::text::unwrapped;
-use crate::controller::status::Explanation;
+use crate::etcd::conditions::explanation::Explanation;
 use crate::etcd::crd::Enforcement;
 use crate::rules::{Entry, Kind, Page, Section};
 use crate::util::renamed::WithFormerKeys;

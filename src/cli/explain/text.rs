@@ -5,7 +5,7 @@ use std::fmt::Write;
 use anstyle::{AnsiColor, Style};
 use textwrap::{Options, WordSplitter};
 
-use crate::controller::status::Explanation;
+use crate::etcd::conditions::explanation::Explanation;
 use crate::rules::{Block, Entry, Group, Kind, Page};
 
 pub(super) const HEADING: Style = Style::new().bold();

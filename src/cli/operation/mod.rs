@@ -21,6 +21,7 @@ use super::{Failure, run_until_done};
 use crate::controller::Etcd;
 use crate::controller::operation::Request;
 use crate::controller::render::claim_name;
+use crate::etcd::{ConditionType, MemberReadiness};
 use crate::member::ClusterId;
 use crate::remote::Named;
 
@@ -39,7 +40,7 @@ Examples:
 `backup log` finds the request before which to restore.
 `etcd-warden explain docs/recover.md` prints the whole procedure.")]
     Restore(restore::Args),
-    /// Rebuild an Etcd from a surviving member, after a lost quorum
+    /// Rebuild an Etcd without quorum from a surviving member
     #[command(after_help = "\
 Examples:
   etcd-warden recover main -n shop --dry-run
@@ -67,7 +68,7 @@ Examples:
         #[arg(long, visible_alias = "member", value_name = "MEMBER", help_heading = REQUEST)]
         from: Option<String>,
     },
-    /// Delete the data from before a restore, a recovery or a replacement
+    /// Delete data that a restore or a repair has set aside
     #[command(after_help = "\
 Examples:
   etcd-warden discard main -n shop")]
@@ -122,7 +123,7 @@ Examples:
         /// Member that is to lead the cluster, such as main-1
         member: String,
     },
-    /// Let a member leave, and join again with a fresh copy of the data
+    /// Replace a member by one with a fresh copy of the data
     #[command(after_help = "\
 Examples:
   etcd-warden replace-member main main-1 -n shop                   after the alarm CORRUPT
@@ -311,7 +312,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
     );
     submit::admit(&etcd, &request)?;
 
-    if !etcd.status.is_true("Ready") {
+    if !etcd.status.holds(ConditionType::Ready) {
         return Err(Failure::Failed(format!(
             "{0} has no quorum, so the volume of {member} may have data that no other member has: \
              see etcd-warden status {0} -n {1}",
@@ -324,7 +325,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
         .status
         .members
         .iter()
-        .filter(|other| other.status != "Ready")
+        .filter(|other| other.status != MemberReadiness::Ready)
         .map(|other| other.name.as_str())
         .collect();
     let slip = match down.first() {

@@ -10,6 +10,7 @@ use crate::cli::{Failure, usage};
 use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
 use crate::controller::{Etcd, find_refusal};
 use crate::etcd::operation::State;
+use crate::etcd::{ConditionStatus, ConditionType};
 use crate::remote::Named;
 use crate::remote::operations::{Earlier, Submitted, annotate, create_task, earlier_request};
 use crate::text::escaped;
@@ -160,8 +161,8 @@ fn describe_dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
     // `recover` doesn't wait for unready members, since unready members are its reason.
     let unready = etcd
         .status
-        .condition("AllMembersReady")
-        .filter(|ready| ready.status != "True" && request.kind != "recover");
+        .find(ConditionType::AllMembersReady)
+        .filter(|ready| ready.status != ConditionStatus::True && request.kind != "recover");
     let unready = unready.map(|ready| format!("it may have to wait: {}", ready.message));
     let lines =
         [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);

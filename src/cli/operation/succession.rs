@@ -15,7 +15,7 @@ use crate::cli::Failure;
 use crate::controller::operation::Request;
 use crate::controller::render::backup_store;
 use crate::controller::{Etcd, how_to_fence, lost_node};
-use crate::etcd::FormerCluster;
+use crate::etcd::{FormerCluster, Reason};
 use crate::member::{ClusterId, MEMBER_REPORT, Report, Volume};
 use crate::remote::Named;
 use crate::text::escaped;
@@ -46,7 +46,7 @@ pub(super) async fn request(
     // The controller refuses this case, but a dry run doesn't reach the controller.
     if flags.common.dry_run
         && let Some(deleted) =
-            etcd.status.conditions.iter().find(|condition| condition.reason == "ClaimDeleted")
+            etcd.status.conditions.iter().find(|condition| condition.reason == Reason::ClaimDeleted)
     {
         return Err(failure_from_lines(&[format!(
             "the cluster can't be replaced, since {}",

@@ -10,11 +10,11 @@ use super::print::{DRY_RUN, Steps};
 use super::{Common, WaitArgs};
 use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
-use crate::controller::takeover::{Check, State, TAKEN_OVER};
+use crate::controller::takeover::{Check, State};
 use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
 use crate::etcd::checks::Schedule;
-use crate::etcd::{Minor, Release, operation};
+use crate::etcd::{ConditionType, Minor, Release, operation};
 use crate::import::{Survey, image_for};
 use crate::remote::Named;
 use crate::remote::operations::patch;
@@ -61,7 +61,7 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         }
         None => {
             return Err(Failure::Failed(format!(
-                "{name} has no condition {TAKEN_OVER}: install etcd-warden's controller, which \
+                "{name} has no condition TakenOver: install etcd-warden's controller, which \
                  says whether it is etcd-druid's"
             )));
         }
@@ -223,7 +223,8 @@ async fn follow_condition(
             return Ok(etcd);
         }
 
-        let message = etcd.status.condition(TAKEN_OVER).map_or("", |condition| &condition.message);
+        let message =
+            etcd.status.find(ConditionType::TakenOver).map_or("", |condition| &condition.message);
         let is_requested = etcd.annotations.contains_key(HAND_BACK);
         match State::from_etcd(&etcd) {
             Some(State::InProgress | State::HandingBack) => at_work = Instant::now(),

@@ -17,7 +17,6 @@ use super::watches::{WITH_HOST_PATH, Watches};
 use crate::controller::change::secrets::certificate_names;
 use crate::controller::change::takeover::may_concern;
 use crate::controller::change::tls::why_not_joinable;
-use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::replacement::spare_member;
@@ -30,7 +29,7 @@ use crate::controller::render::{
     Frozen, Installation, claim_name, has_local_store, names, selector, verification_name,
 };
 use crate::etcd::raw::at;
-use crate::etcd::{ALLOW_DELETION, DEFINITION, REPLICAS_MAX};
+use crate::etcd::{ALLOW_DELETION, ConditionType, DEFINITION, REPLICAS_MAX};
 use crate::kubernetes::{CallError, Target};
 use crate::member::{ClusterId, Config};
 
@@ -74,7 +73,7 @@ impl Collector<'_> {
     async fn collect_verification(&self, inputs: &mut Inputs) {
         let etcd = &inputs.etcd;
         if etcd.spec.backup.verification_schedule.is_some()
-            || etcd.status.condition(VERIFICATION_SCHEDULED).is_some()
+            || etcd.status.find(ConditionType::VerificationScheduled).is_some()
         {
             match self.look_up(Resource::Job, &etcd.namespace, verification_name(&etcd.name)).await
             {
@@ -131,7 +130,8 @@ impl Collector<'_> {
         }
 
         // What is missing during a change is about to be created, and isn't worth another watch.
-        let is_settled = inputs.etcd.has_finalizer() && !inputs.etcd.status.is_true("Reconciling");
+        let is_settled =
+            inputs.etcd.has_finalizer() && !inputs.etcd.status.holds(ConditionType::Reconciling);
         for (kind, name) in names(&inputs.etcd.name) {
             let cached = if self.is_fresh {
                 None

@@ -14,7 +14,8 @@ use strum::VariantNames as _;
 use super::cache::{Cache, Key};
 use super::etcd_metrics::{EtcdMetrics, EtcdSample, newest_backup};
 use crate::controller::observe::condition::Condition;
-use crate::controller::status::{AUTOSCALING, Phase};
+use crate::controller::status::Phase;
+use crate::etcd::{ConditionStatus, ConditionType, Reason};
 
 /// Time between two counts: metrics are mostly read less often.
 const COUNT_INTERVAL: Duration = Duration::from_secs(5);
@@ -46,29 +47,31 @@ const PROBLEM_METRICS: [ProblemMetric; 8] = [
     ProblemMetric {
         name: "etcd_warden_etcds_not_writable",
         help: "Etcds whose condition Writable is False: an etcd alarm is raised",
-        includes: |etcd| has_condition(etcd, "Writable", "False"),
+        includes: |etcd| has_condition(etcd, ConditionType::Writable, ConditionStatus::False),
     },
     ProblemMetric {
         name: "etcd_warden_etcds_incomplete",
         help: "Etcds whose condition AllMembersReady is False: a member doesn't answer",
-        includes: |etcd| has_condition(etcd, "AllMembersReady", "False"),
+        includes: |etcd| {
+            has_condition(etcd, ConditionType::AllMembersReady, ConditionStatus::False)
+        },
     },
     ProblemMetric {
         name: "etcd_warden_etcds_not_backed_up",
         help: "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
-        includes: |etcd| has_condition(etcd, "BackupReady", "False"),
+        includes: |etcd| has_condition(etcd, ConditionType::BackupReady, ConditionStatus::False),
     },
     ProblemMetric {
         name: "etcd_warden_etcds_backup_not_verified",
         help: "Etcds whose condition BackupVerified is False: their last verification has failed, \
                or is over eight days old",
-        includes: |etcd| has_condition(etcd, "BackupVerified", "False"),
+        includes: |etcd| has_condition(etcd, ConditionType::BackupVerified, ConditionStatus::False),
     },
     ProblemMetric {
         name: "etcd_warden_etcds_autoscaling_limited",
         help: "Etcds whose condition Autoscaling is False: they need more than autoscaling can \
                give them",
-        includes: |etcd| has_condition(etcd, AUTOSCALING, "False"),
+        includes: |etcd| has_condition(etcd, ConditionType::Autoscaling, ConditionStatus::False),
     },
     ProblemMetric {
         name: "etcd_warden_etcds_upgrade_stalled",
@@ -183,20 +186,24 @@ fn phase(etcd: &DynamicObject) -> &'static str {
 }
 
 fn has_deleted_claim(etcd: &DynamicObject) -> bool {
-    Condition::find(&etcd.data, "DataVolumesReady")
-        .is_some_and(|volumes| volumes.reason == Some("ClaimDeleted"))
+    Condition::find(&etcd.data, ConditionType::DataVolumesReady.into())
+        .is_some_and(|volumes| volumes.reason == Some(Reason::ClaimDeleted.into()))
 }
 
 /// If all pods of a cluster are gone, no member reports, and the condition is `Unknown`. That is an
 /// outage too, unless the cluster is only being created, hibernated or deleted.
 fn is_without_quorum(etcd: &DynamicObject) -> bool {
-    let has_cluster = matches!(phase(etcd), "Running" | "Scaling" | "Updating" | "Maintaining");
-    let is_silent = has_cluster && has_condition(etcd, "Ready", "Unknown");
-    has_condition(etcd, "Ready", "False") || is_silent
+    let has_cluster = matches!(
+        phase(etcd).parse(),
+        Ok(Phase::Running | Phase::Scaling | Phase::Updating | Phase::Maintaining)
+    );
+    let is_silent =
+        has_cluster && has_condition(etcd, ConditionType::Ready, ConditionStatus::Unknown);
+    has_condition(etcd, ConditionType::Ready, ConditionStatus::False) || is_silent
 }
 
-fn has_condition(etcd: &DynamicObject, kind: &str, status: &str) -> bool {
-    Condition::find(&etcd.data, kind).is_some_and(|found| found.status == status)
+fn has_condition(etcd: &DynamicObject, kind: ConditionType, status: ConditionStatus) -> bool {
+    Condition::find(&etcd.data, kind.into()).is_some_and(|found| found.status == status.into_str())
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use crate::controller::observe::membership::{has_quorum, is_down, is_own, listed};
 use crate::controller::observe::node::how_to_fence;
 use crate::controller::observe::source_set::leaving;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Membership, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
@@ -25,8 +25,7 @@ pub(super) fn propose_removal(
     request: RemovalRequest,
     gives_up: bool,
 ) -> (Proposal, String) {
-    let cost =
-        if has_vote(pod) && !pod.is_unlisted() && !gives_up { Cost::Voter } else { Cost::Nothing };
+    let cost = if has_vote(pod) && !gives_up { Cost::Voter } else { Cost::Nothing };
     let message = format!("{} ({}) is asked to leave the cluster", pod.name, request.member);
     let proposal =
         Proposal::new(Write::RequestRemoval(pod.into(), request), cost, Priority::Departure);
@@ -58,7 +57,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let staying: Vec<&Pod> = observed
         .pods
         .iter()
-        .filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod))
+        .filter(|pod| observed.is_to_leave(pod) && !observed.membership(pod).is_departed())
         .collect();
     if staying.is_empty() {
         let is_done = observed.target.members == observed.target.pods;
@@ -115,7 +114,7 @@ pub(super) fn evict_if_unready(
 ) -> Option<Eviction> {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
-    if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {
+    if pod.is_some_and(|pod| pod.is_ready || observed.membership(pod).is_departed()) {
         return None;
     }
 
@@ -232,15 +231,20 @@ pub(super) fn next_to_leave<'a>(
 /// The highest rank leaves first: members without a vote, then members on deleted PVCs, then
 /// followers from the last ordinal.
 fn rank_for_departure(pod: &Pod) -> impl Ord + use<> {
-    let has_no_vote = pod.is_unlisted() || !has_vote(pod);
     let is_follower = pod.role() != Some(Role::Leader);
-    (has_no_vote, pod.has_deleted_claim(), is_follower, pod.ordinal)
+    (!has_vote(pod), pod.has_deleted_claim(), is_follower, pod.ordinal)
 }
 
 /// Whether a member may vote. A member that was only added, and for which etcd never wrote a WAL,
 /// is a learner.
 fn has_vote(pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return true };
+    if report.id.is_some()
+        && matches!(pod.membership(), Membership::Abandoned | Membership::Removed)
+    {
+        return false;
+    }
+
     let is_listed_as_learner =
         report.members.iter().any(|member| Some(member.id) == report.id && member.learner);
     match report.role {

@@ -94,50 +94,58 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     if !is_lost(&pod) && !frees_room {
         return None;
     }
-    if observed.may_only_lack_room(pod)
-        && (has_quorum(observed) || have_others_a_lasting_quorum(observed))
-    {
-        return Some(CHECK_REQUESTS.to_owned());
-    }
-
-    let new_volume = "If its volume stays unusable, give the member a new one";
-    if has_quorum(observed) {
-        return Some(advise(observed, new_volume, Remedy::Replace(&etcd.member(ordinal))));
-    }
-
-    // No member of this Etcd can remove the member, so the member replaces itself on an empty
-    // volume.
-    if have_others_a_lasting_quorum(observed) {
-        return Some(format!(
-            "{new_volume}: {}",
-            command_to_delete(etcd, &pod.name, pod.placement)
-        ));
-    }
 
     let members = etcd.status.members.len();
     let survivors = members.saturating_sub(observed.pods.iter().filter(is_lost).count());
-    if survivors >= quorum(members) || !is_lost(&pod) {
-        return None;
-    }
+    let cases = [
+        (has_quorum(observed), Some(Remainder::OwnQuorum)),
+        (have_others_a_lasting_quorum(observed), Some(Remainder::QuorumElsewhere)),
+        // The quorum returns without this volume.
+        (survivors >= quorum(members) || !is_lost(&pod), None),
+        (!etcd.status.other_voters.is_empty(), Some(Remainder::SharedCluster)),
+        (survivors > 0, Some(Remainder::Minority)),
+        (true, Some(Remainder::Nothing)),
+    ];
+    let remainder = cases.into_iter().find(|(applies, _)| *applies)?.1?;
+    Some(advise_on_volume(observed, pod, remainder))
+}
 
-    let remedy = if !etcd.status.other_voters.is_empty() {
-        "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster".to_owned()
-    } else if survivors > 0 {
-        advise(
-            observed,
-            "If the lost volumes won't return, go on from a surviving member",
-            Remedy::Recover,
-        )
-    } else {
-        "No other member of this Etcd has the data. If its volume stays unusable, see \
-         docs/recover.md"
-            .to_owned()
+/// What remains of a cluster without a member's volume.
+#[derive(Clone, Copy)]
+enum Remainder {
+    /// A member of this Etcd has a quorum.
+    OwnQuorum,
+    /// Only members of other Etcds have a quorum, so no agent here can remove the member.
+    QuorumElsewhere,
+    /// There is no quorum, and some voters belong to others.
+    SharedCluster,
+    /// There is no quorum, and a member still has its data.
+    Minority,
+    Nothing,
+}
+
+fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> String {
+    const NEW_VOLUME: &str = "If its volume stays unusable, give the member a new one";
+    const RECOVER: &str = "If the lost volumes won't return, go on from a surviving member";
+    const SHARED: &str = "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster";
+    const NO_COPY: &str = "No other member of this Etcd has the data. If its volume stays \
+                           unusable, see docs/recover.md";
+
+    let member = observed.etcd.member(pod.ordinal);
+    let delete = command_to_delete(&observed.etcd, &pod.name, pod.placement);
+    let advice = match remainder {
+        Remainder::OwnQuorum => advise(observed, NEW_VOLUME, Remedy::Replace(&member)),
+        Remainder::QuorumElsewhere => format!("{NEW_VOLUME}: {delete}"),
+        Remainder::SharedCluster => SHARED.to_owned(),
+        Remainder::Minority => advise(observed, RECOVER, Remedy::Recover),
+        Remainder::Nothing => NO_COPY.to_owned(),
     };
-    Some(if observed.may_only_lack_room(pod) {
-        format!("{CHECK_REQUESTS}. {remedy}")
-    } else {
-        remedy
-    })
+
+    match remainder {
+        _ if !observed.may_only_lack_room(pod) => advice,
+        Remainder::OwnQuorum | Remainder::QuorumElsewhere => CHECK_REQUESTS.to_owned(),
+        _ => format!("{CHECK_REQUESTS}. {advice}"),
+    }
 }
 
 fn advise(observed: &Observed, purpose: &str, remedy: Remedy<'_>) -> String {

@@ -9,6 +9,7 @@ use crate::controller::observe::resize::{RESIZING, Resize, resize};
 use crate::controller::observe::{NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::controller::render::{CONFIG_HASH, POD_HASH, current_revision};
+use crate::etcd::{ConditionStatus, ConditionType};
 use crate::member::Role;
 
 /// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a
@@ -109,8 +110,8 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
     let before = observed
         .etcd
         .status
-        .condition("AllMembersUpdated")
-        .filter(|before| before.status == "False");
+        .find(ConditionType::AllMembersUpdated)
+        .filter(|before| before.status == ConditionStatus::False);
     let began = before.and_then(|before| before.last_transition_time.parse::<Timestamp>().ok());
     let began = began.unwrap_or(observed.now);
 

@@ -41,7 +41,7 @@ fn needed_pods(observed: &Derived) -> u32 {
     let is_size_announced = is_size_announced(observed, wanted);
     let last = (wanted..existing.max(known))
         .rev()
-        .find(|ordinal| !is_out(observed, *ordinal, is_size_announced));
+        .find(|ordinal| !is_gone_for_good(observed, *ordinal, is_size_announced));
     last.map_or(wanted, |last| last.saturating_add(1))
 }
 
@@ -179,7 +179,7 @@ fn is_size_announced(observed: &Derived, wanted: u32) -> bool {
 
 /// Whether the member with this ordinal is out of the cluster for good, and the other members have
 /// seen the departure.
-fn is_out(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
+fn is_gone_for_good(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     let id = observed.member_id(ordinal);
@@ -189,7 +189,7 @@ fn is_out(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
     let never_ran = || {
         pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing))
     };
-    let has_left = pod.is_some_and(|pod| observed.is_outside(pod))
+    let has_left = pod.is_some_and(|pod| observed.membership(pod).is_departed())
         || id.is_some_and(|id| observed.is_evicted(id));
     let has_no_member = is_size_announced && id.is_none() && never_ran();
     let may_join = pod.is_some_and(|pod| pod.is_running && pod.may_join());

@@ -12,8 +12,8 @@ use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::{POD_HASH, Rendered, agent_image, annotation, hash};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::Upgrade;
 use crate::etcd::raw::{at, items_of};
+use crate::etcd::{ConditionType, MemberReadiness, Upgrade};
 use crate::text::sha256;
 
 /// `status.upgrade.state`.
@@ -219,7 +219,7 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
         None => {
             status.observed_generation == Some(etcd.generation)
                 && status.is_up_to_date()
-                && status.is_true("Ready")
+                && status.holds(ConditionType::Ready)
         }
         Some(before) => {
             // A restart that was urgent stays urgent.
@@ -255,6 +255,6 @@ fn is_overdue(observed: &Derived, member: &str) -> bool {
         .status
         .members
         .iter()
-        .find(|known| known.name == member && known.status != "Ready");
+        .find(|known| known.name == member && known.status != MemberReadiness::Ready);
     down.is_some_and(|down| observed.is_older(&down.last_transition_time, RETURNS_WITHIN))
 }

@@ -10,9 +10,6 @@ use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::{verification, verification_name};
 use crate::etcd::raw::at;
 
-/// The condition that an Etcd has for as long as the `CronJob` may exist.
-pub(in crate::controller) const VERIFICATION_SCHEDULED: &str = "VerificationScheduled";
-
 fn own_job(inputs: &Inputs) -> Option<&Value> {
     inputs.verification.as_ref().filter(|job| was_created_for(job, &inputs.etcd))
 }

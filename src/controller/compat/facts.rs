@@ -101,7 +101,7 @@ impl<'a> Facts<'a> {
 
     /// Whether a pod's member is in no cluster, and never will be.
     pub fn is_outside(&self, pod: &Pod) -> bool {
-        self.observed().is_outside(&pod.to_own())
+        self.observed().membership(&pod.to_own()).is_departed()
     }
 
     /// Returns the id that a member's pod reports, or else the id in the status.

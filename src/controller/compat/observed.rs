@@ -126,6 +126,24 @@ impl Pod {
         self.report()?.result_of(occasion)
     }
 
+    /// Whether the member has left the cluster at the controller's request.
+    pub fn has_left(&self) -> bool {
+        self.report().is_some_and(|report| report.left)
+    }
+
+    /// Whether the pod has no member in any cluster, and never will. `id` is the last known
+    /// member id.
+    pub fn is_outside(&self, id: Option<MemberId>) -> bool {
+        self.has_left() || self.to_own().has_never_joined(id)
+    }
+
+    /// Whether the member has been removed from the cluster, and the agent only has to record
+    /// the removal.
+    pub fn is_unlisted(&self) -> bool {
+        let has_id = self.report().is_some_and(|report| report.id.is_some());
+        has_id && (self.gave_up_joining() || self.wait_reason() == Some(WaitReason::Removed))
+    }
+
     forward! {
         /// Returns the member's reported role in the cluster.
         fn role(&self) -> Option<Role>;
@@ -141,19 +159,11 @@ impl Pod {
         fn is_starting(&self) -> bool;
         /// Whether the removal of the pod's present member was requested.
         fn is_leaving(&self) -> bool;
-        /// Whether the member has left the cluster at the controller's request.
-        fn has_left(&self) -> bool;
         /// Whether the agent has removed `member` at the controller's request.
         fn has_evicted(&self, member: MemberId) -> bool;
         /// Whether the agent reports that etcd can't run in the pod. A restart then costs the
         /// cluster nothing.
         fn runs_no_etcd(&self) -> bool;
-        /// Whether the pod has no member in any cluster, and never will. `id` is the last known
-        /// member id.
-        fn is_outside(&self, id: Option<MemberId>) -> bool;
-        /// Whether the member has been removed from the cluster, and the agent only has to record
-        /// the removal.
-        fn is_unlisted(&self) -> bool;
         /// Returns the reason for which the agent reports to wait.
         fn wait_reason(&self) -> Option<WaitReason>;
         /// Whether the pod has no member, and the agent has seen that no member may join any more.

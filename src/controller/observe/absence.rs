@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::pod::Pod;
+use super::pod::{Membership, Pod};
 use crate::controller::etcd::Etcd;
 
 /// A member that the cluster can't count on.
@@ -43,8 +43,9 @@ pub(super) fn absences_of_other_etcd(
 ) -> Vec<Absence> {
     let title = format!("the Etcd {}/{}, of the same cluster", etcd.namespace, etcd.name);
     let wanted = if etcd.is_terminating { 0 } else { etcd.spec.replicas };
-    let mut all =
-        requested_members(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
+    let mut all = requested_members(etcd, pods, wanted, &|pod| {
+        pod.ordinal >= wanted && pod.membership() == Membership::Left
+    });
     all.extend(evicted_members(etcd, pods, budget));
     all.extend(
         pods.iter().filter(|pod| pod.proves_quorum()).flat_map(|pod| unreached_by(etcd, pod)),
@@ -64,7 +65,7 @@ pub(super) fn absences_of_other_etcd(
     for member in &etcd.status.members {
         let pod = pods.iter().find(|pod| etcd.member(pod.ordinal) == member.name);
         let votes = pod.is_some_and(|pod| pod.is_ready && pod.is_voter());
-        if !votes && !pod.is_some_and(Pod::is_out) {
+        if !votes && !pod.is_some_and(|pod| pod.membership().is_removed()) {
             let why = format!("{} of {title}, is not ready", member.name);
             all.push(Absence::new(member.name.clone(), Cause::Pod, why));
         }

@@ -8,8 +8,8 @@ use super::pod::Pod;
 use super::source_set::{SourceSet, leaving};
 use crate::controller::render::{Clearance, Clearances, Cleared};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::MEMBERS_AGREE;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, member_names};
+use crate::etcd::{ConditionStatus, ConditionType, Reason};
 use crate::member::comparison::{Comparison, SEE_PAGE, Scope, Verdict};
 use crate::member::{Listed, MemberId};
 
@@ -152,13 +152,13 @@ impl Derived {
         let is_reported = self
             .requested_difference()
             .is_some_and(|comparison| comparison.scope == Some(Scope::History));
-        let recorded = self.etcd.status.condition(MEMBERS_AGREE);
-        is_reported || recorded.is_some_and(|condition| condition.reason == "HashesDiffer")
+        let recorded = self.etcd.status.find(ConditionType::MembersAgree);
+        is_reported || recorded.is_some_and(|condition| condition.reason == Reason::HashesDiffer)
     }
 
     fn recorded_difference(&self) -> Option<&String> {
-        let condition = self.etcd.status.condition(MEMBERS_AGREE)?;
-        (condition.status == "False").then_some(&condition.message)
+        let condition = self.etcd.status.find(ConditionType::MembersAgree)?;
+        (condition.status == ConditionStatus::False).then_some(&condition.message)
     }
 
     /// Decides whether a source voter may leave. The first row that matches counts.

@@ -5,7 +5,7 @@ use super::absence::{Absence, Cause, evicted_members, requested_members};
 use super::derived::Derived;
 use super::membership::{Voters, listed, other_voters, seen_in_cluster};
 use super::object::LiveObject;
-use super::pod::Pod;
+use super::pod::{Membership, Pod};
 use super::resize::is_being_resized;
 use crate::controller::kind::Kind;
 use crate::controller::render::agent_of_pod;
@@ -38,7 +38,8 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
 /// Whether a member that is to leave has left, or never will by itself. A member on a lost node
 /// never answers the request to leave, so another member has to remove it.
 fn has_departed(observed: &Derived, pod: &Pod) -> bool {
-    observed.is_to_leave(pod) && (observed.is_outside(pod) || observed.lost_node(pod).is_some())
+    observed.is_to_leave(pod)
+        && (observed.membership(pod).is_departed() || observed.lost_node(pod).is_some())
 }
 
 /// Lists the required voters that don't vote, and then the required voters that report a wait.
@@ -102,13 +103,15 @@ fn is_present(observed: &Derived, absences: &[Absence], name: &String) -> bool {
 }
 
 fn count_own_voters(observed: &Derived) -> usize {
-    let is_out = |ordinal: &u32| {
-        observed.pod(*ordinal).is_some_and(|pod| pod.is_out() || observed.is_outside(pod))
+    let is_gone = |ordinal: &u32| {
+        observed.pod(*ordinal).is_some_and(|pod| {
+            pod.membership().is_removed() || observed.membership(pod).is_departed()
+        })
     };
     // A deletion creates no further pod, whatever the spec says.
     let pods = observed.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
     let is_member = |ordinal: &u32| *ordinal < pods || observed.member_id(*ordinal).is_some();
-    (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_out(ordinal)).count()
+    (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_gone(ordinal)).count()
 }
 
 /// Whether a pod's member votes. For a pod of etcd-druid, readiness is the only evidence.
@@ -160,11 +163,10 @@ fn lacks_pod(observed: &Derived, ordinal: u32) -> bool {
 /// Whether the cluster may count on the member of a pod. A pod that is to leave doesn't join any
 /// more. If such a pod has no member, it keeps no other member from leaving.
 fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
-    let is_outside = observed.is_outside(pod)
+    let has_no_member = observed.membership(pod) != Membership::Presumed
         || pod.gave_up_joining()
-        || pod.is_unlisted()
         || !is_known(observed, pod);
-    !(observed.is_to_leave(pod) && is_outside)
+    !(observed.is_to_leave(pod) && has_no_member)
 }
 
 /// Whether the pod itself, the status, or a list of the cluster's members shows a member in this

@@ -1,7 +1,7 @@
 //! Reads what a status of 0.6.0 or earlier has only in a message.
 
 use crate::controller::render::{Clearance, Clearances, Cleared};
-use crate::etcd::{MEMBERS_AGREE, OwnedStatus};
+use crate::etcd::{ConditionType, OwnedStatus};
 
 /// Follows the name of a dead source member in the message of `MembersAgree`.
 pub(in crate::controller) const UNCOMPARED: &str =
@@ -12,7 +12,8 @@ pub(in crate::controller) const OF_THE_OTHERS: &str = ". The others: ";
 
 /// Returns the source members that `MembersAgree` names as not compared.
 pub(super) fn read_clearances(status: &OwnedStatus) -> Clearances {
-    let message = status.condition(MEMBERS_AGREE).map_or("", |condition| &condition.message);
+    let message =
+        status.find(ConditionType::MembersAgree).map_or("", |condition| &condition.message);
     let sentences = message.split(OF_THE_OTHERS).next().unwrap_or_default();
     let names = sentences.split("; ").filter_map(|sentence| sentence.strip_suffix(UNCOMPARED));
     let dead = |name: &str| (name.to_owned(), Cleared { id: None, why: Clearance::Dead });

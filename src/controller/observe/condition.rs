@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::etcd::ConditionStatus;
 use crate::etcd::raw::{at, items_of};
 
 /// A condition in the status of any object.
@@ -25,6 +26,6 @@ impl<'a> Condition<'a> {
     }
 
     pub(in crate::controller) fn is_true(&self) -> bool {
-        self.status == "True"
+        self.status == ConditionStatus::True.into_str()
     }
 }

@@ -23,8 +23,9 @@ pub(in crate::controller) struct MemberIds {
 
 impl MemberIds {
     pub(in crate::controller) fn new(etcd: &Etcd, pods: &[Pod]) -> Self {
-        let is_inside =
-            |pod: &&Pod| !pod.is_out() && pod.wait_reason() != Some(WaitReason::ForeignData);
+        let is_inside = |pod: &&Pod| {
+            !pod.membership().is_removed() && pod.wait_reason() != Some(WaitReason::ForeignData)
+        };
         let inside = || pods.iter().filter(is_inside);
         let known =
             etcd.status.members.iter().filter_map(|member| member.id.as_ref()?.parse().ok());

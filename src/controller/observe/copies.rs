@@ -99,9 +99,9 @@ impl Derived {
 
     /// Lists the pods that alone keep a deleted PVC with a member's data.
     pub(in crate::controller) fn on_deleted_claims(&self) -> impl Iterator<Item = &Pod> {
-        self.pods
-            .iter()
-            .filter(|pod| self.has_members && pod.keeps_deleted_claim() && !self.is_outside(pod))
+        self.pods.iter().filter(|pod| {
+            self.has_members && pod.keeps_deleted_claim() && !self.membership(pod).is_departed()
+        })
     }
 
     /// Lists the pods on deleted PVCs that must not terminate, because the voters on other volumes

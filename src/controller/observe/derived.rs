@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::inputs::{Inputs, SEE_STATUS};
 use super::namesake::was_created_for;
 use super::node::Placement;
-use super::pod::Pod;
+use super::pod::{Membership, Pod};
 use super::source_set::SourceSet;
 use super::succession::Succession;
 use crate::controller::etcd::Etcd;
@@ -177,7 +177,11 @@ impl Derived {
 
         let last = self.target.starts.of(&pod)?.member;
         // A member that has left sees no later list.
-        let reports = self.pods.iter().filter(|pod| !pod.has_left()).filter_map(Pod::report);
+        let reports = self
+            .pods
+            .iter()
+            .filter(|pod| pod.membership() != Membership::Left)
+            .filter_map(Pod::report);
         let mut listed = reports.flat_map(|report| &report.members);
         listed.any(|listed| listed.id == last && listed.name == name).then_some(last)
     }

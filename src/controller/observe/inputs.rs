@@ -10,7 +10,7 @@ use super::claim::Claim;
 use super::deadline::Waits;
 use super::node::{Blame, LostNodes, Placement};
 use super::object::LiveObject;
-use super::pod::Pod;
+use super::pod::{Membership, Pod};
 use super::quota::Trial;
 use super::related_etcd::RelatedEtcd;
 use super::setback::Setback;
@@ -204,7 +204,7 @@ impl Inputs {
     /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a
     /// finished migration doesn't count.
     pub(in crate::controller) fn sharing_etcd(&self) -> Option<&RelatedEtcd> {
-        self.related_etcds.iter().find(|related| !related.is_out)
+        self.related_etcds.iter().find(|related| !related.has_left)
     }
 
     /// Whether a member reports this alarm.
@@ -304,10 +304,15 @@ impl Inputs {
         self.etcd.status.members.iter().any(|member| member.name == name)
     }
 
-    /// Whether a pod's member is in no cluster, and never will be.
-    pub(in crate::controller) fn is_outside(&self, pod: &Pod) -> bool {
+    /// Returns what all reports and the status show about a pod's member.
+    pub(in crate::controller) fn membership(&self, pod: &Pod) -> Membership {
         let is_evicted = self.member_id(pod.ordinal).is_some_and(|id| self.is_evicted(id));
-        is_evicted || pod.is_outside(self.known_id(pod.ordinal))
+        match pod.membership() {
+            Membership::Left => Membership::Left,
+            _ if is_evicted => Membership::Evicted,
+            _ if pod.has_never_joined(self.known_id(pod.ordinal)) => Membership::NeverJoined,
+            reported => reported,
+        }
     }
 
     /// Returns the id that a member's pod reports, or else the id in the status.

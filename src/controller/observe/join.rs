@@ -18,7 +18,7 @@ use super::pod::Pod;
 use crate::controller::kind::Kind;
 use crate::controller::render::source_endpoints;
 use crate::etcd::raw::at;
-use crate::etcd::{OwnedBootstrap, OwnedSnapshot, SOURCES_LEFT};
+use crate::etcd::{ConditionType, OwnedBootstrap, OwnedSnapshot};
 use crate::member::{ClusterId, Config, Report, SOURCES_LEFT_KEY, Volume};
 
 /// How far a join is.
@@ -64,7 +64,8 @@ impl Derived {
 
     /// Whether the source has left. A member that joins the cluster later doesn't belong to it.
     pub(in crate::controller) fn has_source_left(&self) -> bool {
-        self.etcd.status.is_true(SOURCES_LEFT) || (self.is_joined() && has_only_own_members(self))
+        self.etcd.status.holds(ConditionType::SourcesLeft)
+            || (self.is_joined() && has_only_own_members(self))
     }
 
     /// Decides which source the pods are configured with. Until the join is done, that is the one

@@ -9,7 +9,7 @@ use super::derived::Derived;
 use super::pod::Pod;
 use crate::controller::render::Others;
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::OwnedMemberStatus;
+use crate::etcd::{ConditionType, OwnedMemberStatus, Reason};
 use crate::member::{Listed, MemberId, quorum};
 
 /// The role, in status, of a member that has no vote.
@@ -177,7 +177,7 @@ pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
 
 /// Whether no member of this Etcd is in the cluster any more: each left, or was removed.
 fn has_left_completely(observed: &Derived) -> bool {
-    !observed.pods.is_empty() && observed.pods.iter().all(Pod::is_out)
+    !observed.pods.is_empty() && observed.pods.iter().all(|pod| pod.membership().is_removed())
 }
 
 /// Whether at least one voter of this Etcd reports a member list, and all such lists have only
@@ -243,8 +243,8 @@ pub(in crate::controller) fn is_own(observed: &Derived, listed: &Listed) -> bool
 
 /// Whether the pods have had no quorum for longer than a restart or an election takes.
 pub(in crate::controller) fn has_lost_quorum(observed: &Derived) -> bool {
-    let Some(ready) = observed.etcd.status.condition("Ready") else { return false };
-    let had_no_quorum = ["QuorumLost", "NotQuorateYet"].contains(&ready.reason.as_str());
+    let Some(ready) = observed.etcd.status.find(ConditionType::Ready) else { return false };
+    let had_no_quorum = ready.reason == Reason::QuorumLost || ready.reason == Reason::NotQuorateYet;
     had_no_quorum
         && !has_quorum(observed)
         && observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))

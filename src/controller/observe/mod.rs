@@ -46,9 +46,9 @@ pub(super) use join::Join;
 pub use join::clusters;
 pub use object::LiveObject;
 pub(super) use observed::Observed;
-pub(crate) use pod::Pod;
 pub(super) use pod::REVISION;
 pub use pod::{HeldPermit, ReportState};
+pub(crate) use pod::{Membership, Pod};
 pub(super) use related_etcd::{RelatedEtcd, connected};
 
 /// The alarm about a database that has reached its quota.

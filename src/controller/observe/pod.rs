@@ -101,6 +101,36 @@ pub enum ReportState {
     Current(Box<Report>),
 }
 
+/// Whether a pod's member still belongs to its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Membership {
+    /// Nothing shows that the member is gone.
+    Presumed,
+    /// The agent gave its id up to join again, and no member may join any more.
+    Abandoned,
+    /// etcd has told the agent that its member was removed.
+    Removed,
+    /// The agent has recorded on the volume that its member left at the controller's request.
+    Left,
+    /// Another pod's agent has removed the member at the controller's request.
+    Evicted,
+    /// The pod has no member, and none may join any more.
+    NeverJoined,
+}
+
+impl Membership {
+    /// Whether the pod's own agent has seen the removal of its member.
+    pub(crate) const fn is_removed(self) -> bool {
+        matches!(self, Self::Removed | Self::Left)
+    }
+
+    /// Whether the departure is complete. A member with an id must record its own, so that the next
+    /// pod on the volume knows.
+    pub(crate) const fn is_departed(self) -> bool {
+        matches!(self, Self::Left | Self::Evicted | Self::NeverJoined)
+    }
+}
+
 impl Pod {
     /// Whether the pod is ready, and its report is invalid. The cluster may well have a quorum
     /// then.
@@ -147,7 +177,7 @@ impl Pod {
         let is_empty = self
             .report()
             .is_some_and(|report| report.volume == Volume::Empty && report.role.is_none());
-        self.has_deleted_claim() && stays && !is_empty && !self.is_out()
+        self.has_deleted_claim() && stays && !is_empty && !self.membership().is_removed()
     }
 
     /// Returns the UID of the pod's PVC, which identifies the volume.
@@ -194,9 +224,14 @@ impl Pod {
         matches!(self.role(), Some(Role::Voter | Role::Leader))
     }
 
-    /// Whether the member has left the cluster, or was removed.
-    pub(in crate::controller) fn is_out(&self) -> bool {
-        self.has_left() || self.wait_reason() == Some(WaitReason::Removed)
+    /// Returns what the pod's own report shows about its member.
+    pub(crate) fn membership(&self) -> Membership {
+        match self.report() {
+            Some(report) if report.left => Membership::Left,
+            _ if self.wait_reason() == Some(WaitReason::Removed) => Membership::Removed,
+            Some(report) if report.id.is_some() && self.gave_up_joining() => Membership::Abandoned,
+            _ => Membership::Presumed,
+        }
     }
 
     /// Whether the member answers linearizable reads, according to both the readiness probe and the
@@ -232,11 +267,6 @@ impl Pod {
         self.removal_requested.is_some_and(|member| id.is_none_or(|id| id == member))
     }
 
-    /// Whether the member has left the cluster at the controller's request.
-    pub(crate) fn has_left(&self) -> bool {
-        self.report().is_some_and(|report| report.left)
-    }
-
     /// Returns the result of the task with this occasion.
     pub(crate) fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
         self.report()?.result_of(occasion)
@@ -269,31 +299,17 @@ impl Pod {
             && self.wait_reason().is_some_and(WaitReason::prevents_etcd)
     }
 
-    /// Whether the pod has no member in any cluster, and never will. Either the member has left, or
-    /// the agent had no id, saw a member list without its member, and gave up joining. A member
-    /// with an id must report its own departure, so that the next pod on the volume knows.
+    /// Whether the agent had no id, saw a member list without its member, and gave up joining.
     ///
     /// `id` is the last known member id. Without an id the name decides, although an Etcd of that
     /// name in another Kubernetes cluster may have joined.
-    pub(crate) fn is_outside(&self, id: Option<MemberId>) -> bool {
+    pub(crate) fn has_never_joined(&self, id: Option<MemberId>) -> bool {
         let Some(report) = self.report() else { return false };
-        if report.left {
-            return true;
-        }
-
         let is_listed = report.members.iter().any(|listed| match id {
             Some(id) => listed.id == id,
             None => listed.name == report.name,
         });
-        let is_unlisted = !report.members.is_empty() && !is_listed;
-        report.id.is_none() && is_unlisted && self.gave_up_joining()
-    }
-
-    /// Whether the member has been removed from the cluster, and the agent only has to record the
-    /// removal.
-    pub(crate) fn is_unlisted(&self) -> bool {
-        let has_id = self.report().is_some_and(|report| report.id.is_some());
-        has_id && (self.gave_up_joining() || self.wait_reason() == Some(WaitReason::Removed))
+        report.id.is_none() && !report.members.is_empty() && !is_listed && self.gave_up_joining()
     }
 
     /// Whether the agent has set an unfinished copy aside, and waits for room in the leader's quota.

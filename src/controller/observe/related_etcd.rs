@@ -11,6 +11,7 @@ use super::pod::Pod;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
+use crate::etcd::ConditionType;
 use crate::member::Config;
 
 /// Another Etcd whose members are in the same cluster, or join that cluster.
@@ -28,7 +29,7 @@ pub(in crate::controller) struct RelatedEtcd {
     pub(in crate::controller) hold: Option<Hold>,
     /// Whether the Etcd runs no member, and no member is about to join: the state of the old Etcd
     /// after a migration.
-    pub(in crate::controller) is_out: bool,
+    pub(in crate::controller) has_left: bool,
     /// `None` if the Etcd can't be read.
     pub(in crate::controller) ids: Option<MemberIds>,
     /// The names of the members in the Etcd's status.
@@ -61,13 +62,13 @@ impl RelatedEtcd {
         };
 
         Self {
-            endangered: members_if(|pod| pod.has_deleted_claim() && !pod.is_out()),
+            endangered: members_if(|pod| pod.has_deleted_claim() && !pod.membership().is_removed()),
             serving: members_if(Pod::proves_quorum),
             namespace: etcd.namespace.clone(),
             is_terminating: etcd.is_terminating,
             is_joiner: etcd.sources() > 0
                 && !etcd.status.members.is_empty()
-                && !etcd.status.is_true("Left"),
+                && !etcd.status.holds(ConditionType::Left),
             ids: Some(MemberIds::new(etcd, pods)),
             names: names().collect(),
             stopped: names().filter(|name| is_stopped(etcd, pods, name)).collect(),
@@ -75,7 +76,8 @@ impl RelatedEtcd {
             members: config.map(|config| members(config, pods)).unwrap_or_default(),
             absences: absences_of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
             await_alarm: members_if(Pod::awaits_alarm),
-            is_out: (!pods.is_empty() || etcd.spec.replicas == 0) && pods.iter().all(Pod::is_out),
+            has_left: (!pods.is_empty() || etcd.spec.replicas == 0)
+                && pods.iter().all(|pod| pod.membership().is_removed()),
             hold: budget.and_then(|budget| effective_hold(etcd, pods, budget)),
         }
     }

@@ -8,7 +8,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER};
 use crate::etcd::effects::leaving_sources;
 use crate::etcd::raw::{at, items_of};
-use crate::etcd::{MemberUrl, OwnedSourceMember, SOURCES_LEFT};
+use crate::etcd::{ConditionType, MemberUrl, OwnedSourceMember};
 
 /// Annotation of a StatefulSet that names the Etcd, as `NAMESPACE/NAME`, whose controller may scale
 /// the StatefulSet down.
@@ -25,7 +25,7 @@ pub(in crate::controller) struct SourceSet {
 /// Lists the members of the source that the spec no longer lists.
 pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
     let Some(joined) = &etcd.status.bootstrap_with_existing_cluster else { return Vec::new() };
-    if etcd.status.is_true(SOURCES_LEFT) {
+    if etcd.status.holds(ConditionType::SourcesLeft) {
         return Vec::new();
     }
 

@@ -13,7 +13,8 @@ use crate::controller::render::annotation;
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::json::own::{read_owned, without_nulls};
 use crate::etcd::{
-    BOOTSTRAPPED, Operation, OwnedCondition, OwnedMemberStatus, OwnedStatus, SOURCES_LEFT, Upgrade,
+    BOOTSTRAPPED, ConditionStatus, ConditionType, MemberReadiness, Operation, OwnedCondition,
+    OwnedMemberStatus, OwnedStatus, SOURCES_LEFT, Upgrade,
 };
 use crate::member::ClusterId;
 use crate::member::format::{decode, encode};
@@ -88,7 +89,7 @@ impl Inputs {
         for member in &mut status.members {
             // The PodDisruptionBudget must protect the member until the member has reported.
             member.role = Some("Member".to_owned());
-            "Unknown".clone_into(&mut member.status);
+            member.status = MemberReadiness::Unknown.to_string();
             member.last_transition_time.clone_from(&now);
         }
         (status != OwnedStatus::default()).then_some(status)
@@ -149,9 +150,11 @@ fn lasting_operation(operation: &Operation) -> Operation {
 
 /// Returns a condition that records an event, or that the controller has created something.
 fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
-    let is_lasting = match condition.kind.as_str() {
-        BOOTSTRAPPED | SOURCES_LEFT | "Left" => condition.status == "True",
-        "TakenOver" | "VerificationScheduled" => true,
+    let is_lasting = match condition.kind.parse().ok()? {
+        ConditionType::Bootstrapped | ConditionType::SourcesLeft | ConditionType::Left => {
+            condition.status == ConditionStatus::True
+        }
+        ConditionType::TakenOver | ConditionType::VerificationScheduled => true,
         _ => false,
     };
 
@@ -170,7 +173,7 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
 /// Returns what a restored or copied Etcd takes from the earlier Etcd: the facts about the data,
 /// and nothing that was under way.
 fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
-    let has_moved = earlier.is_true(SOURCES_LEFT);
+    let has_moved = earlier.holds(ConditionType::SourcesLeft);
     let mut status = OwnedStatus {
         autoscaling: earlier.autoscaling,
         former_clusters: earlier.former_clusters,

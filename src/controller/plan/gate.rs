@@ -36,7 +36,7 @@ use crate::controller::observe::{CORRUPT, Derived, Inputs, Pod};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Hold, Rendered};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::ALLOW_QUORUM_LOSS;
+use crate::etcd::{ALLOW_QUORUM_LOSS, MemberReadiness};
 use crate::member::quorum;
 
 /// How long evictions are held back for a member that is expected to return. Afterwards, the budget
@@ -432,7 +432,7 @@ impl<'g> Gate<'g> {
         let observed = self.observed;
         let mut entries = observed.etcd.status.members.iter().filter(|member| member.name == name);
         entries.any(|member| {
-            member.status == "Ready"
+            member.status == MemberReadiness::Ready
                 || !observed.is_older(&member.last_transition_time, RETURNS_WITHIN)
         })
     }

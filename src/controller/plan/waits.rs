@@ -7,8 +7,9 @@ use super::{Mechanism, Plan};
 use crate::controller::observe::absence::Cause;
 use crate::controller::observe::attendance::absences;
 use crate::controller::observe::deadline::{Wait, Waits};
-use crate::controller::observe::{Derived, Pod};
+use crate::controller::observe::{Derived, Membership, Pod};
 use crate::etcd::operation::Stage;
+use crate::etcd::{ConditionStatus, ConditionType, Reason};
 use crate::member::WaitReason;
 
 impl Mechanism {
@@ -122,18 +123,19 @@ fn why_unready(observed: &Derived) -> Option<&str> {
     }
 
     let kinds = [
-        "Ready",
-        "AllMembersReady",
-        "Writable",
-        "DataVolumesReady",
-        "TLSReady",
-        "AuthenticationReady",
+        ConditionType::Ready,
+        ConditionType::AllMembersReady,
+        ConditionType::Writable,
+        ConditionType::DataVolumesReady,
+        ConditionType::TlsReady,
+        ConditionType::AuthenticationReady,
     ];
-    let mut conditions = kinds.into_iter().filter_map(|kind| status.condition(kind));
+    let mut conditions = kinds.into_iter().filter_map(|kind| status.find(kind));
 
     // The mechanism behind a change has its own deadline.
-    let failing = conditions
-        .find(|condition| condition.status != "True" && condition.reason != "Changing")?;
+    let failing = conditions.find(|condition| {
+        condition.status != ConditionStatus::True && condition.reason != Reason::Changing
+    })?;
     Some(&failing.message)
 }
 
@@ -142,10 +144,7 @@ fn was_overdue_before_restart(observed: &Derived) -> bool {
     let etcd = &observed.etcd;
     observed.waits == Waits::default()
         && etcd.status.observed_generation == Some(etcd.generation)
-        && etcd
-            .status
-            .condition("Stalled")
-            .is_some_and(|stalled| stalled.reason == "DeadlineExceeded")
+        && etcd.status.has_reason(ConditionType::Stalled, Reason::DeadlineExceeded)
 }
 
 /// Returns a number that changes with each step of any change.
@@ -155,7 +154,8 @@ fn milestone(observed: &Derived) -> u64 {
     (&etcd.uid, etcd.generation, observed.revision(), &etcd.status.other_voters).hash(&mut hasher);
     for pod in &observed.pods {
         let capacity = pod.claim.as_ref().map(|claim| &claim.capacity);
-        (&pod.revision, pod.proves_quorum(), pod.has_left(), capacity).hash(&mut hasher);
+        (&pod.revision, pod.proves_quorum(), pod.membership() == Membership::Left, capacity)
+            .hash(&mut hasher);
     }
 
     for operation in etcd.status.active_operations() {

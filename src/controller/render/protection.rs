@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::hash;
 use super::inputs::{etcd_container, named};
 use crate::controller::etcd::Etcd;
+use crate::etcd::ConditionType;
 use crate::etcd::desired::{CA_KEY, Certificates, OwnSecret, Port, SecretNames};
 use crate::etcd::raw::{at, items_of};
 use crate::member::{Config, PasswordRef, Scheme, TlsFiles, format};
@@ -80,8 +81,9 @@ pub(in crate::controller) struct Credentials {
 /// certificate that the controller issues for agents is root's, and works without a quorum.
 pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
     let has_certificate = etcd.desired().issuer(Port::Clients).is_some()
-        && etcd.status.condition("TLSReady").is_some_and(|tls| !tls.is_bad());
-    let is_needed = !has_certificate && etcd.status.condition("AuthenticationReady").is_some();
+        && etcd.status.find(ConditionType::TlsReady).is_some_and(|tls| !tls.is_bad());
+    let is_needed =
+        !has_certificate && etcd.status.find(ConditionType::AuthenticationReady).is_some();
     if is_needed { wanted_root_password(etcd) } else { None }
 }
 

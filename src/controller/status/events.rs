@@ -9,8 +9,8 @@ use crate::controller::plan::{Mechanism, Plan, Write};
 use crate::controller::render::claim_name;
 use crate::etcd::operation::State;
 use crate::etcd::{
-    ALLOW_QUORUM_LOSS, BOOTSTRAPPED, MEMBERS_AGREE, Operation, OwnedCondition, OwnedMemberStatus,
-    OwnedStatus, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
+    ALLOW_QUORUM_LOSS, ConditionStatus, ConditionType, Operation, OwnedCondition,
+    OwnedMemberStatus, OwnedStatus,
 };
 use crate::member::{Action, Task, WaitReason};
 use crate::text::shortened;
@@ -31,20 +31,21 @@ pub struct EtcdEvent {
 }
 
 /// Conditions whose changes are events. The members' own reports have separate events.
-const CONDITIONS: [&str; 9] = [
-    super::AUTOSCALING,
-    BOOTSTRAPPED,
-    "ClusterIDMismatch",
-    "Left",
-    "Ready",
-    SCALE_OPERATION_COMPLETE,
-    super::STALLED,
-    "Supported",
-    "Writable",
+const CONDITIONS: [ConditionType; 9] = [
+    ConditionType::Autoscaling,
+    ConditionType::Bootstrapped,
+    ConditionType::ClusterIdMismatch,
+    ConditionType::Left,
+    ConditionType::Ready,
+    ConditionType::ScaleOperationComplete,
+    ConditionType::Stalled,
+    ConditionType::Supported,
+    ConditionType::Writable,
 ];
 
 /// Conditions that appear during a migration, and whose reasons are events.
-const MIGRATION_CONDITIONS: [&str; 2] = [MEMBERS_AGREE, SOURCES_LEFT];
+const MIGRATION_CONDITIONS: [ConditionType; 2] =
+    [ConditionType::MembersAgree, ConditionType::SourcesLeft];
 
 /// Longest text of an event, in bytes. The API server takes 1,024, in which escaped characters
 /// count.
@@ -58,8 +59,10 @@ pub(in crate::controller) fn events(
 ) -> Vec<EtcdEvent> {
     let before = &observed.etcd.status;
     let mut all = Vec::new();
-    all.extend(CONDITIONS.iter().filter_map(|kind| condition_changed(before, after, kind)));
-    all.extend(MIGRATION_CONDITIONS.iter().filter_map(|kind| reason_changed(before, after, kind)));
+    all.extend(CONDITIONS.into_iter().filter_map(|kind| condition_changed(before, after, kind)));
+    all.extend(
+        MIGRATION_CONDITIONS.into_iter().filter_map(|kind| reason_changed(before, after, kind)),
+    );
     for member in &after.members {
         let known = before.members.iter().find(|known| known.name == member.name);
         all.extend(member_changed(known, member));
@@ -161,32 +164,46 @@ impl EtcdEvent {
     }
 }
 
-fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> Option<EtcdEvent> {
-    let now: &OwnedCondition = after.condition(kind)?;
-    let then = before.condition(kind).map(|condition| condition.status.as_str());
+fn condition_changed(
+    before: &OwnedStatus,
+    after: &OwnedStatus,
+    kind: ConditionType,
+) -> Option<EtcdEvent> {
+    let now: &OwnedCondition = after.find(kind)?;
+    let then = before.find(kind).map(|condition| condition.status.as_str());
     let is_bad = now.is_bad();
 
     // A condition that is good from the beginning is no news.
     let is_news = then != Some(&now.status) && (then.is_some() || is_bad);
 
     // An obstacle that passes is no news either.
-    let is_news = is_news && (kind != super::STALLED || is_bad);
+    let is_news = is_news && (kind != ConditionType::Stalled || is_bad);
 
     // A join and a leave are `False` until they are done.
-    let is_warning = is_bad && ![BOOTSTRAPPED, "Left", SCALE_OPERATION_COMPLETE].contains(&kind);
+    let is_warning = is_bad
+        && ![
+            ConditionType::Bootstrapped,
+            ConditionType::Left,
+            ConditionType::ScaleOperationComplete,
+        ]
+        .contains(&kind);
     is_news.then(|| condition_event(kind, now, is_warning))
 }
 
-fn reason_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> Option<EtcdEvent> {
-    let now = after.condition(kind)?;
-    if before.condition(kind).is_some_and(|then| then.reason == now.reason) {
+fn reason_changed(
+    before: &OwnedStatus,
+    after: &OwnedStatus,
+    kind: ConditionType,
+) -> Option<EtcdEvent> {
+    let now = after.find(kind)?;
+    if before.find(kind).is_some_and(|then| then.reason == now.reason) {
         return None;
     }
 
-    Some(condition_event(kind, now, now.status != "True"))
+    Some(condition_event(kind, now, now.status != ConditionStatus::True))
 }
 
-fn condition_event(kind: &str, condition: &OwnedCondition, is_warning: bool) -> EtcdEvent {
+fn condition_event(kind: ConditionType, condition: &OwnedCondition, is_warning: bool) -> EtcdEvent {
     let text = format!("{kind} is {}: {}", condition.status, condition.message);
     EtcdEvent { is_warning, ..EtcdEvent::new(&condition.reason, "Observe", text) }
 }
@@ -236,8 +253,9 @@ fn member_changed(
 /// the status, and one volume has the only copy of the new cluster.
 fn departed_event(observed: &Observed, after: &OwnedStatus, member: &str) -> EtcdEvent {
     let etcd = &observed.etcd;
-    let others_serve =
-        observed.succession().is_none() && etcd.spec.replicas > 0 && after.is_true("Ready");
+    let others_serve = observed.succession().is_none()
+        && etcd.spec.replicas > 0
+        && after.holds(ConditionType::Ready);
     let text = match etcd.ordinal(member) {
         Some(ordinal) if others_serve && ordinal >= etcd.spec.replicas => format!(
             "{member} has left the cluster. Its volume stays, and is used again if you scale out. \

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::time;
 use crate::controller::observe::membership::LEARNER;
-use crate::controller::observe::{Observed, Pod};
-use crate::etcd::OwnedMemberStatus;
+use crate::controller::observe::{Membership, Observed, Pod};
+use crate::etcd::{MemberReadiness, OwnedMemberStatus};
 use crate::member::Role;
 
 /// Lists the members that have an id, by name. A member that isn't seen keeps only its id. A member
@@ -40,8 +40,10 @@ fn member(
     let report = pod.and_then(Pod::report);
 
     // A member that somebody removed joins again, but not while the Etcd is being deleted.
-    let is_gone =
-        |pod: &Pod| pod.has_left() || (observed.etcd.is_terminating && observed.is_outside(pod));
+    let is_gone = |pod: &Pod| {
+        pod.membership() == Membership::Left
+            || (observed.etcd.is_terminating && observed.membership(pod).is_departed())
+    };
     if pod.is_some_and(is_gone) {
         return None;
     }
@@ -62,16 +64,20 @@ fn member(
 
     let (status, reason) = match (pod, report) {
         _ if observed.target.pods == 0 && observed.succession().is_some() => {
-            ("Unknown", "Restoring".to_owned())
+            (MemberReadiness::Unknown, "Restoring".to_owned())
         }
-        _ if observed.target.pods == 0 => ("Unknown", "Hibernated".to_owned()),
-        (None, _) => ("Unknown", "NoPod".to_owned()),
-        (Some(pod), _) if observed.lost_node(pod).is_some() => ("Unknown", "NodeLost".to_owned()),
-        (Some(_), None) => ("Unknown", "NoReport".to_owned()),
-        (Some(pod), Some(_)) if pod.is_ready && pod.is_voter() => ("Ready", "Votes".to_owned()),
+        _ if observed.target.pods == 0 => (MemberReadiness::Unknown, "Hibernated".to_owned()),
+        (None, _) => (MemberReadiness::Unknown, "NoPod".to_owned()),
+        (Some(pod), _) if observed.lost_node(pod).is_some() => {
+            (MemberReadiness::Unknown, "NodeLost".to_owned())
+        }
+        (Some(_), None) => (MemberReadiness::Unknown, "NoReport".to_owned()),
+        (Some(pod), Some(_)) if pod.is_ready && pod.is_voter() => {
+            (MemberReadiness::Ready, "Votes".to_owned())
+        }
         (Some(_), Some(report)) => {
             let reason = report.waiting.as_ref().map(|waiting| format!("{:?}", waiting.why));
-            ("NotReady", reason.unwrap_or_else(|| "NotReady".to_owned()))
+            (MemberReadiness::NotReady, reason.unwrap_or_else(|| "NotReady".to_owned()))
         }
     };
 
@@ -85,7 +91,7 @@ fn member(
         role: pod
             .and_then(|pod| pod.role_among(&observed.pods))
             .map(|role| role_name(role).to_owned()),
-        status: status.to_owned(),
+        status: status.to_string(),
         reason,
         last_transition_time,
     })

@@ -4,7 +4,6 @@
 
 mod conditions;
 mod events;
-mod explanation;
 mod last_operation;
 mod members;
 mod phase;
@@ -25,17 +24,15 @@ use super::render::protection::Level;
 use super::render::selector;
 use super::safeguard::Safeguard;
 use crate::etcd::desired::OwnSecret;
-use crate::etcd::{Binding, CrossVersionRef, MEMBERS_AGREE, OwnedStatus};
+use crate::etcd::{Binding, ConditionStatus, ConditionType, CrossVersionRef, OwnedStatus, Reason};
 use crate::member::Authentication;
 #[cfg(test)]
 pub(super) use recommendations::recommend;
 
 pub use conditions::conditions_written;
-pub(super) use conditions::{AUTHENTICATION_READY, AUTOSCALING, STALLED, TLS_READY};
 pub use events::EtcdEvent;
 pub(super) use events::events;
-pub(crate) use explanation::Explanation;
-pub(super) use phase::Phase;
+pub(crate) use phase::Phase;
 pub(crate) use reasons::explanations;
 pub(crate) use recommendations::recommendations;
 pub(super) use takeover::{takeover_phase, takeover_status};
@@ -76,7 +73,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.bootstrap_with_existing_cluster = observed.snapshot(time(observed.now));
 
     // Flux reads no condition of an earlier generation.
-    if plan.is_applied || status.is_true(STALLED) {
+    if plan.is_applied || status.holds(ConditionType::Stalled) {
         status.observed_generation = Some(etcd.generation);
     }
     record_replicas(observed, &mut status);
@@ -120,7 +117,9 @@ fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase
 
     // Members can have a quorum a moment before their cluster is recorded.
     let has_cluster = phase != Phase::Bootstrapping && observed.succession().is_none();
-    let serves = ["Ready", "AllMembersReady", "Writable"].iter().all(|kind| status.is_true(kind));
+    let serves = [ConditionType::Ready, ConditionType::AllMembersReady, ConditionType::Writable]
+        .into_iter()
+        .all(|kind| status.holds(kind));
     is_current
         && has_cluster
         && serves
@@ -130,37 +129,35 @@ fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase
 
 /// Whether TLS and authentication are as wanted.
 fn is_secured(observed: &Observed, status: &OwnedStatus) -> bool {
-    let holds = |kind| status.condition(kind).is_none() || status.is_true(kind);
+    let holds = |kind| status.find(kind).is_none() || status.holds(kind);
     // The users can't change before the source has left, and a migration waits for `status.ready`
     // before the source leaves.
     let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
         && observed.security.wanted.authentication.is_some()
-        && status
-            .condition(AUTHENTICATION_READY)
-            .is_some_and(|condition| condition.reason == "SharedCluster");
-    holds(TLS_READY) && (holds(AUTHENTICATION_READY) || awaits_source)
+        && status.has_reason(ConditionType::AuthenticationReady, Reason::SharedCluster);
+    holds(ConditionType::TlsReady) && (holds(ConditionType::AuthenticationReady) || awaits_source)
 }
 
 /// Returns how the cluster is, in one word.
 fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
-    let status_of = |kind: &str| status.condition(kind).map(|condition| condition.status.as_str());
-    match (phase, status_of("Ready"), status_of("AllMembersReady")) {
-        (Phase::Hibernated, ..) => "Halted",
-        (Phase::Bootstrapping | Phase::Joining, ..) => "Provisioning",
-        _ if status_of("Writable") == Some("False") && Safeguard::PresentEvidence.is_on() => {
-            "NotReady"
-        }
-        (_, Some("True"), Some("True")) if !has_endangered_data(status) => "Ready",
-        (_, Some("True"), _) => "Critical",
-        (_, Some("False"), _) => "NotReady",
+    use ConditionStatus::{False, True};
+
+    let rejects_writes = status.status_of(ConditionType::Writable) == Some(False);
+    match status.status_of(ConditionType::Ready) {
+        _ if phase == Phase::Hibernated => "Halted",
+        _ if matches!(phase, Phase::Bootstrapping | Phase::Joining) => "Provisioning",
+        _ if rejects_writes && Safeguard::PresentEvidence.is_on() => "NotReady",
+        Some(True) if !status.holds(ConditionType::AllMembersReady) => "Critical",
+        Some(True) if has_endangered_data(status) => "Critical",
+        Some(True) => "Ready",
+        Some(False) => "NotReady",
         _ => "Unknown",
     }
 }
 
 fn has_endangered_data(status: &OwnedStatus) -> bool {
-    let is_false =
-        |kind| status.condition(kind).is_some_and(|condition| condition.status == "False");
-    is_false("DataVolumesReady") || is_false(MEMBERS_AGREE)
+    let is_false = |kind| status.status_of(kind) == Some(ConditionStatus::False);
+    is_false(ConditionType::DataVolumesReady) || is_false(ConditionType::MembersAgree)
 }
 
 fn count(number: usize) -> i32 {

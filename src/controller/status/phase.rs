@@ -10,7 +10,7 @@ use crate::etcd::OwnedStatus;
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::VariantNames,
 )]
-pub(in crate::controller) enum Phase {
+pub(crate) enum Phase {
     Deleting,
     Restoring,
     Hibernating,
@@ -27,7 +27,7 @@ pub(in crate::controller) enum Phase {
 }
 
 impl Phase {
-    pub(in crate::controller) fn from_status(status: &OwnedStatus) -> Option<Self> {
+    pub(crate) fn from_status(status: &OwnedStatus) -> Option<Self> {
         status.phase.as_ref()?.parse().ok()
     }
 

@@ -3,10 +3,10 @@
 
 use strum::IntoEnumIterator as _;
 
-use super::conditions::Reason;
-use super::explanation::{CERTIFICATE_PAGE, DISK_PAGE, Explanation, MEMBER_PAGE};
 use super::takeover::condition_status;
-use crate::controller::change::takeover::{State, TAKEN_OVER};
+use crate::controller::change::takeover::State;
+use crate::etcd::conditions::explanation::{CERTIFICATE_PAGE, DISK_PAGE, Explanation, MEMBER_PAGE};
+use crate::etcd::{ConditionType, Reason};
 use crate::member::WaitReason;
 
 pub(crate) fn explanations() -> impl Iterator<Item = Explanation> {
@@ -29,7 +29,7 @@ fn explain_takeover(state: State) -> Explanation {
         State::HandingBack => "The controller hands the cluster back to etcd-druid.",
     };
     Explanation::new(state, summary, "takeover.md")
-        .for_conditions(TAKEN_OVER, condition_status(state))
+        .for_conditions(&[ConditionType::TakenOver], condition_status(state))
 }
 
 #[rustfmt::skip]

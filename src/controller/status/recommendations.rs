@@ -15,7 +15,7 @@ use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
-use crate::etcd::{Minor, OwnedStatus, Recommendation, Release};
+use crate::etcd::{ConditionType, Minor, OwnedStatus, Recommendation, Release};
 use crate::member::{TlsFiles, Usage, Volume, WaitReason, quorum};
 use crate::text::escaped;
 
@@ -203,7 +203,7 @@ fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
 }
 
 fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
-    if !facts.status.is_true("Ready")
+    if !facts.status.holds(ConditionType::Ready)
         && let Some(observed) = facts.observed
         && let Some(SizeAdvice { action, evidence, command }) = advise_size(observed)
     {
@@ -219,7 +219,7 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     let voters = facts.status.members.len();
     let is_lost = voters > 0
         && voters.saturating_sub(lost.len()) < quorum(voters)
-        && !facts.status.is_true("Ready");
+        && !facts.status.holds(ConditionType::Ready);
     if !is_lost || !facts.status.other_voters.is_empty() || facts.inputs.succession().is_some() {
         return None;
     }
@@ -254,7 +254,7 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn node_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
-    if !facts.status.is_true("Ready") {
+    if !facts.status.holds(ConditionType::Ready) {
         return None;
     }
 
@@ -453,7 +453,7 @@ fn no_backup(facts: AdviceInputs<'_>) -> Option<Advice> {
 
 fn backup_not_verified(facts: AdviceInputs<'_>) -> Option<Advice> {
     let is_verified = facts.etcd.spec.backup.verification_schedule.is_some()
-        || facts.status.is_true("BackupVerified");
+        || facts.status.holds(ConditionType::BackupVerified);
     if backup_store(facts.etcd).is_err() || is_verified {
         return None;
     }

@@ -1,12 +1,12 @@
 //! The status of an Etcd that belongs to etcd-druid, or is being taken over or handed back.
 
-use super::conditions::{STALLED, check_stalled, dated_condition};
+use super::conditions::{check_stalled, dated_condition};
 use super::phase::Phase;
 use super::time;
-use crate::controller::change::takeover::{State, TAKEN_OVER};
+use crate::controller::change::takeover::State;
 use crate::controller::observe::Derived;
 use crate::controller::plan::{Mechanism, Plan};
-use crate::etcd::OwnedStatus;
+use crate::etcd::{ConditionStatus, ConditionType, OwnedStatus};
 
 /// Returns the phase in a state, unless the controller runs the cluster.
 pub(in crate::controller) const fn takeover_phase(state: State) -> Option<Phase> {
@@ -19,8 +19,8 @@ pub(in crate::controller) const fn takeover_phase(state: State) -> Option<Phase>
 }
 
 /// Returns the status of the condition `TakenOver` in a state.
-pub(super) const fn condition_status(state: State) -> &'static str {
-    if takeover_phase(state).is_none() { "True" } else { "False" }
+pub(super) const fn condition_status(state: State) -> ConditionStatus {
+    if takeover_phase(state).is_none() { ConditionStatus::True } else { ConditionStatus::False }
 }
 
 pub(in crate::controller) fn takeover_status(
@@ -37,7 +37,7 @@ pub(in crate::controller) fn takeover_status(
             status,
             state.to_string(),
             message,
-            before.condition(kind),
+            before.find(kind),
             &time(observed.now),
         )
     };
@@ -49,12 +49,13 @@ pub(in crate::controller) fn takeover_status(
     if matches!(state, State::InProgress | State::HandingBack) {
         // Nothing updates the other conditions meanwhile.
         let message = "the cluster changes hands: see the condition TakenOver";
-        status.conditions = vec![condition("Ready", "Unknown", message)];
+        status.conditions =
+            vec![condition(ConditionType::Ready, ConditionStatus::Unknown, message)];
         let stalled = check_stalled(observed, plan);
-        if stalled.status != "False" {
+        if stalled.status != ConditionStatus::False {
             status.conditions.push(stalled);
         }
-        if status.is_true(STALLED) {
+        if status.holds(ConditionType::Stalled) {
             status.observed_generation = Some(observed.etcd.generation);
         }
 
@@ -64,8 +65,9 @@ pub(in crate::controller) fn takeover_status(
     }
 
     let message = plan.progress(Mechanism::Takeover).message().unwrap_or_default();
-    let own = condition(TAKEN_OVER, condition_status(state), message);
-    match status.conditions.iter_mut().find(|condition| condition.kind == TAKEN_OVER) {
+    let own = condition(ConditionType::TakenOver, condition_status(state), message);
+    match status.conditions.iter_mut().find(|condition| condition.kind == ConditionType::TakenOver)
+    {
         Some(present) => *present = own,
         None => status.conditions.push(own),
     }

@@ -1,5 +1,6 @@
 //! The columns of `kubectl get etcd`.
 
+use crate::etcd::ConditionType;
 use serde_json::{Value, json};
 
 /// Returns etcd-druid's columns in its order, with four more: "Writable" after the quorum, "Phase"
@@ -7,11 +8,11 @@ use serde_json::{Value, json};
 pub(super) fn columns() -> Value {
     json!([
         column("Ready", ".status.ready", "string"),
-        condition_column("Quorate", "Ready"),
-        condition_column("Writable", "Writable"),
-        condition_column("All Members Ready", "AllMembersReady"),
-        condition_column("Backup Ready", "BackupReady"),
-        condition_column("Cluster ID Mismatch", "ClusterIDMismatch"),
+        condition_column("Quorate", ConditionType::Ready),
+        condition_column("Writable", ConditionType::Writable),
+        condition_column("All Members Ready", ConditionType::AllMembersReady),
+        condition_column("Backup Ready", ConditionType::BackupReady),
+        condition_column("Cluster ID Mismatch", ConditionType::ClusterIdMismatch),
         column("Phase", ".status.phase", "string"),
         column("Join", ".status.join", "string"),
         column("Age", ".metadata.creationTimestamp", "date"),
@@ -33,6 +34,6 @@ fn wide_column(name: &str, path: &str, kind: &str) -> Value {
     json!({"name": name, "jsonPath": path, "type": kind, "priority": 1})
 }
 
-fn condition_column(name: &str, kind: &str) -> Value {
+fn condition_column(name: &str, kind: ConditionType) -> Value {
     column(name, &format!(r#".status.conditions[?(@.type=="{kind}")].status"#), "string")
 }

@@ -7,7 +7,9 @@ use super::tuning::{Autoscaled, Recommendation, Upgrade};
 use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::{Int32, Int64, Text};
 use crate::etcd::json::schema::{Count, Time};
-use crate::etcd::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
+use crate::etcd::{
+    BOOTSTRAPPED, ConditionStatus, ConditionType, Reason, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 resource! {
@@ -213,14 +215,17 @@ impl Status<'_> {
     fn is_true(&self, kind: &str) -> bool {
         let mut conditions = self.conditions_of(kind).peekable();
         conditions.peek().is_some()
-            && conditions.all(|(_, condition)| condition.status.text() == Some("True"))
+            && conditions.all(|(_, condition)| condition.has(ConditionStatus::True))
+    }
+
+    fn is_false(&self, kind: ConditionType) -> bool {
+        self.conditions_of(kind.into()).any(|(_, condition)| condition.has(ConditionStatus::False))
     }
 
     /// Whether something is wrong with a member's volume. The PVC may be terminating, and only kept
     /// by the pod.
     pub(crate) fn has_unready_volume(&self) -> bool {
-        self.conditions_of("DataVolumesReady")
-            .any(|(_, condition)| condition.status.text() == Some("False"))
+        self.is_false(ConditionType::DataVolumesReady)
     }
 
     /// Whether the join into the existing cluster is complete.
@@ -241,8 +246,7 @@ impl Status<'_> {
     /// Whether the cluster is etcd-druid's, or is being taken over from or handed back to
     /// etcd-druid.
     pub(crate) fn is_not_taken_over(&self) -> bool {
-        self.conditions_of("TakenOver")
-            .any(|(_, condition)| condition.status.text() == Some("False"))
+        self.is_false(ConditionType::TakenOver)
     }
 
     /// Returns the number of members in the status.
@@ -251,14 +255,24 @@ impl Status<'_> {
     }
 }
 
-/// Conditions whose healthy status is `False`.
-const GOOD_WHEN_FALSE: [&str; 3] = ["ClusterIDMismatch", "Reconciling", "Stalled"];
+impl Condition<'_> {
+    pub(crate) fn has(&self, status: ConditionStatus) -> bool {
+        self.status.text() == Some(status.into())
+    }
+}
 
 impl OwnedCondition {
     /// Whether the condition's status is known, and isn't the healthy status.
     pub fn is_bad(&self) -> bool {
-        let good = if GOOD_WHEN_FALSE.contains(&self.kind.as_str()) { "False" } else { "True" };
-        self.status != good && self.status != "Unknown"
+        let good = match self.kind.parse() {
+            Ok(
+                ConditionType::ClusterIdMismatch
+                | ConditionType::Reconciling
+                | ConditionType::Stalled,
+            ) => ConditionStatus::False,
+            _ => ConditionStatus::True,
+        };
+        self.status != good && self.status != ConditionStatus::Unknown
     }
 }
 
@@ -270,7 +284,27 @@ impl OwnedStatus {
 
     /// Whether a condition is `True`.
     pub fn is_true(&self, kind: &str) -> bool {
-        self.condition(kind).is_some_and(|condition| condition.status == "True")
+        self.condition(kind).is_some_and(|condition| condition.status == ConditionStatus::True)
+    }
+
+    /// Returns one of the controller's conditions.
+    pub(crate) fn find(&self, kind: ConditionType) -> Option<&OwnedCondition> {
+        self.condition(kind.into())
+    }
+
+    /// Whether a condition is `True`.
+    pub(crate) fn holds(&self, kind: ConditionType) -> bool {
+        self.is_true(kind.into())
+    }
+
+    /// Whether a condition has this reason.
+    pub(crate) fn has_reason(&self, kind: ConditionType, reason: Reason) -> bool {
+        self.find(kind).is_some_and(|condition| condition.reason == reason)
+    }
+
+    /// Returns the status of a condition.
+    pub(crate) fn status_of(&self, kind: ConditionType) -> Option<ConditionStatus> {
+        self.find(kind)?.status.parse().ok()
     }
 
     /// Lists the operations that are queued or running.
@@ -288,9 +322,8 @@ impl OwnedStatus {
     /// Whether every pod matches the spec. A pod may still wait for the agent of a later
     /// etcd-warden.
     pub(crate) fn is_up_to_date(&self) -> bool {
-        let updated = self.condition("AllMembersUpdated");
-        updated
-            .is_some_and(|updated| updated.status == "True" || updated.reason == "UpgradePending")
+        let kind = ConditionType::AllMembersUpdated;
+        self.holds(kind) || self.has_reason(kind, Reason::UpgradePending)
     }
 }
 

@@ -3,9 +3,9 @@
 use super::hash::{HashMap, map_with_capacity};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{
-    Address, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
-    LEAVE_FINALIZER, MemberNames, Place, SourceMember, Spec, Status, Store, StoreType, Text,
-    is_rfc1123_label,
+    Address, Backup, BackupPlace, Bootstrap, ConditionType, DRUID_FINALIZER, Etcd, EtcdConfig,
+    Fault, Field, LEAVE_FINALIZER, MemberNames, Place, SourceMember, Spec, Status, Store,
+    StoreType, Text, is_rfc1123_label,
 };
 use std::fmt;
 use std::sync::LazyLock;
@@ -292,8 +292,8 @@ impl<'a> View<'a> {
 
 /// Both controllers write the condition `Ready`, and only etcd-warden's writes `Writable`.
 fn is_written_by_druid(status: &Status<'_>) -> bool {
-    let has = |kind| status.conditions_of(kind).next().is_some();
-    has("Ready") && !has("Writable")
+    let has = |kind: ConditionType| status.conditions_of(kind.into()).next().is_some();
+    has(ConditionType::Ready) && !has(ConditionType::Writable)
 }
 
 fn parse_source_peer_url(url: &str) -> Result<Address, Fault> {

@@ -10,7 +10,7 @@ use crate::controller::plan::Limit;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{CONTAINER, default_resources};
 use crate::etcd::raw::{at, items_of};
-use crate::etcd::{Autoscaled, IntOrText, OwnedCompute};
+use crate::etcd::{Autoscaled, ConditionType, IntOrText, OwnedCompute};
 use crate::member::Usage;
 
 /// Above this share of its request, in percent, a member gets more.
@@ -128,7 +128,7 @@ fn refusal(observed: &Observed) -> Option<String> {
     }
 
     // A ResourceQuota still counts a deleted pod for a moment.
-    if !observed.etcd.status.is_true("Stalled") {
+    if !observed.etcd.status.holds(ConditionType::Stalled) {
         return None;
     }
 

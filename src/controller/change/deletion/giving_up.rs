@@ -5,7 +5,7 @@ use jiff::SignedDuration;
 use super::{DeletionPlan, delete_objects, staying_members};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Write;
-use crate::etcd::ALLOW_QUORUM_LOSS;
+use crate::etcd::{ALLOW_QUORUM_LOSS, ConditionType, Reason};
 use crate::member::WaitReason;
 
 /// How many seconds the controller waits before it gives members up, counted from the last
@@ -34,7 +34,11 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
 
     // The wait begins again with each member that leaves, since the condition's time changes with
     // the condition's message.
-    let since = observed.etcd.status.condition("Left").filter(|left| left.reason == "GivingUp");
+    let since = observed
+        .etcd
+        .status
+        .find(ConditionType::Left)
+        .filter(|left| left.reason == Reason::GivingUp);
     let timeout = SignedDuration::from_secs(GIVE_UP_SECONDS);
     let all_stay = who.len() == observed.etcd.status.members.len();
     let is_over =

@@ -21,7 +21,8 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
         return None;
     }
 
-    let staying: Vec<&Pod> = observed.pods.iter().filter(|pod| !observed.is_outside(pod)).collect();
+    let staying: Vec<&Pod> =
+        observed.pods.iter().filter(|pod| !observed.membership(pod).is_departed()).collect();
     let without_pod = members_without_pod(observed);
     let waits_for_pod = !observed.namespace_ends || staying.is_empty();
     if waits_for_pod && let Some(member) = without_pod.first() {

@@ -14,7 +14,7 @@ use crate::controller::observe::{LiveObject, Observed, RelatedEtcd, replacement}
 use crate::controller::plan::{DeletionStage, Plan, Progress, Write};
 use crate::controller::problem::Problem;
 use crate::controller::render::Rendered;
-use crate::etcd::{ALLOW_DELETION, DEFINITION};
+use crate::etcd::{ALLOW_DELETION, ConditionType, DEFINITION, Reason};
 use giving_up::{advise_to_give_up_if, give_up_after_a_while, may_be_given_up};
 use leaving::let_members_leave;
 
@@ -109,7 +109,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 /// Plans the next step. Members that can leave do so in order, even if a loss of quorum is allowed.
 /// That permission only decides what becomes of the members that can't leave.
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
-    let have_left = observed.etcd.status.is_true("Left");
+    let have_left = observed.etcd.status.holds(ConditionType::Left);
     let is_ending = have_left && replacement::find_replacement(&observed.etcd).is_none();
 
     // Pods without a StatefulSet would outlive the Etcd.
@@ -138,8 +138,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
         ));
     }
 
-    let is_giving_up =
-        observed.etcd.status.condition("Left").is_some_and(|left| left.reason == "GivingUp");
+    let is_giving_up = observed.etcd.status.has_reason(ConditionType::Left, Reason::GivingUp);
     match let_members_leave(observed, plan) {
         None => await_joiners(observed, plan).unwrap_or_else(|| delete_objects(observed)),
         Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
@@ -233,7 +232,7 @@ fn is_combined(observed: &Observed) -> bool {
 }
 
 fn stays(observed: &Observed, member: &str) -> bool {
-    observed.pod_of(member).is_none_or(|pod| !observed.is_outside(pod))
+    observed.pod_of(member).is_none_or(|pod| !observed.membership(pod).is_departed())
 }
 
 /// Deletes the StatefulSet with its pods, then all other objects.

@@ -5,7 +5,7 @@ use crate::controller::observe::node::{CHECK_REQUESTS, command_to_replace};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Progress, Proposal, Write};
 use crate::etcd::operation::Stage;
-use crate::etcd::{Operation, OperationResult};
+use crate::etcd::{ConditionType, Operation, OperationResult};
 use crate::member::{ClusterId, MemberId};
 
 /// Code of a request for a member that the Etcd doesn't have.
@@ -160,7 +160,7 @@ pub(super) fn check_running(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) ->
         return Err(Fault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
     if pods == 0 && !kind.is_succession() {
-        let state = if etcd.status.is_true("Ready") {
+        let state = if etcd.status.holds(ConditionType::Ready) {
             "to hibernate"
         } else {
             "hibernated, and has no members now"

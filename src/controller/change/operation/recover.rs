@@ -8,6 +8,7 @@ use super::succession::{DataOrigin, Successor};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
+use crate::etcd::ConditionType;
 use crate::member::ClusterId;
 
 pub(super) const NAME: &str = "recover";
@@ -43,7 +44,7 @@ impl Successor for Recover {
             );
             return Err(Fault::new(NOT_READY, message));
         }
-        if etcd.status.is_true("Ready") { Err(quorate_fault(etcd)) } else { Ok(()) }
+        if etcd.status.holds(ConditionType::Ready) { Err(quorate_fault(etcd)) } else { Ok(()) }
     }
 
     fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, Fault> {

@@ -19,7 +19,7 @@ use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_quorum, is_down, seen_in_cluster};
 use crate::controller::observe::node::{command_to_delete, command_to_replace};
-use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
+use crate::controller::observe::{CORRUPT, Membership, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
@@ -429,7 +429,7 @@ impl ReplaceMember {
         // that a person has removed the member.
         if let Some(former) = former
             && id == Some(former)
-            && !pod.has_left()
+            && pod.membership() != Membership::Left
             && pod.removal_requested != Some(former)
         {
             let removal = Write::RequestRemoval(pod.into(), RemovalRequest { member: former });

@@ -10,9 +10,9 @@ use super::kind::{Fault, NOT_READY, Next, OperationKind, StageEntry, check_alone
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, Secrets, authority};
-use crate::etcd::Operation;
 use crate::etcd::desired::{CA_KEY, OwnSecret, Port};
 use crate::etcd::operation::Stage;
+use crate::etcd::{ConditionStatus, ConditionType, Operation};
 use crate::pki::cluster::Authority;
 
 pub(super) const NAME: &str = "rotateCA";
@@ -146,8 +146,10 @@ fn explain_wait(observed: &Observed) -> Next {
     if let Some(fault) = observed.security.faults.first().or(observed.secrets_fault.as_ref()) {
         return Next::Waits(fault.clone());
     }
-    match observed.etcd.status.condition("AllMembersUpdated") {
-        Some(rollout) if rollout.status == "False" => Next::Waits(rollout.message.clone()),
+    match observed.etcd.status.find(ConditionType::AllMembersUpdated) {
+        Some(rollout) if rollout.status == ConditionStatus::False => {
+            Next::Waits(rollout.message.clone())
+        }
         _ => Next::Waits("waits until all members run with the present CAs".to_owned()),
     }
 }

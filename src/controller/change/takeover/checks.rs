@@ -10,7 +10,7 @@ use crate::controller::render::{Destination, RenderError, Target, claim_template
 use crate::etcd::annotations::PREFIX;
 use crate::etcd::desired::{CONTAINER, Port};
 use crate::etcd::raw::{at, items_of};
-use crate::etcd::{Minor, OwnedSecurity};
+use crate::etcd::{ConditionStatus, ConditionType, Minor, OwnedSecurity};
 use crate::member::{Config, TlsFiles};
 
 /// What is checked, and the fault if the check fails.
@@ -165,7 +165,7 @@ impl Takeover<'_> {
                 Some(format!("etcd-warden takes no backups to {provider}: change the store first"))
             }
             Destination::Store(..) => self.observed.refused_store.clone().or_else(|| {
-                let works = self.etcd.status.is_true("BackupReady");
+                let works = self.etcd.status.holds(ConditionType::BackupReady);
                 fault_unless(works, "BackupReady isn't True: let etcd-druid take a snapshot first")
             }),
         }
@@ -206,8 +206,9 @@ impl Takeover<'_> {
         if let Some(operation) = status.active_operations().next() {
             return Some(format!("{} hasn't ended", operation.title()));
         }
-        let is_idle =
-            status.condition("Reconciling").is_none_or(|condition| condition.status == "False");
+        let is_idle = status
+            .find(ConditionType::Reconciling)
+            .is_none_or(|condition| condition.status == ConditionStatus::False);
         fault_unless(is_idle, "a change of the spec is being carried out")
     }
 

@@ -16,14 +16,13 @@ use crate::controller::observe::condition::Condition;
 use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
+use crate::etcd::ConditionType;
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 use crate::etcd::raw::at;
 use crate::member::Config;
 
 pub(crate) use checks::Check;
 
-/// The type of the condition that stores the state of a takeover.
-pub(crate) const TAKEN_OVER: &str = "TakenOver";
 /// etcd-druid's finalizer, on Etcds and on their Secrets.
 pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 
@@ -43,7 +42,7 @@ pub(crate) enum State {
 impl State {
     /// Reads the state from an Etcd's status.
     pub(crate) fn from_etcd(etcd: &Etcd) -> Option<Self> {
-        etcd.status.condition(TAKEN_OVER)?.reason.parse().ok()
+        etcd.status.find(ConditionType::TakenOver)?.reason.parse().ok()
     }
 }
 

@@ -16,6 +16,7 @@ use crate::controller::plan::Progress;
 use crate::controller::render::protection::{Credentials, Level, Protection, SECURITY_HASH};
 use crate::controller::render::{config, selector};
 use crate::controller::safeguard::Safeguard;
+use crate::etcd::ConditionType;
 use crate::etcd::desired::{Port, SecretNames};
 use crate::member::Authentication;
 use port::PortSwitch;
@@ -52,7 +53,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 /// members of other owners.
 pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
     let Etcd { name, namespace, status, .. } = source;
-    let is_to_enable = match status.condition("AuthenticationReady") {
+    let is_to_enable = match status.find(ConditionType::AuthenticationReady) {
         Some(_) => status.authentication_revision.is_none(),
         None => status.observed_generation != Some(source.generation),
     };
@@ -134,7 +135,7 @@ impl Security {
         let has_related_members = observed
             .related_etcds
             .iter()
-            .any(|related| !related.is_out && !related.members.is_empty());
+            .any(|related| !related.has_left && !related.members.is_empty());
         let mut security = Self {
             next: Protection { is_dormant, ..stored.unwrap_or(&wanted).clone() },
             wanted,

@@ -1,9 +1,9 @@
 //! The condition `Autoscaling`, which an Etcd has only if the spec enables autoscaling.
 
-use super::reason::Reason;
 use super::{Finding, finding};
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Limit, Plan};
+use crate::etcd::Reason;
 
 pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let wanted = &observed.etcd.spec.autoscaling;

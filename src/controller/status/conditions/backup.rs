@@ -2,15 +2,14 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::reason::Reason;
 use super::{Finding, finding, stopped};
 use crate::controller::change::verification::{failed_verification, is_verifying};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::render::{Destination, verification_name};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::OwnedBackup;
 use crate::etcd::checks::{Duration, Schedule};
+use crate::etcd::{ConditionType, OwnedBackup, Reason};
 use crate::member::BackupReport;
 
 /// How late the newest recoverable moment may be. A backup process reports that moment every five
@@ -125,8 +124,8 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
     }
 
     // A failure stands until the next run has ended.
-    if let Some(before) = etcd.status.condition("BackupVerified")
-        && before.reason == "VerificationFailed"
+    if let Some(before) = etcd.status.find(ConditionType::BackupVerified)
+        && before.reason == Reason::VerificationFailed
         && is_verifying(observed)
     {
         return Some(finding(Reason::VerificationFailed, &before.message));

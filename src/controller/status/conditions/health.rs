@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use super::reason::Reason;
 use super::{Finding, finding, stopped};
 use crate::controller::change::bootstrap::incomplete_bootstrap;
 use crate::controller::change::operation::DEFRAGMENTATION;
@@ -13,6 +12,7 @@ use crate::controller::observe::membership::{
 use crate::controller::observe::{CORRUPT, Observed, Pod, clusters};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
+use crate::etcd::Reason;
 use crate::etcd::operation::State;
 use crate::member::{Alarm, ClusterId, Listed, MemberId, Volume, WaitReason, quorum};
 use crate::text::size;

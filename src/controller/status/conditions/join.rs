@@ -2,12 +2,11 @@
 //! of the source.
 
 use super::compat::without_uncompared_members;
-use super::reason::Reason;
 use super::{Finding, finding};
 use crate::controller::observe::Observed;
 use crate::controller::observe::compat::{OF_THE_OTHERS, UNCOMPARED};
 use crate::controller::plan::Plan;
-use crate::etcd::MEMBERS_AGREE;
+use crate::etcd::{ConditionStatus, ConditionType, Reason};
 use crate::member::comparison::Verdict;
 
 pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
@@ -35,7 +34,7 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
         return Some(finding(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
     }
 
-    let before = observed.etcd.status.condition(MEMBERS_AGREE);
+    let before = observed.etcd.status.find(ConditionType::MembersAgree);
     if let Some(message) = uncompared {
         let others = observed
             .latest_comparison()
@@ -61,7 +60,8 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
         Some(comparison) => {
             Some(finding(reason(comparison.verdict == Verdict::Equal), &comparison.message))
         }
-        None => before.map(|before| finding(reason(before.status == "True"), &before.message)),
+        None => before
+            .map(|before| finding(reason(before.status == ConditionStatus::True), &before.message)),
     }
 }
 

@@ -7,30 +7,19 @@ mod compat;
 mod health;
 mod join;
 mod progress;
-mod reason;
 mod security;
 
 use super::unsupported::{unsupported_fields, unsupported_security, unsupported_sizes};
 use super::{MESSAGE_MAX, time};
-use crate::controller::change::takeover::TAKEN_OVER;
-use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Plan;
-use crate::etcd::{
-    BOOTSTRAPPED, MEMBERS_AGREE, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
-};
+use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
 use crate::text::{escaped, shortened};
 use backup::{backup_ready, backup_verified, verification_scheduled};
 use health::{all_members_ready, cluster_id_mismatch, data_volumes_ready, ready, writable};
 use join::{bootstrapped, members_agree, sources_left};
 use progress::{all_members_updated, left, reconciling, scale_operation_complete, stalled};
-pub(super) use reason::Reason;
 use security::{authentication_ready, tls_ready};
-
-pub(in crate::controller) const AUTOSCALING: &str = "Autoscaling";
-pub(in crate::controller) const STALLED: &str = "Stalled";
-pub(in crate::controller) const TLS_READY: &str = "TLSReady";
-pub(in crate::controller) const AUTHENTICATION_READY: &str = "AuthenticationReady";
 
 /// A condition's reason and message. The reason decides the condition's status.
 struct Finding {
@@ -47,39 +36,39 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
 type Check = fn(&Observed, &Plan) -> Option<Finding>;
 
 /// Every condition that the controller writes. Conditions of other controllers stay unchanged.
-const CONDITIONS: [(&str, Check); 20] = [
-    ("AllMembersReady", all_members_ready),
-    ("AllMembersUpdated", all_members_updated),
-    (AUTHENTICATION_READY, authentication_ready),
-    (AUTOSCALING, autoscaling::autoscaling),
-    ("BackupReady", backup_ready),
-    ("BackupVerified", backup_verified),
-    (BOOTSTRAPPED, bootstrapped),
-    ("ClusterIDMismatch", cluster_id_mismatch),
-    ("DataVolumesReady", data_volumes_ready),
-    ("Left", left),
-    (MEMBERS_AGREE, members_agree),
-    ("Ready", ready),
-    ("Reconciling", reconciling),
-    (SCALE_OPERATION_COMPLETE, scale_operation_complete),
-    (SOURCES_LEFT, sources_left),
-    (STALLED, |observed, plan| Some(stalled(observed, plan))),
-    ("Supported", supported),
-    (TLS_READY, tls_ready),
-    (VERIFICATION_SCHEDULED, verification_scheduled),
-    ("Writable", writable),
+const CONDITIONS: [(ConditionType, Check); 20] = [
+    (ConditionType::AllMembersReady, all_members_ready),
+    (ConditionType::AllMembersUpdated, all_members_updated),
+    (ConditionType::AuthenticationReady, authentication_ready),
+    (ConditionType::Autoscaling, autoscaling::autoscaling),
+    (ConditionType::BackupReady, backup_ready),
+    (ConditionType::BackupVerified, backup_verified),
+    (ConditionType::Bootstrapped, bootstrapped),
+    (ConditionType::ClusterIdMismatch, cluster_id_mismatch),
+    (ConditionType::DataVolumesReady, data_volumes_ready),
+    (ConditionType::Left, left),
+    (ConditionType::MembersAgree, members_agree),
+    (ConditionType::Ready, ready),
+    (ConditionType::Reconciling, reconciling),
+    (ConditionType::ScaleOperationComplete, scale_operation_complete),
+    (ConditionType::SourcesLeft, sources_left),
+    (ConditionType::Stalled, |observed, plan| Some(stalled(observed, plan))),
+    (ConditionType::Supported, supported),
+    (ConditionType::TlsReady, tls_ready),
+    (ConditionType::VerificationScheduled, verification_scheduled),
+    (ConditionType::Writable, writable),
 ];
 
 /// Lists the types of the conditions that the controller writes.
 pub fn conditions_written() -> impl Iterator<Item = &'static str> {
-    CONDITIONS.iter().map(|(kind, _)| *kind).chain([TAKEN_OVER])
+    CONDITIONS.iter().map(|(kind, _)| *kind).chain([ConditionType::TakenOver]).map(Into::into)
 }
 
 /// Checks every condition, and keeps the conditions of other controllers.
 pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition> {
     let before = &observed.etcd.status;
     let is_foreign =
-        |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| *kind != condition.kind);
+        |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| condition.kind != *kind);
     let mut conditions: Vec<OwnedCondition> =
         before.conditions.iter().filter(is_foreign).cloned().collect();
     for (kind, check) in CONDITIONS {
@@ -94,17 +83,20 @@ pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition
 
 /// Checks `Stalled`, the only condition that also applies during a takeover.
 pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> OwnedCondition {
-    condition(observed, STALLED, stalled(observed, plan))
+    condition(observed, ConditionType::Stalled, stalled(observed, plan))
 }
 
 fn condition(
     observed: &Derived,
-    kind: &str,
+    kind: ConditionType,
     Finding { reason, message }: Finding,
 ) -> OwnedCondition {
     #[cfg(test)]
-    assert!(reason.explain().conditions.contains(&kind), "{reason:?} isn't explained for {kind}");
-    let before = observed.etcd.status.condition(kind);
+    assert!(
+        reason.explain().conditions.contains(&kind.into()),
+        "{reason:?} isn't explained for {kind}"
+    );
+    let before = observed.etcd.status.find(kind);
     dated_condition(
         kind,
         reason.status(),
@@ -117,8 +109,8 @@ fn condition(
 
 /// Returns a condition whose times change only if the status, the reason or the message changes.
 pub(super) fn dated_condition(
-    kind: &str,
-    status: &str,
+    kind: ConditionType,
+    status: ConditionStatus,
     reason: String,
     message: &str,
     before: Option<&OwnedCondition>,
@@ -134,8 +126,8 @@ pub(super) fn dated_condition(
 
     let since = before.map(|before| before.last_transition_time.clone());
     OwnedCondition {
-        kind: kind.to_owned(),
-        status: status.to_owned(),
+        kind: kind.to_string(),
+        status: status.to_string(),
         reason,
         message,
         last_transition_time: since.unwrap_or_else(|| now.to_owned()),

@@ -2,8 +2,7 @@
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 use super::compat::quotes_learner_with_difference;
-use super::reason::Reason;
-use super::{Finding, STALLED, finding, stopped};
+use super::{Finding, finding, stopped};
 use crate::controller::observe::deadline::PATIENCE;
 use crate::controller::observe::membership::new_members;
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
@@ -11,6 +10,7 @@ use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_ot
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
 use crate::controller::status::unnamed::UnnamedVoters;
+use crate::etcd::{ConditionStatus, ConditionType, Reason};
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.stateful_set().is_none() {
@@ -38,7 +38,7 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
 pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let phase = Phase::now(observed, plan, observed.is_joined());
     let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
-    if stalled(observed, plan).reason.status() == "True" || has_stalled_growth {
+    if stalled(observed, plan).reason.status() == ConditionStatus::True || has_stalled_growth {
         return Some(finding(Reason::Stalled, "see the condition Stalled"));
     }
 
@@ -110,14 +110,14 @@ fn stall_messages(plan: &Plan) -> impl Iterator<Item = &str> {
 /// Whether the condition `Stalled` has shown an obstacle for [`PATIENCE`].
 fn has_outlasted_patience(observed: &Derived) -> bool {
     let etcd = &observed.etcd;
-    let Some(before) = etcd.status.condition(STALLED) else { return false };
+    let Some(before) = etcd.status.find(ConditionType::Stalled) else { return false };
 
     // The patience begins again with a corrected spec.
     let is_corrected =
         etcd.status.observed_generation != Some(etcd.generation) && observed.inventory.is_none();
-    match before.status.as_str() {
-        "Unknown" => observed.is_older(&before.last_transition_time, PATIENCE),
-        "True" => !is_corrected,
+    match before.status.parse() {
+        Ok(ConditionStatus::Unknown) => observed.is_older(&before.last_transition_time, PATIENCE),
+        Ok(ConditionStatus::True) => !is_corrected,
         _ => false,
     }
 }

@@ -1,7 +1,6 @@
 //! The conditions about TLS and authentication. An Etcd has each condition only if the feature is
 //! used or wanted.
 
-use super::reason::Reason;
 use super::{Finding, finding};
 use crate::controller::change::operation::{
     SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
@@ -13,6 +12,7 @@ use crate::controller::observe::security::Security;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::protection::Level;
+use crate::etcd::Reason;
 use crate::etcd::desired::Port;
 use crate::etcd::operation::Source;
 use crate::member::Authentication;

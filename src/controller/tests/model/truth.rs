@@ -9,7 +9,6 @@ use super::namespace::memory;
 use super::obstacles::Obstacle;
 use super::pod::{ETCD, Pod, TYPO};
 use super::world::{SOURCE, World};
-use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::observe::setback::PAUSE;
 use crate::controller::status::Phase;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
@@ -218,7 +217,7 @@ impl Truth<'_> {
                     || !site.etcd.status.is_true("AllMembersUpdated")
             }
             ("BackupVerified", "True") => world.seen.contains("write ApplyJob"),
-            (VERIFICATION_SCHEDULED, "True") => site.job.is_some(),
+            ("VerificationScheduled", "True") => site.job.is_some(),
             (BOOTSTRAPPED, "True") => {
                 let source = world.editing.as_ref().and_then(|editing| editing.source);
                 let is_source =

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use crate::etcd::effects::leaving_sources;
-use crate::etcd::{BOOTSTRAPPED, Field, Operator, Snapshot, SourceMember, Status};
+use crate::etcd::{BOOTSTRAPPED, ConditionStatus, Field, Operator, Snapshot, SourceMember, Status};
 use crate::rules::finding::{Report, forbidden};
 use crate::rules::input::{Change, View, items};
 use crate::text::phrase::{phrase, string};
@@ -95,7 +95,7 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
     }
 
     for (index, condition) in new.conditions_of(BOOTSTRAPPED) {
-        if condition.status.text() == Some("True") {
+        if condition.has(ConditionStatus::True) {
             continue;
         }
 

@@ -3,13 +3,15 @@
 
 use serde::Serialize;
 
-pub(super) const DOWN_PAGE: &str = "troubleshooting.md#etcd-is-down";
-pub(super) const MEMBER_PAGE: &str = "member-down.md";
-pub(super) const CHANGE_PAGE: &str = "no-progress.md";
-pub(super) const BACKUP_PAGE: &str = "verify-backups.md#backups-fail";
-pub(super) const DISK_PAGE: &str = "member-down.md#a-disk-is-lost";
-pub(super) const FULL_PAGE: &str = "database-full.md";
-pub(super) const CERTIFICATE_PAGE: &str = "expired-certificate.md";
+use super::kind::{ConditionStatus, ConditionType};
+
+pub(crate) const DOWN_PAGE: &str = "troubleshooting.md#etcd-is-down";
+pub(crate) const MEMBER_PAGE: &str = "member-down.md";
+pub(crate) const CHANGE_PAGE: &str = "no-progress.md";
+pub(crate) const BACKUP_PAGE: &str = "verify-backups.md#backups-fail";
+pub(crate) const DISK_PAGE: &str = "member-down.md#a-disk-is-lost";
+pub(crate) const FULL_PAGE: &str = "database-full.md";
+pub(crate) const CERTIFICATE_PAGE: &str = "expired-certificate.md";
 
 /// The field names are the format of `explain --output json`.
 #[derive(Clone, Debug, Serialize)]
@@ -28,7 +30,7 @@ pub(crate) struct Explanation {
 }
 
 impl Explanation {
-    pub(super) fn new(reason: impl std::fmt::Debug, summary: &'static str, page: &str) -> Self {
+    pub(crate) fn new(reason: impl std::fmt::Debug, summary: &'static str, page: &str) -> Self {
         let steps = (!page.is_empty()).then(|| format!("docs/{page}"));
         Self {
             id: format!("{reason:?}"),
@@ -40,7 +42,8 @@ impl Explanation {
         }
     }
 
-    pub(super) fn for_conditions(self, conditions: &'static str, status: &'static str) -> Self {
-        Self { conditions: conditions.split(' ').collect(), status: Some(status), ..self }
+    pub(crate) fn for_conditions(self, kinds: &[ConditionType], status: ConditionStatus) -> Self {
+        let conditions = kinds.iter().map(ConditionType::into_str).collect();
+        Self { conditions, status: Some(status.into_str()), ..self }
     }
 }
