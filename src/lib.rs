@@ -5,14 +5,15 @@
 //! use etcd_warden::{Stage, review};
 //! use serde_json::{Value, json};
 //!
+//! let group = "druid.gardener.cloud";
 //! let request = json!({
 //!     "apiVersion": "admission.k8s.io/v1",
 //!     "kind": "AdmissionReview",
 //!     "request": {
 //!         "uid": "1",
 //!         "operation": "CREATE",
-//!         "kind": {"group": "druid.gardener.cloud", "version": "v1alpha1", "kind": "Etcd"},
-//!         "resource": {"group": "druid.gardener.cloud", "version": "v1alpha1", "resource": "etcds"},
+//!         "kind": {"group": group, "version": "v1alpha1", "kind": "Etcd"},
+//!         "resource": {"group": group, "version": "v1alpha1", "resource": "etcds"},
 //!         "object": {
 //!             "apiVersion": "druid.gardener.cloud/v1alpha1",
 //!             "kind": "Etcd",

@@ -2,7 +2,7 @@
 
 use super::review::{API_VERSION, KIND};
 use crate::etcd::{self, GROUP};
-use crate::rules::{Finding, Findings, Level, MORE_WARNINGS, Warning};
+use crate::rules::{Finding, Findings, MORE_WARNINGS, RuleLevel, Warning};
 use crate::text::phrase::{Mistake, phrase, plain};
 use crate::text::{escaped, shortened};
 use base64::Engine;
@@ -231,7 +231,8 @@ pub(super) fn distinct(ids: impl Iterator<Item = &'static str>) -> Vec<&'static 
 
 /// Returns the violations that fit, and a cause that counts the others.
 fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<StatusCause<'a>> {
-    let rejecting = violations.iter().filter(|violation| violation.finding.level == Level::Reject);
+    let rejecting =
+        violations.iter().filter(|violation| violation.finding.level == RuleLevel::Reject);
     let mut causes = Vec::new();
     let mut room = VIOLATIONS_MAX;
     for PrintedViolation { finding: Finding { cause, field, .. }, message } in rejecting.clone() {

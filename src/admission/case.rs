@@ -14,19 +14,19 @@ pub(super) enum Case<'a> {
     /// CREATE.
     Create(Boxed<'a>),
     /// UPDATE.
-    Update(Change<'a>),
+    Update(UpdatePair<'a>),
     /// UPDATE of `etcds/status`.
-    UpdateStatus(Change<'a>),
+    UpdateStatus(UpdatePair<'a>),
     /// UPDATE of `etcds/scale`. Both objects are converted to Etcds of which only `spec.replicas`
     /// is known.
-    UpdateScale(Change<'a>),
+    UpdateScale(UpdatePair<'a>),
     /// DELETE.
     Delete(Boxed<'a>),
 }
 
 /// The old and the new object of an update.
 #[derive(Debug)]
-pub(super) struct Change<'a> {
+pub(super) struct UpdatePair<'a> {
     /// The stored object.
     pub(super) old: Boxed<'a>,
     /// The new object.
@@ -52,9 +52,9 @@ impl<'a> Case<'a> {
                 reader.read_both(request.object, request.old_object, ETCD).map(Self::UpdateStatus)
             }
             ("UPDATE", "etcds/scale") => {
-                let Change { old, new } =
+                let UpdatePair { old, new } =
                     reader.read_both(request.object, request.old_object, SCALE)?;
-                Ok(Self::UpdateScale(Change {
+                Ok(Self::UpdateScale(UpdatePair {
                     old: scale_to_etcd(*old).into(),
                     new: scale_to_etcd(*new).into(),
                 }))
@@ -89,10 +89,10 @@ impl<'a> ObjectReader<'_, 'a> {
         new: Field<Boxed<'a>>,
         old: Field<Boxed<'a>>,
         kind: ExpectedKind,
-    ) -> Result<Change<'a>, Mistake> {
+    ) -> Result<UpdatePair<'a>, Mistake> {
         let new = self.read(new, kind, "object")?;
         let old = self.read(old, kind, "oldObject")?;
-        Ok(Change { old, new })
+        Ok(UpdatePair { old, new })
     }
 }
 

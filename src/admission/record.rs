@@ -9,7 +9,7 @@ use crate::audit::{
     Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, Redacted, User,
 };
 use crate::etcd::json::audit::content::OBJECT_NAME;
-use crate::rules::{Finding, Level, Levels, Warning};
+use crate::rules::{Finding, Levels, RuleLevel, Warning};
 use crate::text::phrase::Mistake;
 use crate::text::shortened;
 use crate::util::credentials::REMOVED;
@@ -253,7 +253,7 @@ fn record_violation(finding: &Finding, message: String) -> FullFinding {
 fn changed_levels(levels: &Levels, namespace: &str, violations: &[FullFinding]) -> RecordedLevels {
     let mut shown = RecordedLevels::new();
     for (rule, level) in levels.in_namespace(namespace).all_changed() {
-        if level == Level::Off || violations.iter().any(|violation| violation.rule == rule) {
+        if level == RuleLevel::Off || violations.iter().any(|violation| violation.rule == rule) {
             shown.insert(rule.to_owned(), level.word().to_owned());
         }
     }

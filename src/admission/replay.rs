@@ -12,7 +12,7 @@ use super::validate::{Unchecked, check_review};
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, RecordedLevels, Redacted, is_removed_within, restored};
 use crate::etcd::raw::at;
-use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, Level, Settings};
+use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, RuleLevel, Settings};
 use crate::util::tree::Tree;
 
 /// Where a review has its objects.
@@ -85,7 +85,8 @@ pub fn decided(entry: &Entry) -> Replayed {
 
 /// Returns the recorded decision without the rules that had the level `warn`.
 pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Replayed {
-    let rejects = |rule: &&str| levels.get(*rule).is_none_or(|level| level != Level::Warn.word());
+    let rejects =
+        |rule: &&str| levels.get(*rule).is_none_or(|level| level != RuleLevel::Warn.word());
     let rules: Vec<String> = entry.rules().into_iter().filter(rejects).map(str::to_owned).collect();
     match entry.decision {
         Decision::Allowed => Replayed::Accepted,
@@ -140,13 +141,14 @@ pub(crate) fn decide_again(
         OBJECTS.into_iter().any(|object| redact(object).lacks_invalid_value())
     });
 
-    let may_reject = |rule: &str| levels.changed(rule).is_none_or(|level| level == Level::Reject);
+    let may_reject =
+        |rule: &str| levels.changed(rule).is_none_or(|level| level == RuleLevel::Reject);
 
     for violated @ &(rule, field) in then.symmetric_difference(&now) {
         let is_undecided = if rule == BARE_KEY {
             // A record lacks the last-applied annotation, which is where kubectl keeps a key
             // without a value.
-            levels.of_warning(rule) == Level::Reject && then.contains(violated)
+            levels.of_warning(rule) == RuleLevel::Reject && then.contains(violated)
         } else {
             let is_removed = objects.iter().any(|object| is_removed_within(object, field));
             may_reject(rule) && (is_removed || *lacks_invalid_value)
@@ -159,7 +161,7 @@ pub(crate) fn decide_again(
     // A rule that was off has never read the removed values.
     let rules = rejecting_rules(&found);
     let is_switched_on = |(rule, level): (&String, &String)| {
-        level == Level::Off.word() && may_reject(rule) && !rules.contains(&rule.as_str())
+        level == RuleLevel::Off.word() && may_reject(rule) && !rules.contains(&rule.as_str())
     };
     if recorded_levels.iter().any(is_switched_on)
         && objects.iter().any(|object| is_removed_within(object, ""))

@@ -11,7 +11,7 @@ use crate::audit::query::{Entry, Recorded};
 /// How a verdict changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Change {
+pub(crate) enum VerdictChange {
     /// The request was rejected, and would be accepted now.
     NowAccepted,
     /// The request was accepted, and would be rejected now.
@@ -23,7 +23,7 @@ pub(crate) enum Change {
 /// Numbers of records, by the change of their verdict.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Counts {
+pub(crate) struct ChangeCounts {
     pub(crate) records: u64,
     pub(crate) same: u64,
     pub(crate) now_accepted: u64,
@@ -41,7 +41,7 @@ pub(crate) const VALUE_REMOVED: &str = "valueRemoved";
 /// A record whose verdict changed.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Difference<'e> {
+pub(crate) struct ChangedRecord<'e> {
     #[serde(skip)]
     pub(crate) entry: &'e Entry,
     pub(crate) time: &'e str,
@@ -50,20 +50,20 @@ pub(crate) struct Difference<'e> {
     pub(crate) namespace: &'e str,
     pub(crate) name: &'e str,
     pub(crate) user: &'e str,
-    pub(crate) change: Change,
+    pub(crate) change: VerdictChange,
     /// Rules that only the recorded verdict names.
     pub(crate) gone: Vec<String>,
     /// Rules that only the present verdict names.
     pub(crate) new: Vec<String>,
 }
 
-impl Counts {
+impl ChangeCounts {
     /// Counts a record. Returns the difference if the verdict changed.
     pub(crate) fn add<'r>(
         &mut self,
         recorded: &'r Recorded,
         now: Result<Replayed, ValueRemoved>,
-    ) -> Option<Difference<'r>> {
+    ) -> Option<ChangedRecord<'r>> {
         self.records += 1;
         let Ok(now) = now else {
             *self.not_validated.entry(VALUE_REMOVED).or_default() += 1;
@@ -83,23 +83,23 @@ impl Counts {
             }
             (Replayed::Rejected(then), Replayed::Rejected(now)) => {
                 self.other_rules += 1;
-                Some(Difference::new(entry, Change::OtherRules, &then, &now))
+                Some(ChangedRecord::new(entry, VerdictChange::OtherRules, &then, &now))
             }
             (Replayed::Rejected(then), Replayed::Accepted) => {
                 self.now_accepted += 1;
-                Some(Difference::new(entry, Change::NowAccepted, &then, &[]))
+                Some(ChangedRecord::new(entry, VerdictChange::NowAccepted, &then, &[]))
             }
             (Replayed::Accepted, Replayed::Rejected(now)) => {
                 self.now_rejected += 1;
-                Some(Difference::new(entry, Change::NowRejected, &[], &now))
+                Some(ChangedRecord::new(entry, VerdictChange::NowRejected, &[], &now))
             }
             (Replayed::Accepted, Replayed::Accepted) => None,
         }
     }
 }
 
-impl<'e> Difference<'e> {
-    fn new(entry: &'e Entry, change: Change, then: &[String], now: &[String]) -> Self {
+impl<'e> ChangedRecord<'e> {
+    fn new(entry: &'e Entry, change: VerdictChange, then: &[String], now: &[String]) -> Self {
         Self {
             entry,
             time: &entry.time.text,

@@ -12,7 +12,7 @@ use super::shape::shape;
 use super::validate::validate_write;
 use crate::etcd::Operator;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd};
-use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Finding, Level, View};
+use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Finding, RuleLevel, View};
 
 /// The other Etcds whose backups collide with those of the scanned Etcd, as `namespace/name`.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,7 @@ pub(crate) struct Neighbours {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Scanned {
     pub(crate) rule: &'static str,
-    pub(crate) level: Level,
+    pub(crate) level: RuleLevel,
     pub(crate) field: String,
     pub(crate) message: String,
 }
@@ -79,7 +79,7 @@ impl ReviewSettings {
         &self,
         namespace: &str,
         neighbours: &Neighbours,
-    ) -> impl Iterator<Item = (&'static str, Level)> {
+    ) -> impl Iterator<Item = (&'static str, RuleLevel)> {
         let levels = self.levels.in_namespace(namespace);
         let same = neighbours
             .same
@@ -87,7 +87,7 @@ impl ReviewSettings {
             .map(|_| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
         let near =
             neighbours.near.as_ref().map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
-        same.into_iter().chain(near).filter(|(_, level)| *level != Level::Off)
+        same.into_iter().chain(near).filter(|(_, level)| *level != RuleLevel::Off)
     }
 }
 

@@ -10,7 +10,7 @@ const METADATA_DEPTH: usize = 4;
 
 /// The properties that make a text expensive to parse.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Shape {
+pub(super) struct ParseCost {
     /// Maximum nesting depth of arrays and objects.
     pub(super) depth: usize,
     /// Minimum number of values: one for each comma, array and object.
@@ -20,8 +20,8 @@ pub(super) struct Shape {
 }
 
 /// Measures a text, which needn't be valid JSON.
-pub(super) fn shape(json: &[u8]) -> Shape {
-    let mut shape = Shape::default();
+pub(super) fn shape(json: &[u8]) -> ParseCost {
+    let mut shape = ParseCost::default();
     let mut depth = 0_usize;
     let mut is_in_metadata = false;
     let mut rest = json;
@@ -89,7 +89,7 @@ mod tests {
             (r#"["\\\"[[", [1]]"#, 2, 3),
             (r#"["open [[,,"#, 1, 1),
         ] {
-            let expected = Shape { depth, values, managed_fields: Vec::new() };
+            let expected = ParseCost { depth, values, managed_fields: Vec::new() };
             assert_eq!(shape(json.as_bytes()), expected, "{json}");
         }
     }
@@ -104,7 +104,7 @@ mod tests {
 
         assert_eq!(skipped.managed_fields.len(), 1);
         assert_eq!(
-            Shape { managed_fields: Vec::new(), ..skipped },
+            ParseCost { managed_fields: Vec::new(), ..skipped },
             shape(review("other").as_bytes())
         );
     }

@@ -4,11 +4,11 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use super::answer::Rejection;
-use super::case::Change;
+use super::case::UpdatePair;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
-use crate::rules::{Findings, Level, REPLICAS, Request, View};
+use crate::rules::{Findings, REPLICAS, Request, RuleLevel, View};
 
 /// Provides the stored Etcds that this process knows.
 pub trait Stored: Debug + Send + Sync {
@@ -51,7 +51,7 @@ pub enum Lookup {
 /// Validates the update of a Scale as an update of the stored Etcd in which only `spec.replicas`
 /// changes. Returns an error if the stored Etcd can't be parsed.
 pub(super) fn validate_scale(
-    change: &Change<'_>,
+    change: &UpdatePair<'_>,
     namespace: &str,
     stored: Option<&str>,
     validate: impl Fn(&Request<'_>) -> Findings,
@@ -76,7 +76,7 @@ pub(super) fn validate_scale(
 
     let mut found = validate(&Request::Update { old: &old, new: &new });
     // A Scale has no other field that the user could fix, and only the number has changed.
-    for finding in found.all.iter_mut().filter(|finding| finding.level == Level::Reject) {
+    for finding in found.all.iter_mut().filter(|finding| finding.level == RuleLevel::Reject) {
         finding.move_to(REPLICAS);
     }
     Ok(found)
@@ -89,7 +89,7 @@ fn replicas<'a>(scale: &Etcd<'a>) -> Option<Field<Int32>> {
 /// Returns the Etcd that a Scale belongs to, or `None` if the Scale is validated alone. Returns an
 /// error if the Etcd isn't known yet.
 pub(super) fn look_up(
-    change: &Change<'_>,
+    change: &UpdatePair<'_>,
     namespace: &str,
     stored: Option<&dyn Stored>,
 ) -> Result<Option<Arc<str>>, Rejection> {

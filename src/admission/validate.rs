@@ -2,7 +2,7 @@
 
 use super::answer::Rejection;
 use super::bare::bare_keys;
-use super::case::{Case, Change};
+use super::case::{Case, UpdatePair};
 use super::context::ReviewContext;
 use super::mutate::{Rewrite, rewrite};
 use super::ownership::move_ownership;
@@ -74,7 +74,7 @@ pub(super) fn validate(
 fn mutate(case: &mut Case<'_>) -> Rewrite {
     match case {
         Case::Create(new) => rewrite(new, None),
-        Case::Update(Change { old, new }) => rewrite(new, Some(old)),
+        Case::Update(UpdatePair { old, new }) => rewrite(new, Some(old)),
         Case::UpdateStatus(_) | Case::UpdateScale(_) | Case::Delete(_) => Rewrite::default(),
     }
 }
@@ -90,10 +90,10 @@ fn run_rules(
 
     Ok(match case {
         Case::Create(new) => check_write(view(new), None, context, settings, stored),
-        Case::Update(Change { old, new }) => {
+        Case::Update(UpdatePair { old, new }) => {
             check_write(view(new), Some(&view(old)), context, settings, stored)
         }
-        Case::UpdateStatus(Change { old, new }) => {
+        Case::UpdateStatus(UpdatePair { old, new }) => {
             check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {

@@ -9,13 +9,13 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::member::ActionRequest;
 
 /// Why a task has failed. Only the message is reported.
-pub(super) type Failure = Box<dyn Error + Send + Sync>;
+pub(super) type TaskFailure = Box<dyn Error + Send + Sync>;
 
 /// The message of a successful task, or the cause of its failure.
-pub(super) type TaskOutcome = Result<String, Failure>;
+pub(super) type TaskOutcome = Result<String, TaskFailure>;
 
 /// The part of a task that needs nothing of the agent.
-pub(super) type Work = BoxFuture<'static, TaskOutcome>;
+pub(super) type DetachedWork = BoxFuture<'static, TaskOutcome>;
 
 /// A task that has begun. Dropping this value abandons the task, which begins again after etcd's
 /// next start.
@@ -25,7 +25,7 @@ pub(super) struct RunningTask {
 }
 
 impl RunningTask {
-    pub(super) fn begin(request: ActionRequest, work: Work) -> Self {
+    pub(super) fn begin(request: ActionRequest, work: DetachedWork) -> Self {
         Self { request, work: AbortOnDropHandle::new(tokio::spawn(work)) }
     }
 

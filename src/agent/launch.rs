@@ -11,7 +11,7 @@ use crate::member::{TlsFiles, WaitReason};
 use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
-use crate::agent::decide::origin::Evidence;
+use crate::agent::decide::origin::OwnCluster;
 use crate::agent::membership::comparison::Comparer;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::join::has_foreign_voter;
@@ -21,7 +21,7 @@ use crate::agent::membership::{preflight, reach};
 use crate::agent::process::child::Child;
 use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_further};
 use crate::agent::report::meter::Meter;
-use crate::agent::state::{Agent, Next};
+use crate::agent::state::{AfterStep, Agent};
 use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
@@ -40,7 +40,7 @@ impl Agent {
         mut record: Record,
         begin: &StartMode,
         stop: &CancellationToken,
-    ) -> io::Result<Next> {
+    ) -> io::Result<AfterStep> {
         let Ok(binary) = self.context.binary.clone() else { return Ok(self.no_binary()) };
         if let Some(blocked) = self.version_blocker(facts, &record, begin, binary.release).await {
             return Ok(blocked.into());
@@ -147,7 +147,7 @@ impl Agent {
         let private = PRIVATE_URL_DELAY.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
         let copy = CopyWatch::start(
             self.observer.clone(),
-            Evidence::Member(id, live.cluster),
+            OwnCluster::Member(id, live.cluster),
             self.context.volume.clone(),
             has_foreign_voter(facts, live),
         );

@@ -2,7 +2,7 @@
 
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::peer::PeerMember;
-use crate::agent::decide::restored::{Restored, Voters};
+use crate::agent::decide::restored::{Restored, StoredVoters};
 use crate::agent::decide::{Blocked, Step, was_rolled_back};
 use crate::agent::state::Agent;
 use crate::data_dir::{database, wal};
@@ -78,7 +78,7 @@ impl Agent {
 }
 
 /// Counts the voters of a database. If the database lists no members, all pods of the Etcd count.
-fn count_voters(members: &[PeerMember], config: &Config) -> Voters {
+fn count_voters(members: &[PeerMember], config: &Config) -> StoredVoters {
     let mut voters = Vec::new();
     for voter in members.iter().filter(|member| !member.learner) {
         match config.ordinal_of(&voter.name) {
@@ -91,5 +91,5 @@ fn count_voters(members: &[PeerMember], config: &Config) -> Voters {
     if members.is_empty() {
         voters.extend((0..config.replicas).map(|ordinal| (u64::from(ordinal), true)));
     }
-    Voters::count(&voters)
+    StoredVoters::count(&voters)
 }

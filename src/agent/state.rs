@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use crate::agent::background::VolumeTask;
 use crate::agent::copy::WriteCount;
 use crate::agent::decide::facts::{Facts, Unseen};
-use crate::agent::decide::origin::{Checked, Evidence};
+use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::{Blocked, Step};
 use crate::agent::etcd::local::Local;
@@ -61,7 +61,7 @@ pub struct Agent {
     pub(super) context: Context,
     pub(super) observer: Observer,
     /// The member that etcd was last started as, once its ids are known.
-    pub(super) started_as: Option<Evidence<'static>>,
+    pub(super) started_as: Option<OwnCluster<'static>>,
     pub(super) reporter: Option<Reporter>,
     pub(super) backoff: Backoff,
     pub(super) first_start: Option<FirstStart>,
@@ -91,7 +91,7 @@ pub struct Agent {
 /// What the agent observed before a decision, with the endpoints for the next step.
 pub(super) struct Observation {
     pub(super) facts: Facts,
-    pub(super) seen: Result<Checked<Seen>, Unseen>,
+    pub(super) seen: Result<CheckedLists<Seen>, Unseen>,
 }
 
 /// A step, and the row of the table that has chosen the step.
@@ -102,7 +102,7 @@ pub(super) struct Decision {
 }
 
 /// What the agent does after a step.
-pub(super) enum Next {
+pub(super) enum AfterStep {
     /// Observe again at once.
     Now,
     /// Report what the agent waits for, and observe again after a while.
@@ -116,7 +116,7 @@ pub(super) enum Next {
     End,
 }
 
-impl From<Blocked> for Next {
+impl From<Blocked> for AfterStep {
     fn from(blocked: Blocked) -> Self {
         Self::Wait(blocked)
     }
@@ -178,11 +178,11 @@ impl Agent {
     /// Notes the member that etcd runs as.
     pub(super) fn note_member(&mut self, record: &Record) {
         let ids = record.membership.id().zip(record.membership.cluster());
-        self.started_as = ids.map(|(member, cluster)| Evidence::Member(member, cluster));
+        self.started_as = ids.map(|(member, cluster)| OwnCluster::Member(member, cluster));
     }
 
     /// Observes the cluster of the member that runs.
-    pub(super) async fn observe_cluster(&mut self) -> Result<Checked<Seen>, Unseen> {
+    pub(super) async fn observe_cluster(&mut self) -> Result<CheckedLists<Seen>, Unseen> {
         let Some(evidence) = self.started_as else {
             let message = "waits for etcd to write its ids".to_owned();
             return Err(Unseen { why: WaitReason::CatchingUp, message });
@@ -225,7 +225,7 @@ impl Agent {
         }
     }
 
-    pub(super) fn no_binary(&self) -> Next {
+    pub(super) fn no_binary(&self) -> AfterStep {
         let fault = self.context.binary.as_ref().err().cloned().unwrap_or_default();
         Blocked::new(WaitReason::Configuration, fault).into()
     }

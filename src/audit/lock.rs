@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 /// An exclusive lock on an audit log. Dropping the value releases the lock, and so does the exit of
 /// the process.
 #[derive(Debug)]
-pub(super) struct Lock(Vec<OwnedFd>);
+pub(super) struct LogLock(Vec<OwnedFd>);
 
-impl Lock {
+impl LogLock {
     /// Locks a log that exists.
     pub(super) fn take(log: &Path) -> Result<Self, TryLockError> {
         let mut lock = Self(vec![lock_file(log)?]);

@@ -15,14 +15,14 @@ pub(super) type WriteResult = Result<(), Failure>;
 /// One line with its newline, and the review that waits for the write.
 #[derive(Debug)]
 pub(super) struct QueuedLine {
-    /// Position among all lines ever queued, from 1. [`Queue::push`] assigns the number.
+    /// Position among all lines ever queued, from 1. [`AuditQueue::push`] assigns the number.
     pub(super) number: u64,
     pub(super) line: Vec<u8>,
     pub(super) waiting: Option<oneshot::Sender<WriteResult>>,
 }
 
 #[derive(Debug)]
-pub(super) struct Queue {
+pub(super) struct AuditQueue {
     state: Mutex<QueueState>,
     arrived: Condvar,
     limit_bytes: usize,
@@ -46,9 +46,9 @@ pub(super) struct PushError {
     pub(super) last_accepted: u64,
 }
 
-/// The result of [`Queue::take`].
+/// The result of [`AuditQueue::take`].
 #[derive(Debug)]
-pub(super) enum Taken {
+pub(super) enum TakenLines {
     /// At least one line, in order.
     Some(Vec<QueuedLine>),
     /// No line arrived within the wait time.
@@ -57,7 +57,7 @@ pub(super) enum Taken {
     Closed,
 }
 
-impl Queue {
+impl AuditQueue {
     pub(super) fn new(limit_bytes: usize) -> Self {
         Self { state: Mutex::default(), arrived: Condvar::new(), limit_bytes }
     }
@@ -92,8 +92,8 @@ impl Queue {
 
     /// Takes lines of up to `batch_bytes` in total, but at least one. Waits for the first line up
     /// to `wait`, or without a limit if `wait` is `None`. The bytes count towards the queue's limit
-    /// until [`Queue::done`].
-    pub(super) fn take(&self, batch_bytes: usize, wait: Option<Duration>) -> Taken {
+    /// until [`AuditQueue::done`].
+    pub(super) fn take(&self, batch_bytes: usize, wait: Option<Duration>) -> TakenLines {
         let mut state = self.wait(wait);
 
         let mut batch = Vec::new();
@@ -107,9 +107,9 @@ impl Queue {
         }
 
         match (batch.is_empty(), state.closed) {
-            (false, _) => Taken::Some(batch),
-            (true, true) => Taken::Closed,
-            (true, false) => Taken::Nothing,
+            (false, _) => TakenLines::Some(batch),
+            (true, true) => TakenLines::Closed,
+            (true, false) => TakenLines::Nothing,
         }
     }
 
@@ -148,20 +148,20 @@ impl Queue {
 mod tests {
     use super::*;
 
-    fn push(queue: &Queue, bytes: usize) -> Result<u64, Failure> {
+    fn push(queue: &AuditQueue, bytes: usize) -> Result<u64, Failure> {
         queue.push(vec![b'x'; bytes], None).map_err(|error| error.failure)
     }
 
-    fn taken(queue: &Queue, batch_bytes: usize) -> usize {
+    fn taken(queue: &AuditQueue, batch_bytes: usize) -> usize {
         match queue.take(batch_bytes, Some(Duration::ZERO)) {
-            Taken::Some(batch) => batch.len(),
-            Taken::Nothing | Taken::Closed => 0,
+            TakenLines::Some(batch) => batch.len(),
+            TakenLines::Nothing | TakenLines::Closed => 0,
         }
     }
 
     #[test]
     fn taken_bytes_count_until_done() {
-        let queue = Queue::new(10);
+        let queue = AuditQueue::new(10);
         assert_eq!(push(&queue, 6), Ok(1));
         assert_eq!(push(&queue, 6), Err(Failure::queue_full));
         assert_eq!(taken(&queue, 100), 1);
@@ -173,7 +173,7 @@ mod tests {
 
     #[test]
     fn batch_is_bounded_and_never_empty() {
-        let queue = Queue::new(100);
+        let queue = AuditQueue::new(100);
         for bytes in [4, 4, 4, 20] {
             assert!(push(&queue, bytes).is_ok());
         }
@@ -186,11 +186,11 @@ mod tests {
 
     #[test]
     fn closed_queue_returns_remaining_lines() {
-        let queue = Queue::new(100);
+        let queue = AuditQueue::new(100);
         assert_eq!(push(&queue, 4), Ok(1));
         queue.close();
         assert_eq!(push(&queue, 4), Err(Failure::closed));
-        assert!(matches!(queue.take(8, None), Taken::Some(_)));
-        assert!(matches!(queue.take(8, None), Taken::Closed));
+        assert!(matches!(queue.take(8, None), TakenLines::Some(_)));
+        assert!(matches!(queue.take(8, None), TakenLines::Closed));
     }
 }

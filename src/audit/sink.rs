@@ -8,8 +8,8 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
 use super::lines::Medium;
-use super::queue::{PushError, Queue, WriteResult};
-use super::writer::Writer;
+use super::queue::{AuditQueue, PushError, WriteResult};
+use super::writer::AuditWriter;
 use super::{Counters, Failure};
 
 /// Length of the longest line that is accepted. A review has at most 7 MiB, and the review's
@@ -29,7 +29,7 @@ pub struct Bounds {
 /// An audit log and its writer thread.
 #[derive(Debug)]
 pub struct Sink {
-    queue: Arc<Queue>,
+    queue: Arc<AuditQueue>,
     waiters: Semaphore,
     counters: Counters,
 }
@@ -49,8 +49,8 @@ impl Sink {
         bounds: Bounds,
         counters: Counters,
     ) -> io::Result<(Self, oneshot::Receiver<()>)> {
-        let queue = Arc::new(Queue::new(bounds.queue_bytes));
-        let writer = Writer::new(medium, Arc::clone(&queue), counters.clone());
+        let queue = Arc::new(AuditQueue::new(bounds.queue_bytes));
+        let writer = AuditWriter::new(medium, Arc::clone(&queue), counters.clone());
 
         let (ended, end) = oneshot::channel();
         thread::Builder::new().name("audit".into()).spawn(move || {

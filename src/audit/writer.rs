@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::lines::{Appended, LineAppender, Medium};
-use super::queue::{Queue, QueuedLine, Taken, WriteResult};
+use super::queue::{AuditQueue, QueuedLine, TakenLines, WriteResult};
 use super::{Counters, Failure};
 
 /// Maximum size of a write(2). Such a write takes a few milliseconds, and hundreds of records share
@@ -20,17 +20,17 @@ const PAUSE_AFTER_WRITE: Duration = Duration::from_micros(500);
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// Writes the queued lines until the queue is closed and empty.
-pub(super) struct Writer<M> {
+pub(super) struct AuditWriter<M> {
     lines: LineAppender<M>,
-    queue: Arc<Queue>,
+    queue: Arc<AuditQueue>,
     counters: Counters,
     /// Lines that aren't written yet, for example after a failed write. These lines are written
     /// before any newer line, and still count towards the queue's limit.
     unwritten: Vec<QueuedLine>,
 }
 
-impl<M: Medium> Writer<M> {
-    pub(super) fn new(medium: M, queue: Arc<Queue>, counters: Counters) -> Self {
+impl<M: Medium> AuditWriter<M> {
+    pub(super) fn new(medium: M, queue: Arc<AuditQueue>, counters: Counters) -> Self {
         Self { lines: LineAppender::new(medium), queue, counters, unwritten: Vec::new() }
     }
 
@@ -39,9 +39,9 @@ impl<M: Medium> Writer<M> {
         loop {
             let wait = (!self.unwritten.is_empty()).then_some(RETRY_EVERY);
             match self.queue.take(BATCH_BYTES, wait) {
-                Taken::Some(batch) => self.unwritten.extend(batch),
-                Taken::Nothing => {}
-                Taken::Closed => break,
+                TakenLines::Some(batch) => self.unwritten.extend(batch),
+                TakenLines::Nothing => {}
+                TakenLines::Closed => break,
             }
 
             self.write();

@@ -215,11 +215,11 @@ struct Event {
     /// 1 for a deletion, and absent otherwise.
     #[serde(default)]
     r#type: i32,
-    kv: KeyValue,
+    kv: DruidKeyValue,
 }
 
 #[derive(Debug, Deserialize)]
-struct KeyValue {
+struct DruidKeyValue {
     #[serde(default, deserialize_with = "base64")]
     key: Vec<u8>,
     #[serde(default, deserialize_with = "base64")]
@@ -309,7 +309,7 @@ pub(super) fn read_delta(
 }
 
 fn operation(Event { r#type, kv }: Event) -> operation::Request {
-    let KeyValue { key, value, lease, .. } = kv;
+    let DruidKeyValue { key, value, lease, .. } = kv;
     match r#type {
         1 => operation::Request::DeleteRange(DeleteRange { key, range_end: Vec::new() }),
         _ => operation::Request::Put(Put { key, value, lease }),

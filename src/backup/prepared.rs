@@ -14,7 +14,7 @@ use super::history::History;
 use super::marks::{index_at, time_of};
 use super::moment::Moment;
 use super::object::{Full, Part};
-use super::plan::{Plan, Refusal, has_deltas, outside, plan};
+use super::plan::{RecoveryPlan, Refusal, has_deltas, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
 use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Reach;
@@ -98,13 +98,13 @@ impl Prepared {
         }
 
         let source = match plan(&catalog, moment, of_druid)? {
-            Plan::Wal { history, mut fulls } => {
+            RecoveryPlan::Wal { history, mut fulls } => {
                 let best = fulls.first().ok_or(Refusal::NoSnapshot(history.id))?;
                 let last = find_index(store, history, best, target).await?;
                 fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).last));
                 Source::Wal { history: Box::new(history.clone()), fulls, last }
             }
-            Plan::Druid(chain) => {
+            RecoveryPlan::Druid(chain) => {
                 let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
                 let sizes =
                     chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();

@@ -18,7 +18,7 @@ use crate::agent::report::api::{ApiServer, Identity};
 use crate::agent::report::probes;
 use crate::agent::run::{Agent, Context};
 use crate::agent::volume::Volume;
-use crate::etcd_client::User;
+use crate::etcd_client::EtcdUser;
 use crate::kubernetes::Cluster;
 use crate::member::security::{PASSWORD, ROOT};
 use crate::member::{PasswordRef, Scheme};
@@ -59,10 +59,10 @@ pub(super) struct Args {
     listen: Option<IpAddr>,
     /// Has certificates for this port, and still listens without TLS: peers, clients
     #[arg(long, help_heading = MEMBER, value_name = "PORT", hide_possible_values = true)]
-    plain: Vec<Port>,
+    plain: Vec<AgentPort>,
     /// Lets etcd create its own certificates for this port: peers, clients
     #[arg(long, help_heading = MEMBER, value_name = "PORT", hide_possible_values = true)]
-    auto_tls: Vec<Port>,
+    auto_tls: Vec<AgentPort>,
     /// Secret with the password of root, for members of other owners
     #[arg(long, help_heading = MEMBER, value_name = "NAME")]
     password_secret: Option<String>,
@@ -136,7 +136,7 @@ pub(super) struct Args {
 
 /// A port of etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Port {
+enum AgentPort {
     Peers,
     Clients,
 }
@@ -213,8 +213,8 @@ async fn build_context(
         is_automatic: args.auto_tls.contains(&port),
     };
     let modes = Modes {
-        peers: mode(Port::Peers),
-        clients: mode(Port::Clients),
+        peers: mode(AgentPort::Peers),
+        clients: mode(AgentPort::Clients),
         token_seconds: args.token_lifetime,
     };
 
@@ -254,13 +254,13 @@ async fn build_context(
 }
 
 /// Returns the user root, whose password is read for each login.
-fn root_user(api: ApiServer, place: PasswordRef) -> User {
+fn root_user(api: ApiServer, place: PasswordRef) -> EtcdUser {
     let password = move || {
         let api = api.clone();
         let place = place.clone();
         async move { Ok(api.read_password(&place).await?) }.boxed()
     };
-    User { name: ROOT.to_owned(), password: Box::new(password) }
+    EtcdUser { name: ROOT.to_owned(), password: Box::new(password) }
 }
 
 pub(super) fn in_url(address: IpAddr) -> String {

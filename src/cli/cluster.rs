@@ -23,7 +23,7 @@ use crate::lease::{Elector, KubernetesLease, Timing};
 use crate::pki::managed;
 use crate::pki::managed::{Access, Keeper, Leaf, Leaves, Status};
 use crate::server::{Attached, CertificateHandle, Shutdown, Work};
-use crate::stored_etcds::{self, Etcds, StoredFindings, Watched};
+use crate::stored_etcds::{self, Etcds, StoredFindings, WatchedEtcd};
 use crate::{controller, kubernetes, lease, telemetry};
 
 /// Help heading of the flags about the cluster.
@@ -508,7 +508,11 @@ impl BackgroundTasks {
 
     /// Caches and checks the stored Etcds. Watches the cluster or, without a cluster, uses the
     /// Etcds of a file.
-    pub(super) fn keep_etcds(&mut self, settings: ReviewSettings, of_file: Option<Vec<Watched>>) {
+    pub(super) fn keep_etcds(
+        &mut self,
+        settings: ReviewSettings,
+        of_file: Option<Vec<WatchedEtcd>>,
+    ) {
         let metrics = stored_etcds::Metrics::default();
         let etcds = Arc::new(Etcds::scanning(metrics.clone(), settings));
         match (self.cluster.take(), of_file) {

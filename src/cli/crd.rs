@@ -7,9 +7,11 @@ use clap::ValueEnum;
 
 /// The flags of `crd`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  etcd-warden crd --validation structural | kubectl apply \
-                  --server-side -f -\n  etcd-warden crd --validation full | kubectl diff -f -\n  \
-                  etcd-warden crd --json-schema > etcd_v1alpha1.json")]
+#[command(after_help = "\
+Examples:
+  etcd-warden crd --validation structural | kubectl apply --server-side -f -
+  etcd-warden crd --validation full | kubectl diff -f -
+  etcd-warden crd --json-schema > etcd_v1alpha1.json")]
 pub(super) struct Args {
     /// Which rules the CRD contains
     #[arg(long, value_name = "HOW", default_value = "full")]

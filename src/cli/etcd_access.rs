@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::values::duration;
 use super::{Failure, usage};
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{Clients, User};
+use crate::etcd_client::{ClientFactory, EtcdUser};
 use crate::import::{Dialler, discover_endpoints};
 
 const CONNECTION: &str = "Connection, as for etcdctl";
@@ -168,9 +168,9 @@ impl EtcdAccess {
             ),
         };
 
-        let user = user.map(|(name, password)| User::with_password(name, password));
+        let user = user.map(|(name, password)| EtcdUser::with_password(name, password));
         Ok(Dialler {
-            clients: Clients::new(None, user),
+            clients: ClientFactory::new(None, user),
             files: Files {
                 ca: read_pem(self.cacert.as_ref())?,
                 certificate: read_pem(self.cert.as_ref())?,

@@ -12,7 +12,7 @@ use super::format::yaml;
 use super::output::print_as_is;
 use super::progress::{end_progress, show_items};
 use super::{Failure, run_until_done};
-use crate::agent::membership::comparison::Options;
+use crate::agent::membership::comparison::ComparisonOptions;
 use crate::import::{Import, Survey, Wish, has_automatic_tls, plan};
 use crate::member::comparison::Verdict;
 use crate::text::{counted, escaped, size};
@@ -82,7 +82,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
         let reported = Mutex::new(Instant::now());
         let progress = |done, all| show_comparison(done, all, &reported);
-        let options = Options { allows_pause: args.allow_pause, proved: &[], progress: &progress };
+        let options =
+            ComparisonOptions { allows_pause: args.allow_pause, proved: &[], progress: &progress };
         let survey = Survey::collect(&endpoints, Some((&dialler, options))).await;
         end_progress();
 

@@ -66,10 +66,10 @@ pub(super) fn print_as_is(bytes: &[u8]) -> Result<(), Failure> {
 /// Asks the person to type a word.
 pub(super) fn confirm(name: &str) -> Result<(), Failure> {
     if !io::stdin().is_terminal() {
-        return Err(usage("there is no terminal to ask at: add --yes to go on"));
+        return Err(usage("there is no terminal to ask at: add --yes to continue"));
     }
 
-    print_as_is(format!("Type {name} to go on: ").as_bytes())?;
+    print_as_is(format!("Type {name} to continue: ").as_bytes())?;
     let mut answer = String::new();
     let read = io::stdin().read_line(&mut answer);
     read.map_err(|error| Failure::Failed(format!("can't read the answer: {error}")))?;

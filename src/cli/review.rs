@@ -8,7 +8,7 @@ use super::output::print_as_is;
 use super::{Failure, usage};
 use crate::diagnostics::Source;
 use crate::lint::discovery::files::{Input, STDIN};
-use crate::lint::request::{Action, Request};
+use crate::lint::request::{ReviewRequest, ReviewedAction};
 use crate::telemetry;
 use crate::text::escaped;
 
@@ -54,13 +54,13 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     let manifest = read(&args.file)?;
     let old = args.old.as_deref().map(read).transpose()?;
     let action = match &old {
-        Some(old) if args.status => Action::UpdateStatus(old),
-        Some(old) => Action::Update(old),
-        None if args.delete => Action::Delete,
-        None => Action::Create,
+        Some(old) if args.status => ReviewedAction::UpdateStatus(old),
+        Some(old) => ReviewedAction::Update(old),
+        None if args.delete => ReviewedAction::Delete,
+        None => ReviewedAction::Create,
     };
 
-    let request = Request {
+    let request = ReviewRequest {
         action,
         key: (args.namespace.unwrap_or_default(), args.name.unwrap_or_default()),
         uid: &format!("{:032x}", fastrand::u128(..)),

@@ -14,9 +14,9 @@ use super::{Failure, run_until_done, usage};
 use crate::admission::{ReviewSettings, Scanned};
 use crate::kubernetes::CallError;
 use crate::remote::RemoteError;
-use crate::rules::{Level, Levels, Settings, list_enforcers};
-use crate::stored_etcds::scan::{Finding, Scan};
-use crate::stored_etcds::{Watched, has_own_crd, list};
+use crate::rules::{Levels, RuleLevel, Settings, list_enforcers};
+use crate::stored_etcds::scan::{Scan, ScanFinding};
+use crate::stored_etcds::{WatchedEtcd, has_own_crd, list};
 use crate::telemetry::warn;
 use crate::text::{counted, escaped, quoted};
 
@@ -118,10 +118,10 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
 /// Warns of the namespaces that have levels and no Etcd, since a misspelt namespace protects
 /// nothing.
-fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
+fn warn_of_unused_namespaces(levels: &Levels, etcds: &[WatchedEtcd]) {
     let mut unused: BTreeSet<&str> =
         levels.settings().iter().filter_map(|setting| setting.namespace.as_deref()).collect();
-    for (namespace, _) in etcds.iter().filter_map(Watched::key) {
+    for (namespace, _) in etcds.iter().filter_map(WatchedEtcd::key) {
         unused.remove(namespace);
     }
 
@@ -136,11 +136,11 @@ fn describe_scan(scan: &Scan, settings: &ReviewSettings) -> String {
         .findings
         .chunk_by(|one, other| (&one.namespace, &one.name) == (&other.namespace, &other.name))
     {
-        if let Some(Finding { namespace, name, .. }) = findings.first() {
+        if let Some(ScanFinding { namespace, name, .. }) = findings.first() {
             let _ = writeln!(text, "{}/{}", escaped(namespace), escaped(name));
         }
 
-        for Finding { found: Scanned { level, field, message, .. }, .. } in findings {
+        for ScanFinding { found: Scanned { level, field, message, .. }, .. } in findings {
             let field = if field.is_empty() || message.starts_with(field) {
                 String::new()
             } else {
@@ -164,7 +164,7 @@ fn describe_scan(scan: &Scan, settings: &ReviewSettings) -> String {
         .findings
         .iter()
         .map(|finding| &finding.found)
-        .filter(|found| found.level == Level::Warn);
+        .filter(|found| found.level == RuleLevel::Warn);
     for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
         if let Some(by) = list_enforcers(rule, &settings.rules).next() {
             let _ =

@@ -118,7 +118,7 @@ pub(super) struct Args {
         value_name = "SOURCE",
         help_heading = TLS
     )]
-    certificates: Option<Certificates>,
+    certificates: Option<CertificateMode>,
     /// Certificate with its chain, in PEM. Read again if it changes
     #[arg(
         long,
@@ -300,7 +300,7 @@ const TLS: &str = "Certificates";
 const AUDIT: &str = "Audit log";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Certificates {
+enum CertificateMode {
     /// Created by the server, in --certs-dir
     Directory,
     /// From --tls-cert and --tls-key
@@ -411,7 +411,7 @@ pub(super) fn run(mut args: Args) -> Result<(), Failure> {
 
 async fn serve(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen_as_daemon().map_err(failed)?;
-    let managed = (args.source() == Certificates::SelfManaged).then_some(&args.managed);
+    let managed = (args.source() == CertificateMode::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
     let mut settings = args.review_settings()?;
     let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
@@ -482,9 +482,12 @@ fn log_levels(settings: &ReviewSettings) {
 }
 
 impl Args {
-    fn source(&self) -> Certificates {
-        let usual =
-            if self.tls_cert.is_some() { Certificates::Files } else { Certificates::Directory };
+    fn source(&self) -> CertificateMode {
+        let usual = if self.tls_cert.is_some() {
+            CertificateMode::Files
+        } else {
+            CertificateMode::Directory
+        };
         self.certificates.unwrap_or(usual)
     }
 
@@ -499,8 +502,8 @@ fn check_flags(args: &Args) -> Result<(), Contradiction> {
     let to_stdout = args.audit_log.as_os_str() == "-";
     let contradictions = [
         (args.tls_cert.is_some() != args.tls_key.is_some(), Contradiction::HalfAPair),
-        (source == Certificates::Files && !files, Contradiction::FilesWithoutFiles),
-        (source != Certificates::Files && files, Contradiction::FilesNotUsed),
+        (source == CertificateMode::Files && !files, Contradiction::FilesWithoutFiles),
+        (source != CertificateMode::Files && files, Contradiction::FilesNotUsed),
         (!args.client_names.is_empty() && args.client_ca.is_none(), Contradiction::NamesWithoutCa),
         (
             args.audit_required && (to_stdout || args.audit == AuditScope::Off),
@@ -523,7 +526,7 @@ fn check_flags(args: &Args) -> Result<(), Contradiction> {
     if args.controller {
         args.controlling.check(&args.cluster)?;
     }
-    if source == Certificates::SelfManaged {
+    if source == CertificateMode::SelfManaged {
         args.managed.check(&args.cluster)?;
     }
     Ok(())
@@ -575,7 +578,7 @@ fn build_config(
     } = args;
 
     let (source, certs) = match (source, tls_cert, tls_key) {
-        (Certificates::SelfManaged, ..) => {
+        (CertificateMode::SelfManaged, ..) => {
             (Source::CertificateHandle(background.held.clone()), None)
         }
         (_, Some(certificate), Some(key)) => (Source::Files { certificate, key }, None),

@@ -21,9 +21,12 @@ const OUTPUT: &str = "Output";
 
 /// The flags of `status`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  etcd-warden status -A\n  etcd-warden status main -n shop\n  \
-                  etcd-warden status main -n shop --watch\n  etcd-warden status main -n shop \
-                  --output json | jq .votes")]
+#[command(after_help = "\
+Examples:
+  etcd-warden status -A
+  etcd-warden status main -n shop
+  etcd-warden status main -n shop --watch
+  etcd-warden status main -n shop --output json | jq .votes")]
 pub(super) struct Args {
     #[command(flatten)]
     which: Selection,

@@ -9,10 +9,10 @@ use crate::etcd::KIND;
 use crate::etcd::raw::{at, items_of};
 use crate::lint::discovery::files::Input;
 use crate::manifest;
-use crate::stored_etcds::Watched;
+use crate::stored_etcds::WatchedEtcd;
 
 /// Reads Etcds that are YAML documents, items of a `List`, or items of an array.
-pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
+pub(super) fn read(file: &Path) -> Result<Vec<WatchedEtcd>, Failure> {
     let unreadable =
         |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
     let text = Input::from_path(file).read_text().map_err(|why| unreadable(&why.to_string()))?;
@@ -26,9 +26,9 @@ pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
     let objects = documents.iter().flat_map(|root| {
         [root].into_iter().chain(items_of(root)).chain(items_of(at(root, "items")))
     });
-    let etcds: Vec<Watched> = objects
+    let etcds: Vec<WatchedEtcd> = objects
         .filter(|object| at(object, "kind") == KIND)
-        .map(|etcd| Watched::from_json(&etcd.to_string()))
+        .map(|etcd| WatchedEtcd::from_json(&etcd.to_string()))
         .collect();
 
     if etcds.is_empty() || etcds.iter().any(|etcd| etcd.key().is_none()) {

@@ -13,7 +13,7 @@ use super::change::adoption::adoptions;
 use super::change::record::record_status;
 use super::change::secrets::time_to_renewal;
 use super::change::takeover;
-use super::change::takeover::State;
+use super::change::takeover::TakeoverState;
 use super::change::verification::is_verifying;
 use super::etcd::Etcd;
 use super::kind::Kind;
@@ -42,7 +42,7 @@ const REQUEUE_IDLE: Duration = Duration::from_mins(10);
 
 /// What the controller does about an Etcd.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Outcome {
+pub(super) struct Reconciled {
     /// The Etcd from which the decision was made.
     pub(super) etcd: Etcd,
     /// The status is written first, since it records stages and attempts to bootstrap.
@@ -70,10 +70,10 @@ pub(super) struct Untried {
 }
 
 /// Decides what is to be done about an Etcd.
-pub(super) fn decide(inputs: Inputs) -> Outcome {
+pub(super) fn decide(inputs: Inputs) -> Reconciled {
     // What is collected depends on the status, so the next reconciliation goes on from here.
     if let Some(status) = inputs.recall_status() {
-        return Outcome::new(
+        return Reconciled::new(
             inputs.etcd,
             Plan::default(),
             status,
@@ -89,7 +89,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     }
     if derived.etcd.is_terminating && !derived.etcd.has_finalizer() {
         let status = derived.etcd.status.clone();
-        return Outcome::new(
+        return Reconciled::new(
             derived.into_etcd(),
             Plan::default(),
             status,
@@ -128,18 +128,18 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     let risk = risk(&observed.etcd, &plan, &status).max(least);
     let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
 
-    Outcome {
+    Reconciled {
         record,
         events,
         untried,
-        ..Outcome::new(observed.derived.into_etcd(), plan, status, risk, again)
+        ..Reconciled::new(observed.derived.into_etcd(), plan, status, risk, again)
     }
 }
 
 /// Returns `None` for an Etcd that the controller runs like any other Etcd.
-fn decide_takeover(derived: &Derived) -> Option<Outcome> {
+fn decide_takeover(derived: &Derived) -> Option<Reconciled> {
     let (state, mut plan) = takeover::next(derived)?;
-    if matches!(state, State::InProgress | State::HandingBack) {
+    if matches!(state, TakeoverState::InProgress | TakeoverState::HandingBack) {
         let changes_client_ca = false;
         plan.time_waits(derived, changes_client_ca);
     }
@@ -157,8 +157,8 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
     }
 
     let again = match state {
-        State::ManagedByDruid => REQUEUE_LEFT_ALONE,
-        State::ChecksFailed => REQUEUE_WAITING,
+        TakeoverState::ManagedByDruid => REQUEUE_LEFT_ALONE,
+        TakeoverState::ChecksFailed => REQUEUE_WAITING,
         _ => REQUEUE_AT_WORK,
     };
     let risk = risk(&derived.etcd, &plan, &status);
@@ -166,15 +166,15 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
 
     // A watch's copy of the Etcd may still have the former direction.
     let least = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
-    Some(Outcome {
+    Some(Reconciled {
         record: record_status(derived, &status),
         events,
         untried,
-        ..Outcome::new(derived.etcd.clone(), plan, status, risk.max(least), again)
+        ..Reconciled::new(derived.etcd.clone(), plan, status, risk.max(least), again)
     })
 }
 
-impl Outcome {
+impl Reconciled {
     fn new(etcd: Etcd, plan: Plan, status: OwnedStatus, risk: Risk, again: Duration) -> Self {
         let progress =
             plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();

@@ -172,7 +172,7 @@ fn below<'k>(keys: &[&'k str], key: &'k str) -> Vec<&'k str> {
     [keys, &[key]].concat()
 }
 
-/// Whether the keys lead into a probe, a variable or a mount of a container. Any field that is added
+/// Whether the keys lead into a probe, a variable or a mount of a container. A field that is added
 /// to one of these changes its meaning, or keeps the pod from being created.
 fn is_in_own_entry(keys: &[&str]) -> bool {
     let container = keys.iter().position(|key| ["containers", "initContainers"].contains(key));
@@ -443,9 +443,10 @@ mod tests {
 
     /// Returns a container as it is wanted, and as kube-apiserver stores it.
     fn container() -> (Value, Value) {
+        let field = json!({"fieldPath": "metadata.name"});
         let wanted = json!({
             "name": "etcd",
-            "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+            "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": field}}],
             "readinessProbe": {"httpGet": {"port": 8080}, "timeoutSeconds": 0},
             "volumeMounts": [{"name": "data", "mountPath": "/var/etcd/data", "readOnly": false}],
         });
@@ -455,7 +456,8 @@ mod tests {
             "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": field}}],
             "readinessProbe": {
                 "httpGet": {"path": "/", "port": 8080, "scheme": "HTTP"},
-                "timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3,
+                "timeoutSeconds": 1, "periodSeconds": 10,
+                "successThreshold": 1, "failureThreshold": 3,
             },
             "volumeMounts": [{"name": "data", "mountPath": "/var/etcd/data"}],
         });

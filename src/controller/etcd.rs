@@ -42,8 +42,8 @@ pub struct Etcd {
 /// An Etcd that the installed CRD accepts, and that this controller can't parse.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{part} can't be read: {cause}: correct it, or install the CRD of this version (etcd-warden \
-     crd)"
+    "{part} can't be read: {cause}: correct it, or install the CRD of this version \
+     (etcd-warden crd)"
 )]
 pub struct Unreadable {
     part: &'static str,
@@ -117,7 +117,7 @@ impl Etcd {
         ordinals.max().map_or(0, |last| last.saturating_add(1))
     }
 
-    /// Counts the members of a combined cluster that came from the source cluster.
+    /// Counts the members of a shared cluster that came from the source cluster.
     pub(super) fn sources(&self) -> usize {
         let status = &self.status;
         if status.holds(ConditionType::SourcesLeft) {
@@ -136,7 +136,7 @@ impl Etcd {
         self.finalizers.iter().any(|finalizer| finalizer == LEAVE_FINALIZER)
     }
 
-    /// Whether the administrator allows the combined cluster to lose its quorum.
+    /// Whether the administrator allows the shared cluster to lose its quorum.
     pub fn allows_quorum_loss(&self) -> bool {
         self.annotations.get(ALLOW_QUORUM_LOSS).is_some_and(|value| value == "true")
     }

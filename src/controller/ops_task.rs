@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 
 use super::etcd::Etcd;
 use crate::etcd::checks::Duration;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::etcd::{GROUP, LastError, LastOperation, Operation, VERSION};
 
 /// Plural and group of the resource.
@@ -135,8 +135,8 @@ impl OpsTask {
     }
 
     /// Returns the task's state, or `None` if nothing has happened yet.
-    pub(crate) fn state(&self) -> Option<State> {
-        State::read(self.status.state.as_ref()?)
+    pub(crate) fn state(&self) -> Option<OpState> {
+        OpState::read(self.status.state.as_ref()?)
     }
 
     /// Returns the result, or what the task waits for.
@@ -146,7 +146,7 @@ impl OpsTask {
 
     /// Whether the task is neither finished nor being deleted.
     pub(crate) fn is_active(&self) -> bool {
-        !self.is_terminating && self.state().is_none_or(State::is_active)
+        !self.is_terminating && self.state().is_none_or(OpState::is_active)
     }
 
     /// Whether this is a copy of a task that was taken up before. Running the copy could take back
@@ -226,8 +226,11 @@ impl OpsTask {
 
     /// Returns the outcome of a task that has no record in an Etcd.
     fn unrecorded_outcome(&self, code: &str, message: String) -> Operation {
-        let state =
-            if self.state() == Some(State::InProgress) { State::Failed } else { State::Rejected };
+        let state = if self.state() == Some(OpState::InProgress) {
+            OpState::Failed
+        } else {
+            OpState::Rejected
+        };
         Operation {
             kind: self.spec.config.keys().next().cloned().unwrap_or_default(),
             state: state.name().to_owned(),
@@ -241,12 +244,12 @@ impl OpsTask {
     /// Returns the new status, or `None` if state and message are unchanged. Only what etcd-druid's
     /// CRD stores is compared.
     fn report_step(&self, operation: &Operation, now: Timestamp) -> Option<TaskStep> {
-        let (state, phase, progress) = match State::read(&operation.state)? {
-            State::Pending => (State::Pending, "Admit", "InProgress"),
-            State::Rejected => (State::Rejected, "Admit", "Failed"),
-            State::InProgress => (State::InProgress, "Execution", "InProgress"),
-            State::Succeeded => (State::Succeeded, "Execution", "Completed"),
-            State::Failed | State::Cancelled => (State::Failed, "Execution", "Failed"),
+        let (state, phase, progress) = match OpState::read(&operation.state)? {
+            OpState::Pending => (OpState::Pending, "Admit", "InProgress"),
+            OpState::Rejected => (OpState::Rejected, "Admit", "Failed"),
+            OpState::InProgress => (OpState::InProgress, "Execution", "InProgress"),
+            OpState::Succeeded => (OpState::Succeeded, "Execution", "Completed"),
+            OpState::Failed | OpState::Cancelled => (OpState::Failed, "Execution", "Failed"),
         };
 
         let is_new = self.state() != Some(state);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::decide::{Outcome, Untried};
+use super::decide::{Reconciled, Untried};
 use super::diff::Adjustments;
 use super::etcd::Etcd;
 use super::observe::Inputs;
@@ -31,7 +31,7 @@ pub(super) trait Environment {
     /// the Etcd is gone.
     async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, Self::Error>;
     /// Calls `decide`, and gives the Etcd a turn for an upgrade if a turn is free.
-    fn decide(&mut self, inputs: Inputs) -> Outcome;
+    fn decide(&mut self, inputs: Inputs) -> Reconciled;
     /// Finds out whether a pod could be created and started.
     async fn try_pod(&mut self, pod: &Value) -> Trial;
     /// Waits until no other Etcd of the cluster takes a voter away.
@@ -147,11 +147,11 @@ const fn is_about_secrets(write: &Write) -> bool {
 /// everything.
 async fn carry_out<E: Environment>(
     environment: &mut E,
-    outcome: &Outcome,
+    outcome: &Reconciled,
     memory: &mut Memory,
     now: Timestamp,
 ) -> Result<(), E::Error> {
-    let Outcome { etcd, status, writes, events, .. } = outcome;
+    let Reconciled { etcd, status, writes, events, .. } = outcome;
     let unkept =
         if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
     memory.failures = Vec::from_iter(unkept);

@@ -6,7 +6,7 @@ use std::fmt;
 use zeroize::Zeroizing;
 
 /// The values of a Secret, by key.
-pub(super) type Data = BTreeMap<String, Zeroizing<Vec<u8>>>;
+pub(super) type SecretData = BTreeMap<String, Zeroizing<Vec<u8>>>;
 
 /// A Secret, whose `Debug` output has no values.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct Secret {
     /// The Secret's `type`.
     pub kind: String,
     /// The Secret's values, by key.
-    pub data: Data,
+    pub data: SecretData,
 }
 
 impl fmt::Debug for Secret {

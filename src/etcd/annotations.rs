@@ -111,7 +111,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         values: SWITCH_VALUES,
         effect: "`\"true\"` lets you [hibernate or delete a joined \
                  Etcd](rule-details.md#hibernate-or-delete-a-joined-etcd), and remove its \
-                 finalizer `etcd-warden.dev/leave`, although the combined cluster loses its \
+                 finalizer `etcd-warden.dev/leave`, although the shared cluster loses its \
                  quorum. The controller then stops members [whose votes others \
                  need](operate.md#stop-an-etcd-that-shares-its-cluster), and stops waiting for \
                  members that can't leave.",

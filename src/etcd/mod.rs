@@ -106,13 +106,13 @@ pub const BOOTSTRAPPED: &str = ConditionType::Bootstrapped.into_str();
 /// Until when a join freezes settings, in the words of messages.
 pub(crate) const BEFORE_JOINED: &str =
     "during the join (until the condition BootstrappedWithExistingCluster is True)";
-/// Type of the condition that is `True` once every source member has left a combined cluster.
+/// Type of the condition that is `True` once every source member has left a shared cluster.
 pub const SOURCES_LEFT: &str = ConditionType::SourcesLeft.into_str();
 /// Condition that members are neither joining nor leaving. Only a controller that can remove
 /// members writes this condition.
 pub const SCALE_OPERATION_COMPLETE: &str = ConditionType::ScaleOperationComplete.into_str();
 
-/// Annotation that allows a combined cluster to lose its quorum. Only the value `"true"` counts.
+/// Annotation that allows a shared cluster to lose its quorum. Only the value `"true"` counts.
 pub const ALLOW_QUORUM_LOSS: &str = "etcd-warden.dev/allow-quorum-loss";
 /// Name of the custom resource definition.
 pub const DEFINITION: &str = "etcds.druid.gardener.cloud";
@@ -136,7 +136,7 @@ pub const LEAD: &str = "etcd-warden.dev/lead";
 pub const RESTORE: &str = "etcd-warden.dev/restore";
 /// Annotation with the prefix of the backup to restore, if the backup belongs to another Etcd.
 pub const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";
-/// Finalizer that delays the deletion of a joined Etcd until its members have left the combined
+/// Finalizer that delays the deletion of a joined Etcd until its members have left the shared
 /// cluster.
 pub const LEAVE_FINALIZER: &str = "etcd-warden.dev/leave";
 /// Finalizer of each Etcd that etcd-druid runs.

@@ -34,28 +34,32 @@ impl Namespaces {
     }
 
     /// Returns the extent of each request that is needed to list a resource in these namespaces.
-    pub(crate) fn extents(&self) -> Vec<Extent> {
+    pub(crate) fn extents(&self) -> Vec<WatchScope> {
         if self.is_limited() {
-            self.0.iter().cloned().map(Extent::Namespace).collect()
+            self.0.iter().cloned().map(WatchScope::Namespace).collect()
         } else {
-            vec![Extent::All]
+            vec![WatchScope::All]
         }
     }
 
     /// Returns the extent that contains a namespace.
-    pub(crate) fn extent_of(&self, namespace: &str) -> Extent {
-        if self.is_limited() { Extent::Namespace(namespace.to_owned()) } else { Extent::All }
+    pub(crate) fn extent_of(&self, namespace: &str) -> WatchScope {
+        if self.is_limited() {
+            WatchScope::Namespace(namespace.to_owned())
+        } else {
+            WatchScope::All
+        }
     }
 }
 
 /// What one list or watch covers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Extent {
+pub(crate) enum WatchScope {
     All,
     Namespace(String),
 }
 
-impl Extent {
+impl WatchScope {
     pub(crate) fn namespace(&self) -> Option<&str> {
         match self {
             Self::All => None,

@@ -38,7 +38,7 @@ pub(crate) fn are_valid(users: &[OwnedUser]) -> bool {
 }
 
 /// A value that keeps the users from being created.
-pub(crate) struct Fault {
+pub(crate) struct UserFault {
     /// The index of the user in the list.
     pub(crate) entry: usize,
     pub(crate) field: String,
@@ -46,14 +46,14 @@ pub(crate) struct Fault {
     pub(crate) why: Mistake,
 }
 
-impl Fault {
+impl UserFault {
     /// Creates a fault of the user at index `entry`. `field` is the path within that entry.
     fn new(entry: usize, field: &str, value: &str, why: Mistake) -> Self {
         Self { entry, field: format!("{USERS}[{entry}]{field}"), value: value.to_owned(), why }
     }
 }
 
-pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
+pub(crate) fn faults(users: &[OwnedUser]) -> Vec<UserFault> {
     let mut faults = Vec::new();
     for (index, user) in users.iter().enumerate().take(USERS_MAX + 1) {
         let name = user.name.as_str();
@@ -62,9 +62,9 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
                 phrase!("an Etcd can declare {} users", USERS_MAX),
                 "remove this entry, and create further ones with etcdctl",
             );
-            faults.push(Fault::new(index, "", name, why));
+            faults.push(UserFault::new(index, "", name, why));
         } else if let Some(why) = name_fault(name, users.iter().take(index)) {
-            faults.push(Fault::new(index, ".name", name, why));
+            faults.push(UserFault::new(index, ".name", name, why));
         }
 
         if !(1..=PREFIXES_MAX).contains(&user.prefixes().count()) {
@@ -74,13 +74,13 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
                 PREFIXES_MAX,
                 example
             );
-            faults.push(Fault::new(index, "", name, Mistake::new("", fix)));
+            faults.push(UserFault::new(index, "", name, Mistake::new("", fix)));
         }
 
         for (list, prefixes) in [("read", &user.read), ("readWrite", &user.read_write)] {
             for (at, prefix) in prefixes.iter().enumerate().take(PREFIXES_MAX) {
                 if let Some(why) = prefix_fault(prefix) {
-                    faults.push(Fault::new(index, &format!(".{list}[{at}]"), prefix, why));
+                    faults.push(UserFault::new(index, &format!(".{list}[{at}]"), prefix, why));
                 }
             }
         }

@@ -14,7 +14,7 @@ use tonic_prost::ProstCodec;
 
 use super::endpoint::{CHANGE_TIMEOUT, Client, request_with_timeout};
 use super::method::{Method, RequiredVersion};
-use super::{Cause, Endpoint, Fault, Kind};
+use super::{Endpoint, Fault, FaultCause, Kind};
 use crate::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 impl Endpoint {
@@ -48,7 +48,7 @@ impl Endpoint {
         let has_token = token.is_some();
 
         let login = match (attempt(token).await, &self.login) {
-            (Err(fault), Some(_)) if is_logged_in && fault.says(Cause::PermissionDenied) => {
+            (Err(fault), Some(_)) if is_logged_in && fault.says(FaultCause::PermissionDenied) => {
                 return Err(fault);
             }
             (Err(fault), Some(login)) if needs_login(&fault, has_token) => login,
@@ -120,7 +120,7 @@ impl Endpoint {
 
         // With a token from before a rewind, etcd doesn't answer before reaching the token's index.
         if let Some(login) = &self.login
-            && fault.says(Cause::Timeout)
+            && fault.says(FaultCause::Timeout)
         {
             login.token.store(None);
         }
@@ -131,7 +131,7 @@ impl Endpoint {
 /// Whether a login may cure a fault. Without a token, an unknown user is that of the client
 /// certificate. With a token, the request itself names the unknown user.
 fn needs_login(fault: &Fault, has_token: bool) -> bool {
-    fault.kind == Kind::Authentication && !(has_token && fault.says(Cause::UnknownUser))
+    fault.kind == Kind::Authentication && !(has_token && fault.says(FaultCause::UnknownUser))
 }
 
 async fn send_unary<M: Message + 'static, A: Message + Default + 'static>(

@@ -8,25 +8,25 @@ use std::sync::{Arc, Mutex, PoisonError};
 use arc_swap::ArcSwapOption;
 use zeroize::Zeroizing;
 
-use super::login::{Login, TokenKey, User};
-use super::tls::Trust;
+use super::login::{EtcdUser, Login, TokenKey};
+use super::tls::ServerTrust;
 use super::{Endpoint, Fault};
 
 /// Creates clients. Clones of a factory share the logins.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Clients {
+pub(crate) struct ClientFactory {
     token_key: Option<PathBuf>,
     /// A key that all members have.
     known_key: Option<TokenKey>,
-    user: Option<Arc<User>>,
+    user: Option<Arc<EtcdUser>>,
     /// By URL, since members of different owners don't accept each other's tokens.
     logins: Arc<Mutex<HashMap<String, Arc<Login>>>>,
 }
 
-impl Clients {
+impl ClientFactory {
     /// Creates a factory whose clients sign their tokens with the key in a file, or else log in as
     /// a user.
-    pub(crate) fn new(token_key: Option<PathBuf>, user: Option<User>) -> Self {
+    pub(crate) fn new(token_key: Option<PathBuf>, user: Option<EtcdUser>) -> Self {
         Self { token_key, known_key: None, user: user.map(Arc::new), logins: Arc::default() }
     }
 
@@ -40,7 +40,7 @@ impl Clients {
     pub(crate) fn connect(
         &self,
         url: &str,
-        trust: Trust<'_>,
+        trust: ServerTrust<'_>,
         shares_key: bool,
     ) -> Result<Endpoint, Fault> {
         let key = match &self.token_key {
@@ -52,7 +52,7 @@ impl Clients {
     }
 
     /// Returns the login that all clients of a URL share.
-    fn shared_login(&self, url: &str, user: &Arc<User>) -> Arc<Login> {
+    fn shared_login(&self, url: &str, user: &Arc<EtcdUser>) -> Arc<Login> {
         let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
         let login = logins.entry(url.to_owned()).or_insert_with(|| {
             Arc::new(Login { user: Arc::clone(user), token: ArcSwapOption::empty() })

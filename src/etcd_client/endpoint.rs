@@ -18,7 +18,7 @@ use crate::etcd::Release;
 use crate::etcd_client::login::{Login, TokenKey};
 use crate::etcd_client::method::Method;
 use crate::etcd_client::tls::{Files, Trusted};
-use crate::etcd_client::{Fault, Kind, Trust};
+use crate::etcd_client::{Fault, Kind, ServerTrust};
 use crate::pb::etcdserverpb::{
     AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType, CompactionRequest,
     DefragmentRequest, DeleteRangeRequest, DowngradeAction, DowngradeRequest, HashKvRequest,
@@ -113,7 +113,7 @@ impl Endpoint {
     pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, Fault> {
         Self::connect(
             url,
-            tls.map_or(Trust::Nobody, |files| Trust::Authorities(files, name)),
+            tls.map_or(ServerTrust::Nobody, |files| ServerTrust::Authorities(files, name)),
             None,
             None,
         )
@@ -121,7 +121,7 @@ impl Endpoint {
 
     pub(super) fn connect(
         url: &str,
-        trust: Trust<'_>,
+        trust: ServerTrust<'_>,
         token_key: Option<TokenKey>,
         login: Option<Arc<Login>>,
     ) -> Result<Self, Fault> {
@@ -132,15 +132,17 @@ impl Endpoint {
         let plain = ClientTlsConfig::new();
         let tls: Option<(_, Arc<dyn ServerCertVerifier>)> = match trust {
             _ if !url.starts_with("https:") => None,
-            Trust::Nobody => None,
-            Trust::Authorities(files, name) => {
+            ServerTrust::Nobody => None,
+            ServerTrust::Authorities(files, name) => {
                 let named = name.into_iter().fold(plain, ClientTlsConfig::domain_name);
                 let verifier =
                     files.verifier().map_err(|error| Fault::from_tls_error(url, &error))?;
                 Some((with_identity(named, files), Arc::new(verifier)))
             }
-            Trust::Unverified(files) => Some((with_identity(plain, files), Arc::new(Trusted::Any))),
-            Trust::Anybody => Some((plain, Arc::new(Trusted::Any))),
+            ServerTrust::Unverified(files) => {
+                Some((with_identity(plain, files), Arc::new(Trusted::Any)))
+            }
+            ServerTrust::Anybody => Some((plain, Arc::new(Trusted::Any))),
         };
 
         let dialled = match tls {

@@ -20,8 +20,8 @@ pub struct Fault {
     /// The endpoint, and the error there.
     message: String,
     /// What exactly happened, if a caller needs more than the kind.
-    cause: Option<Cause>,
-    advice: Advice,
+    cause: Option<FaultCause>,
+    advice: FaultAdvice,
 }
 
 /// Kinds of faults.
@@ -55,7 +55,7 @@ pub enum Kind {
 
 /// The causes that callers tell apart within a [`Kind`]. `Kind` is released, and gets no variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub(crate) enum FaultCause {
     /// The request wasn't sent, since the cluster's version doesn't allow the method.
     Withheld,
     UnknownUser,
@@ -86,22 +86,22 @@ pub(crate) enum Cause {
 
 /// Parts of error messages from etcd and tonic, and the cause that each part shows. The first match
 /// counts.
-const CAUSE_BY_WORDS: &[(&str, Cause)] = &[
-    ("user name not found", Cause::UnknownUser),
-    ("authentication failed", Cause::WrongPassword),
-    ("permission denied", Cause::PermissionDenied),
-    ("too many operations", Cause::TooManyOperations),
-    ("authentication is not enabled", Cause::AuthenticationDisabled),
-    ("has been compacted", Cause::Compacted),
-    ("future revision", Cause::FutureRevision),
-    ("request is too large", Cause::RequestTooLarge),
-    ("message larger than max", Cause::RequestTooLarge),
-    ("message length too large", Cause::ResponseTooLarge),
-    ("database space exceeded", Cause::NoSpace),
-    ("corrupt cluster", Cause::Corrupt),
-    ("no inflight downgrade job", Cause::NoDowngrade),
-    ("downgrade job in progress", Cause::DowngradeEnabled),
-    ("already exists", Cause::AlreadyExists),
+const CAUSE_BY_WORDS: &[(&str, FaultCause)] = &[
+    ("user name not found", FaultCause::UnknownUser),
+    ("authentication failed", FaultCause::WrongPassword),
+    ("permission denied", FaultCause::PermissionDenied),
+    ("too many operations", FaultCause::TooManyOperations),
+    ("authentication is not enabled", FaultCause::AuthenticationDisabled),
+    ("has been compacted", FaultCause::Compacted),
+    ("future revision", FaultCause::FutureRevision),
+    ("request is too large", FaultCause::RequestTooLarge),
+    ("message larger than max", FaultCause::RequestTooLarge),
+    ("message length too large", FaultCause::ResponseTooLarge),
+    ("database space exceeded", FaultCause::NoSpace),
+    ("corrupt cluster", FaultCause::Corrupt),
+    ("no inflight downgrade job", FaultCause::NoDowngrade),
+    ("downgrade job in progress", FaultCause::DowngradeEnabled),
+    ("already exists", FaultCause::AlreadyExists),
 ];
 
 /// Parts of error messages from etcd and TLS, and the kind of fault that each part shows. The first
@@ -140,7 +140,7 @@ const REJECTED_CERTIFICATE_WORDS: [&str; 4] =
 impl Fault {
     /// Creates a fault without a known cause, and without advice.
     const fn new(kind: Kind, message: String) -> Self {
-        Self { kind, message, cause: None, advice: Advice::None }
+        Self { kind, message, cause: None, advice: FaultAdvice::None }
     }
 
     /// Creates the fault for an error status, which comes from etcd or from the connection.
@@ -151,7 +151,7 @@ impl Fault {
         let fault = Self::classify(url, &text, otherwise, "client certificate");
 
         let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
-        let timeout = is_timeout.then_some(Cause::Timeout);
+        let timeout = is_timeout.then_some(FaultCause::Timeout);
         Self { cause: fault.cause.or(timeout), ..fault }
     }
 
@@ -172,7 +172,7 @@ impl Fault {
                  {own_certificate}, mostly"
             );
             return Self {
-                advice: Advice::CompareCertificates,
+                advice: FaultAdvice::CompareCertificates,
                 ..Self::new(Kind::Certificate, message)
             };
         }
@@ -180,10 +180,10 @@ impl Fault {
         let kind = first_match(KIND_BY_WORDS, text).unwrap_or(otherwise);
         let cause = first_match(CAUSE_BY_WORDS, text);
         let advice = match (kind, cause) {
-            (_, Some(Cause::WrongPassword)) => Advice::CorrectPassword,
-            (Kind::Certificate, _) => Advice::CompareCertificates,
-            (Kind::Authentication, _) => Advice::GiveUser,
-            _ => Advice::None,
+            (_, Some(FaultCause::WrongPassword)) => FaultAdvice::CorrectPassword,
+            (Kind::Certificate, _) => FaultAdvice::CompareCertificates,
+            (Kind::Authentication, _) => FaultAdvice::GiveUser,
+            _ => FaultAdvice::None,
         };
         Self { kind, message: format!("{url}: {}", tail(text)), cause, advice }
     }
@@ -230,18 +230,18 @@ impl Fault {
         let message = format!(
             "{url}: {method:?} wasn't sent, since it needs the cluster version {needed}, and {why}"
         );
-        Self { cause: Some(Cause::Withheld), ..Self::new(Kind::Unknown, message) }
+        Self { cause: Some(FaultCause::Withheld), ..Self::new(Kind::Unknown, message) }
     }
 
     pub(super) fn is_withheld(&self) -> bool {
-        self.says(Cause::Withheld)
+        self.says(FaultCause::Withheld)
     }
 
     /// Creates the fault for a request without an answer in time. The request may have taken
     /// effect.
     pub fn late(url: &str, time: Duration) -> Self {
         let message = format!("{url}: no answer within {} s", time.as_secs());
-        Self { cause: Some(Cause::Timeout), ..Self::new(Kind::Unknown, message) }
+        Self { cause: Some(FaultCause::Timeout), ..Self::new(Kind::Unknown, message) }
     }
 
     /// Creates the fault for an answer that makes no sense.
@@ -256,12 +256,12 @@ impl Fault {
 
     /// Returns the message for a caller that gives its own advice about users.
     pub(crate) fn without_advice(&self) -> String {
-        if self.advice == Advice::GiveUser { self.message.clone() } else { self.to_string() }
+        if self.advice == FaultAdvice::GiveUser { self.message.clone() } else { self.to_string() }
     }
 
     /// Returns the message for a command that takes etcdctl's flags.
     pub(crate) fn to_person(&self) -> String {
-        if self.advice != Advice::GiveUser {
+        if self.advice != FaultAdvice::GiveUser {
             return self.to_string();
         }
         format!(
@@ -272,16 +272,16 @@ impl Fault {
 
     /// Whether a request exceeds etcd's `--max-request-bytes`.
     pub(crate) fn is_too_large(&self) -> bool {
-        self.says(Cause::RequestTooLarge)
+        self.says(FaultCause::RequestTooLarge)
     }
 
     /// Whether the database has reached its quota.
     pub(crate) fn is_out_of_space(&self) -> bool {
-        self.says(Cause::NoSpace)
+        self.says(FaultCause::NoSpace)
     }
 
     /// Whether the fault has this cause.
-    pub(crate) fn says(&self, cause: Cause) -> bool {
+    pub(crate) fn says(&self, cause: FaultCause) -> bool {
         self.cause == Some(cause)
     }
 
@@ -329,14 +329,14 @@ fn first_match<T: Copy>(table: &[(&str, T)], text: &str) -> Option<T> {
 
 /// What a person can do about a fault. The advice follows the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Advice {
+enum FaultAdvice {
     None,
     CompareCertificates,
     CorrectPassword,
     GiveUser,
 }
 
-impl Advice {
+impl FaultAdvice {
     const fn text(self) -> &'static str {
         match self {
             Self::None => "",

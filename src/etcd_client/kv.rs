@@ -6,7 +6,7 @@ use std::time::Duration;
 use prost::Message;
 
 use super::method::Method;
-use super::{Cause, Endpoint, Fault};
+use super::{Endpoint, Fault, FaultCause};
 use crate::member::ClusterId;
 use crate::pb::etcdserverpb::ResponseHeader;
 use crate::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
@@ -47,7 +47,7 @@ pub(super) struct RangeRequest {
 
 /// `RangeResponse`.
 #[derive(Message)]
-pub(crate) struct Page {
+pub(crate) struct RangePage {
     #[prost(message, required, tag = "1")]
     pub(crate) header: ResponseHeader,
     #[prost(message, repeated, tag = "2")]
@@ -61,7 +61,7 @@ pub(crate) struct Page {
 
 /// `Compare`, for equality. A missing key has the revisions 0.
 #[derive(Clone, Message)]
-pub(crate) struct Condition {
+pub(crate) struct TxnCondition {
     #[prost(int32, tag = "2")]
     target: i32,
     #[prost(bytes = "vec", tag = "3")]
@@ -72,7 +72,7 @@ pub(crate) struct Condition {
     mod_revision: Option<i64>,
 }
 
-impl Condition {
+impl TxnCondition {
     pub(crate) fn created_at(key: &[u8], revision: i64) -> Self {
         Self { target: 1, key: key.to_vec(), create_revision: Some(revision), mod_revision: None }
     }
@@ -84,14 +84,14 @@ impl Condition {
 
 /// `RequestOp`.
 #[derive(Clone, Message)]
-pub(crate) struct Write {
+pub(crate) struct WriteOp {
     #[prost(message, optional, tag = "2")]
     put: Option<Put>,
     #[prost(message, optional, tag = "3")]
     delete: Option<DeleteRange>,
 }
 
-impl Write {
+impl WriteOp {
     pub(crate) fn put(key: &[u8], value: Vec<u8>) -> Self {
         Self { put: Some(Put { key: key.to_vec(), value, lease: 0 }), delete: None }
     }
@@ -104,9 +104,9 @@ impl Write {
 #[derive(Clone, Message)]
 struct TxnRequest {
     #[prost(message, repeated, tag = "1")]
-    compare: Vec<Condition>,
+    compare: Vec<TxnCondition>,
     #[prost(message, repeated, tag = "2")]
-    success: Vec<Write>,
+    success: Vec<WriteOp>,
 }
 
 #[derive(Message)]
@@ -155,7 +155,7 @@ impl Endpoint {
     }
 
     /// Reads the first keys with a prefix, from a key on.
-    pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<Page, Fault> {
+    pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<RangePage, Fault> {
         let (key, range_end) = prefix_range(from, prefix);
         self.range(RangeRequest {
             key,
@@ -173,13 +173,13 @@ impl Endpoint {
         &self,
         prefix: &[u8],
         revision: i64,
-    ) -> Result<Option<Page>, Fault> {
+    ) -> Result<Option<RangePage>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
         match self
             .range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision, serializable: false })
             .await
         {
-            Err(fault) if fault.says(Cause::Compacted) => Ok(None),
+            Err(fault) if fault.says(FaultCause::Compacted) => Ok(None),
             page => page.map(Some),
         }
     }
@@ -192,8 +192,8 @@ impl Endpoint {
     /// Returns the revision of the write, or `None` if a condition isn't met.
     pub(crate) async fn write_if(
         &self,
-        compare: Vec<Condition>,
-        write: Write,
+        compare: Vec<TxnCondition>,
+        write: WriteOp,
     ) -> Result<Option<i64>, Fault> {
         let answer: TxnResponse = self
             .unary(Method::Txn, KV_TIMEOUT, TxnRequest { compare, success: vec![write] })
@@ -208,7 +208,7 @@ impl Endpoint {
             .map(|Empty {}| ())
     }
 
-    async fn range(&self, request: RangeRequest) -> Result<Page, Fault> {
+    async fn range(&self, request: RangeRequest) -> Result<RangePage, Fault> {
         self.unary(Method::Range, KV_TIMEOUT, request).await
     }
 }

@@ -27,12 +27,12 @@ pub(crate) type ReadPassword =
 type NoPassword = Box<dyn std::error::Error + Send + Sync>;
 
 /// A user of etcd with a password.
-pub(crate) struct User {
+pub(crate) struct EtcdUser {
     pub(crate) name: String,
     pub(crate) password: ReadPassword,
 }
 
-impl User {
+impl EtcdUser {
     /// Returns a user whose password doesn't change.
     pub(crate) fn with_password(name: &str, password: &str) -> Self {
         let password = Zeroizing::new(password.to_owned());
@@ -43,7 +43,7 @@ impl User {
     }
 }
 
-impl fmt::Debug for User {
+impl fmt::Debug for EtcdUser {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.name)
     }
@@ -52,7 +52,7 @@ impl fmt::Debug for User {
 /// A user at one endpoint. Each login is an entry in the WAL, so the token is kept until etcd
 /// rejects it.
 pub(super) struct Login {
-    pub(super) user: Arc<User>,
+    pub(super) user: Arc<EtcdUser>,
     pub(super) token: ArcSwapOption<String>,
 }
 

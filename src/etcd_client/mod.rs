@@ -14,12 +14,12 @@ pub mod tls;
 mod users;
 pub(crate) mod watch;
 
-pub(crate) use clients::Clients;
+pub(crate) use clients::ClientFactory;
 pub use endpoint::{Endpoint, List};
-pub(crate) use fault::Cause;
+pub(crate) use fault::FaultCause;
 pub use fault::{Fault, Kind};
 pub(crate) use http::{V2Keys, Versions};
-pub(crate) use login::User;
+pub(crate) use login::EtcdUser;
 pub(crate) use settings::DEFAULT_TXN_OPS;
-pub(crate) use tls::Trust;
+pub(crate) use tls::ServerTrust;
 pub(crate) use users::UNKNOWN_AUTH_REVISION;

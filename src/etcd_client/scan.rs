@@ -18,13 +18,13 @@ const PAGE_BYTES_MAX: usize = 16 << 20;
 
 /// The first `limit` keys of a range.
 #[derive(Clone, Debug)]
-pub(crate) struct Span {
+pub(crate) struct PageRange {
     pub(crate) key: Vec<u8>,
     pub(crate) range_end: Vec<u8>,
     pub(crate) limit: i64,
 }
 
-impl Span {
+impl PageRange {
     /// Returns the span that needs the permission for all keys, and counts all keys.
     pub(crate) fn first_key() -> Self {
         Self { key: vec![0], range_end: vec![0], limit: 1 }
@@ -33,7 +33,7 @@ impl Span {
 
 /// What is kept of a page.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Summary {
+pub(crate) struct PageSummary {
     /// Covers the keys, values, revisions, versions and leases.
     pub(crate) checksum: u32,
     pub(crate) first: Vec<u8>,
@@ -65,10 +65,10 @@ impl Endpoint {
     pub(crate) async fn summarize(
         &self,
         member: MemberId,
-        span: Span,
+        span: PageRange,
         revision: i64,
-    ) -> Result<Summary, Fault> {
-        let Span { key, range_end, limit } = span;
+    ) -> Result<PageSummary, Fault> {
+        let PageRange { key, range_end, limit } = span;
         let request = RangeRequest { key, range_end, limit, revision, serializable: true };
         let longest = if limit > 1 { PAGE_BYTES_MAX } else { usize::MAX };
         let send = |client: Client, path, request| async move {
@@ -90,7 +90,7 @@ impl Endpoint {
             return Err(Fault::of_answer(self.url(), "another member answers"));
         }
 
-        Ok(Summary {
+        Ok(PageSummary {
             checksum: checksum(&page.pairs),
             first: decode_key(page.pairs.first()),
             last: decode_key(page.pairs.last()),

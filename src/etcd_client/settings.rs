@@ -5,7 +5,7 @@ use prost::Message;
 use super::endpoint::READ_TIMEOUT;
 use super::kv::RangeRequest;
 use super::method::Method;
-use super::{Cause, Endpoint, Fault};
+use super::{Endpoint, Fault, FaultCause};
 use crate::etcd::settings::TXN_OPS_MAX;
 use crate::pb::etcdserverpb::{DowngradeAction, StatusRequest};
 
@@ -16,12 +16,12 @@ pub(crate) const DEFAULT_TXN_OPS: usize = 128;
 #[derive(Clone, Message)]
 struct UnusedReads {
     #[prost(message, repeated, tag = "3")]
-    failure: Vec<Read>,
+    failure: Vec<ReadOp>,
 }
 
 /// `RequestOp`.
 #[derive(Clone, Message)]
-struct Read {
+struct ReadOp {
     #[prost(message, optional, tag = "1")]
     range: Option<RangeRequest>,
 }
@@ -61,7 +61,7 @@ impl Endpoint {
 
         // etcd 3.5 shows it only by rejecting a validation.
         let fault = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
-        fault.says(Cause::DowngradeEnabled).then(|| "3.4".to_owned())
+        fault.says(FaultCause::DowngradeEnabled).then(|| "3.4".to_owned())
     }
 
     /// Returns how many operations a transaction is proved to take, and at least the default.
@@ -84,10 +84,10 @@ impl Endpoint {
     }
 
     async fn accepts_operations(&self, count: usize) -> Result<bool, Fault> {
-        let request = UnusedReads { failure: vec![Read { range: Some(read_one_key(0)) }; count] };
+        let request = UnusedReads { failure: vec![ReadOp { range: Some(read_one_key(0)) }; count] };
         match self.unary(Method::Txn, READ_TIMEOUT, request).await {
             Ok(()) => Ok(true),
-            Err(fault) if fault.says(Cause::TooManyOperations) => Ok(false),
+            Err(fault) if fault.says(FaultCause::TooManyOperations) => Ok(false),
             Err(fault) => Err(fault),
         }
     }

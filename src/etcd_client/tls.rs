@@ -102,7 +102,7 @@ impl Files {
 
 /// Which certificate a client accepts at an `https` URL.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Trust<'a> {
+pub(crate) enum ServerTrust<'a> {
     /// No certificate.
     Nobody,
     /// A certificate of these CAs. With a name, the certificate must be valid for that name instead

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::endpoint::{CHANGE_TIMEOUT, READ_TIMEOUT};
 use super::kv::prefix_range;
 use super::method::Method;
-use super::{Cause, Endpoint, Fault, Kind};
+use super::{Endpoint, Fault, FaultCause, Kind};
 use crate::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
     AuthenticateRequest, Permission, PermissionType,
@@ -70,7 +70,7 @@ impl Endpoint {
 
         // The client certificate may name a user. A failed login tells the two cases apart, but
         // makes etcd log a warning.
-        tolerate(anonymous.accepts("", "").await, Cause::AuthenticationDisabled)
+        tolerate(anonymous.accepts("", "").await, FaultCause::AuthenticationDisabled)
     }
 
     /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on
@@ -113,7 +113,7 @@ impl Endpoint {
         let added: Result<(), _> = self
             .unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
-        tolerate(added, Cause::AlreadyExists).map(drop)
+        tolerate(added, FaultCause::AlreadyExists).map(drop)
     }
 
     /// Lets a role use the keys with a prefix. The empty prefix means all keys.
@@ -143,7 +143,7 @@ impl Endpoint {
             .await;
 
         // Every change of a user invalidates the tokens of all clients.
-        if !tolerate(found, Cause::UnknownUser)? {
+        if !tolerate(found, FaultCause::UnknownUser)? {
             self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await.map(|()| true)
         } else if self.log_in(name, password).await.is_err() {
             self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await.map(|()| true)
@@ -154,12 +154,12 @@ impl Endpoint {
 
     /// Whether a user can log in with a password.
     pub(crate) async fn accepts(&self, name: &str, password: &str) -> Result<bool, Fault> {
-        tolerate(self.log_in(name, password).await, Cause::WrongPassword)
+        tolerate(self.log_in(name, password).await, FaultCause::WrongPassword)
     }
 }
 
 /// Returns whether a request has succeeded. A fault with this cause is no error.
-fn tolerate<T>(answer: Result<T, Fault>, cause: Cause) -> Result<bool, Fault> {
+fn tolerate<T>(answer: Result<T, Fault>, cause: FaultCause) -> Result<bool, Fault> {
     match answer {
         Err(fault) if fault.says(cause) => Ok(false),
         answer => answer.map(|_| true),

@@ -31,7 +31,7 @@ struct CreateRequest {
 
 /// `WatchResponse`. A response has all events of each revision that it covers.
 #[derive(Message)]
-pub(crate) struct Events {
+pub(crate) struct WatchEvents {
     /// Whether the revision is compacted, or the user may not read all keys.
     #[prost(bool, tag = "4")]
     pub(crate) canceled: bool,
@@ -40,12 +40,12 @@ pub(crate) struct Events {
     #[prost(string, tag = "6")]
     pub(crate) cancel_reason: String,
     #[prost(message, repeated, tag = "11")]
-    pub(crate) changes: Vec<Event>,
+    pub(crate) changes: Vec<WatchEvent>,
 }
 
 /// `mvccpb.Event`.
 #[derive(Message)]
-pub(crate) struct Event {
+pub(crate) struct WatchEvent {
     #[prost(bool, tag = "1")]
     pub(crate) is_deletion: bool,
     #[prost(message, required, tag = "2")]
@@ -57,7 +57,7 @@ pub(crate) struct Event {
 /// An open watch.
 pub(crate) struct Watch<'e> {
     endpoint: &'e Endpoint,
-    answers: Streaming<Events>,
+    answers: Streaming<WatchEvents>,
 }
 
 impl Endpoint {
@@ -85,7 +85,7 @@ impl Endpoint {
 }
 
 impl Watch<'_> {
-    pub(crate) async fn next(&mut self) -> Result<Events, Fault> {
+    pub(crate) async fn next(&mut self) -> Result<WatchEvents, Fault> {
         let url = self.endpoint.url();
         let time = self.endpoint.patience.max(KV_TIMEOUT);
 

@@ -6,11 +6,11 @@ use crate::agent::etcd::contact::Dial;
 use crate::agent::etcd::peer::PeerPort;
 use crate::etcd::is_local_url;
 use crate::etcd_client::tls::{Files, Trusted};
-use crate::etcd_client::{Clients, Endpoint, Fault, Trust};
+use crate::etcd_client::{ClientFactory, Endpoint, Fault, ServerTrust};
 
 /// Creates clients with the person's certificates and password.
 pub(crate) struct Dialler {
-    pub(crate) clients: Clients,
+    pub(crate) clients: ClientFactory,
     pub(crate) files: Files,
     pub(crate) skips_verification: bool,
     pub(crate) patience: Duration,
@@ -19,9 +19,9 @@ pub(crate) struct Dialler {
 impl Dialler {
     pub(crate) fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
         let trust = if self.skips_verification {
-            Trust::Unverified(&self.files)
+            ServerTrust::Unverified(&self.files)
         } else {
-            Trust::Authorities(&self.files, None)
+            ServerTrust::Authorities(&self.files, None)
         };
         Ok(self.clients.connect(url, trust, /* shares_key */ false)?.with_patience(self.patience))
     }

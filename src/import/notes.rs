@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::survey::{Evidence, Silent, Survey};
+use super::survey::{SignOfLife, Silent, Survey};
 use super::wish::{Wish, names_in_spec};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, Minor};
@@ -90,7 +90,7 @@ fn unhealthy_members(join: &PlannedJoin<'_>) -> Option<String> {
     let unhealthy =
         join.survey.live().members.into_iter().filter(|member| member.unhealthy.is_some());
     Some(format!(
-        "the join can go on without {}",
+        "the join can continue without {}",
         comma_separated(unhealthy.map(|member| member.trouble()))?
     ))
 }
@@ -116,11 +116,11 @@ fn silent_members(join: &PlannedJoin<'_>) -> Option<String> {
 fn describe_silence(name: &str, silent: &Silent) -> Option<String> {
     let why = &silent.why;
     match silent.evidence {
-        Evidence::Runs(_) => Some(format!("{name} answers only at its peer port ({why})")),
-        Evidence::None => {
+        SignOfLife::Runs(_) => Some(format!("{name} answers only at its peer port ({why})")),
+        SignOfLife::None => {
             Some(format!("{name} can't be reached from here, and wasn't compared ({why})"))
         }
-        Evidence::Down => None,
+        SignOfLife::Down => None,
     }
 }
 

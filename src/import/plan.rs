@@ -7,7 +7,7 @@ use super::Survey;
 use super::notes::notes;
 use super::wish::{Wish, names_in_spec};
 use crate::agent::decide::facts;
-use crate::agent::membership::preflight::{self, Candidate, Room};
+use crate::agent::membership::preflight::{self, Joiner, Room};
 use crate::etcd::checks::Quantity;
 use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
@@ -53,7 +53,7 @@ pub(crate) fn faults(survey: &Survey) -> Vec<String> {
 /// Lists what the agents of a manifest would wait for.
 fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> + use<> {
     let bytes = |path| Quantity::read(at(manifest, path).as_str()?)?.rounded_up();
-    let candidate = Candidate {
+    let candidate = Joiner {
         release: at(manifest, "spec.etcd.image").as_str().and_then(release_of_image),
         quota_bytes: bytes("spec.etcd.quota").unwrap_or(u64::MAX),
         room: Room {
@@ -319,7 +319,7 @@ fn peer_urls(member: &Member, has_tls: bool) -> Vec<&String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::survey::{Evidence, Silent, SourceSettings};
+    use crate::import::survey::{SignOfLife, Silent, SourceSettings};
     use crate::member::{Alarm, ClusterId, MemberId};
     use crate::pb::etcdserverpb::StatusResponse;
 
@@ -381,7 +381,7 @@ mod tests {
         );
     }
 
-    fn silence(survey: &mut Survey, evidence: Evidence) {
+    fn silence(survey: &mut Survey, evidence: SignOfLife) {
         survey.statuses.remove(&3);
         survey
             .silent
@@ -390,7 +390,7 @@ mod tests {
 
     #[test]
     fn member_is_down_only_on_proof() {
-        for evidence in [Evidence::None, Evidence::Runs(None)] {
+        for evidence in [SignOfLife::None, SignOfLife::Runs(None)] {
             let mut survey = survey();
             silence(&mut survey, evidence);
             let Import { faults, notes, .. } = plan(&survey, &wish());
@@ -466,7 +466,7 @@ mod tests {
         let cases: [(Change, &str); 9] = [
             (|survey, _| survey.members[1].name.clear(), "etcdctl member remove 2"),
             (|survey, _| survey.members[1].is_learner = true, "is a learner"),
-            (|survey, _| silence(survey, Evidence::Down), "etcdctl member remove 3"),
+            (|survey, _| silence(survey, SignOfLife::Down), "etcdctl member remove 3"),
             (
                 |survey, _| survey.statuses.get_mut(&2).unwrap().version = "3.5.9".to_owned(),
                 "update to 3.5.26",

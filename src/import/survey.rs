@@ -15,7 +15,7 @@ use url::Url;
 use crate::agent::decide::facts::{self, Live};
 use crate::agent::etcd::contact::{AtClientPort, Contact, Dial};
 use crate::agent::etcd::observe::why_unhealthy;
-use crate::agent::membership::comparison::{Options, compare, find_differing_key};
+use crate::agent::membership::comparison::{ComparisonOptions, compare, find_differing_key};
 use crate::etcd::{Minor, Release};
 use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Endpoint, Fault, Kind, List, V2Keys};
@@ -83,12 +83,12 @@ async fn probe_txn_ops(member: &AtClientPort) -> Option<usize> {
 pub(super) struct Silent {
     /// Names a URL, and the error there.
     pub(super) why: String,
-    pub(super) evidence: Evidence,
+    pub(super) evidence: SignOfLife,
 }
 
 /// What shows whether a silent member runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Evidence {
+pub(super) enum SignOfLife {
     /// The member answers at a peer URL.
     Runs(Option<Release>),
     /// The member answers nowhere, and the members that answer have no connection to the member
@@ -121,7 +121,7 @@ impl Survey {
     /// compares all members.
     pub(crate) async fn collect(
         endpoints: &[Endpoint],
-        dial: Option<(&dyn Dial, Options<'_>)>,
+        dial: Option<(&dyn Dial, ComparisonOptions<'_>)>,
     ) -> Result<Self, SurveyError> {
         let answers = join_all(endpoints.iter().map(ask)).await;
         let Some((AtClientPort { endpoint, .. }, list)) = answers.iter().flatten().next() else {
@@ -195,16 +195,16 @@ impl Survey {
             };
 
             let evidence = match &contact.peer {
-                Ok(peer) => Evidence::Runs(peer.answer.release),
-                Err(_) if is_disconnected(MemberId(id), contacts).await => Evidence::Down,
-                Err(_) => Evidence::None,
+                Ok(peer) => SignOfLife::Runs(peer.answer.release),
+                Err(_) if is_disconnected(MemberId(id), contacts).await => SignOfLife::Down,
+                Err(_) => SignOfLife::None,
             };
             self.silent.insert(id, Silent { why: fault.without_advice(), evidence });
         }
     }
 
     /// Compares the healthy voters that answer.
-    async fn compare(&mut self, mut contacts: Vec<Contact>, options: Options<'_>) {
+    async fn compare(&mut self, mut contacts: Vec<Contact>, options: ComparisonOptions<'_>) {
         contacts.retain(|contact| {
             !contact.member.is_learner
                 && contact.why_silent().is_none()
@@ -258,7 +258,7 @@ impl Survey {
             return why_unhealthy(status);
         }
 
-        let is_down = self.silent.get(&id)?.evidence == Evidence::Down;
+        let is_down = self.silent.get(&id)?.evidence == SignOfLife::Down;
         is_down.then(|| {
             format!(
                 "it is down for the other members, too: start it, or run etcdctl member remove {}",
@@ -269,7 +269,7 @@ impl Survey {
 
     fn release_of(&self, id: u64) -> Option<Release> {
         match self.silent.get(&id) {
-            Some(Silent { evidence: Evidence::Runs(release), .. }) => *release,
+            Some(Silent { evidence: SignOfLife::Runs(release), .. }) => *release,
             _ => self.statuses.get(&id)?.version.parse().ok(),
         }
     }

@@ -228,7 +228,7 @@ impl<S: Store> Elector<S> {
     fn record_fault(&self, fault: &str) {
         self.metrics.errors.inc();
         if self.fault.send_replace(Some(fault.to_owned())).as_deref() != Some(fault) {
-            tracing::warn!(%fault, "leader election goes on trying");
+            tracing::warn!(%fault, "leader election keeps trying");
         }
     }
 

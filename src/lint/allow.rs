@@ -148,7 +148,7 @@ fn is_error(entry: &Entry, levels: &Levels) -> bool {
         return false;
     }
 
-    !levels.in_use().any(|level| level == (entry.id, rules::Level::Warn))
+    !levels.in_use().any(|level| level == (entry.id, rules::RuleLevel::Warn))
 }
 
 /// Returns where the next line begins that contains more than a comment.

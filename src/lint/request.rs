@@ -19,7 +19,7 @@ const LIST_LENGTH_MAX: usize = 300;
 
 /// What is done with a manifest. An update has the text with the stored objects.
 #[derive(Clone, Copy)]
-pub(crate) enum Action<'s> {
+pub(crate) enum ReviewedAction<'s> {
     Create,
     Update(&'s Source),
     UpdateStatus(&'s Source),
@@ -27,8 +27,8 @@ pub(crate) enum Action<'s> {
 }
 
 /// A request about one Etcd of a text.
-pub(crate) struct Request<'r> {
-    pub(crate) action: Action<'r>,
+pub(crate) struct ReviewRequest<'r> {
+    pub(crate) action: ReviewedAction<'r>,
     /// The Etcd's namespace and name. Each may be empty, if the text leaves no doubt.
     pub(crate) key: Key,
     pub(crate) uid: &'r str,
@@ -65,25 +65,25 @@ struct KeyedEtcd {
     object: Value,
 }
 
-impl Request<'_> {
+impl ReviewRequest<'_> {
     /// Returns the review for the manifest in a text.
     pub(crate) fn to_review(&self, source: &Source) -> Result<Review, NoEtcd> {
         let KeyedEtcd { mut key, object: manifest } = find_etcd(source, &self.key)?;
         let mut old = Value::Null;
-        if let Action::Update(stored) | Action::UpdateStatus(stored) = self.action {
+        if let ReviewedAction::Update(stored) | ReviewedAction::UpdateStatus(stored) = self.action {
             KeyedEtcd { key, object: old } = find_etcd(stored, &key)?;
         }
-        if let Action::Delete = self.action {
+        if let ReviewedAction::Delete = self.action {
             old = manifest.clone();
         }
 
         crd::fill_in(&mut old);
         let note = self.describe_ignored(&manifest, &old);
         let (operation, mut new) = match self.action {
-            Action::Create => ("CREATE", as_sent(manifest, None)),
-            Action::Update(_) => ("UPDATE", as_sent(manifest, Some(&old))),
-            Action::UpdateStatus(_) => ("UPDATE", with_status_of(&manifest, old.clone())),
-            Action::Delete => ("DELETE", Value::Null),
+            ReviewedAction::Create => ("CREATE", as_sent(manifest, None)),
+            ReviewedAction::Update(_) => ("UPDATE", as_sent(manifest, Some(&old))),
+            ReviewedAction::UpdateStatus(_) => ("UPDATE", with_status_of(&manifest, old.clone())),
+            ReviewedAction::Delete => ("DELETE", Value::Null),
         };
 
         let (namespace, name) = &key;
@@ -94,7 +94,7 @@ impl Request<'_> {
         let request = EtcdRequest {
             uid: self.uid,
             operation,
-            subresource: matches!(self.action, Action::UpdateStatus(_)).then_some("status"),
+            subresource: matches!(self.action, ReviewedAction::UpdateStatus(_)).then_some("status"),
             namespace,
             name,
             user: self.user,
@@ -109,10 +109,10 @@ impl Request<'_> {
         crd::fill_in(&mut manifest);
         let changes = |part| manifest.get(part).is_some_and(|new| new != at(old, part));
         match self.action {
-            Action::Update(_) if changes("status") => {
+            ReviewedAction::Update(_) if changes("status") => {
                 Some("an update ignores the manifest's status: to review that, add --status")
             }
-            Action::UpdateStatus(_) if changes("spec") => {
+            ReviewedAction::UpdateStatus(_) if changes("spec") => {
                 Some("--status ignores the manifest's spec: to review that, leave the flag out")
             }
             _ => None,

@@ -14,7 +14,7 @@ use serde_json::Value;
 const CURRENT_VERSION: u32 = 1;
 
 #[derive(Serialize)]
-struct VersionedRef<'a, T> {
+struct VersionedView<'a, T> {
     format: u32,
     #[serde(flatten)]
     content: &'a T,
@@ -44,12 +44,12 @@ fn supported<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error
 pub fn encode<T: Serialize>(content: &T) -> String {
     // This can't fail: serde_json rejects only maps whose keys aren't strings, and these types have
     // none.
-    serde_json::to_string(&VersionedRef { format: CURRENT_VERSION, content }).unwrap_or_default()
+    serde_json::to_string(&VersionedView { format: CURRENT_VERSION, content }).unwrap_or_default()
 }
 
 /// Writes a value like [`encode`], but indented for people.
 pub fn encode_pretty<T: Serialize>(content: &T) -> String {
-    serde_json::to_string_pretty(&VersionedRef { format: CURRENT_VERSION, content })
+    serde_json::to_string_pretty(&VersionedView { format: CURRENT_VERSION, content })
         .unwrap_or_default()
 }
 

@@ -18,7 +18,7 @@ const PROBLEM_MAX: usize = 200;
 /// How much attention an Etcd needs, the most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Level {
+pub(crate) enum RowLevel {
     Down,
     Degraded,
     /// No controller has reported the Etcd's present state.
@@ -32,7 +32,7 @@ pub(crate) enum Level {
 pub(crate) struct Row {
     namespace: String,
     name: String,
-    pub(crate) level: Level,
+    pub(crate) level: RowLevel,
     phase: String,
     /// Ready and wanted members, such as `2/3`.
     ready: String,
@@ -46,7 +46,7 @@ impl Row {
             Err(error) => Self {
                 namespace: object.namespace().unwrap_or_default(),
                 name: object.name_any(),
-                level: Level::Degraded,
+                level: RowLevel::Degraded,
                 phase: String::new(),
                 ready: String::new(),
                 problem: error.to_string(),
@@ -76,10 +76,10 @@ impl Row {
         let is_current = status.observed_generation == Some(etcd.generation);
         let is_hindered = !status.last_errors.is_empty() || status.holds(ConditionType::Stalled);
         let level = match Phase::from_status(status) {
-            _ if phase.is_empty() => Level::Unknown,
-            Some(Phase::Unmanaged) => Level::Unknown,
+            _ if phase.is_empty() => RowLevel::Unknown,
+            Some(Phase::Unmanaged) => RowLevel::Unknown,
             Some(Phase::Hibernated) if is_current && status.last_errors.is_empty() => {
-                Level::Hibernated
+                RowLevel::Hibernated
             }
             Some(
                 Phase::Bootstrapping
@@ -87,18 +87,18 @@ impl Row {
                 | Phase::Hibernating
                 | Phase::Hibernated
                 | Phase::Deleting,
-            ) if !is_hindered => Level::Changing,
-            _ if outage.is_some() => Level::Down,
-            Some(Phase::Running) if problem.is_some() => Level::Degraded,
-            _ if is_hindered => Level::Degraded,
-            _ if !status.holds(ConditionType::Ready) => Level::Unknown,
-            Some(Phase::Running) if is_current => Level::Healthy,
-            _ => Level::Changing,
+            ) if !is_hindered => RowLevel::Changing,
+            _ if outage.is_some() => RowLevel::Down,
+            Some(Phase::Running) if problem.is_some() => RowLevel::Degraded,
+            _ if is_hindered => RowLevel::Degraded,
+            _ if !status.holds(ConditionType::Ready) => RowLevel::Unknown,
+            Some(Phase::Running) if is_current => RowLevel::Healthy,
+            _ => RowLevel::Changing,
         };
 
         let ready =
             status.members.iter().filter(|member| member.status == MemberReadiness::Ready).count();
-        let problem = if level == Level::Hibernated { None } else { problem };
+        let problem = if level == RowLevel::Hibernated { None } else { problem };
         Self {
             namespace: etcd.namespace.clone(),
             name: etcd.name.clone(),
@@ -122,9 +122,9 @@ pub(crate) fn ranked(
     let mut rows: Vec<Row> = rows.into_iter().collect();
     for row in &mut rows {
         if let Some(absence) = absence(&row.namespace)
-            && row.level > Level::Unknown
+            && row.level > RowLevel::Unknown
         {
-            row.level = Level::Unknown;
+            row.level = RowLevel::Unknown;
             row.problem = absence.description;
         }
     }
@@ -158,9 +158,9 @@ pub(crate) fn table(rows: &[Row]) -> Vec<Line> {
     let texts =
         aligned(&[headings].into_iter().chain(cells).map(Vec::from).collect::<Vec<_>>(), &[]);
     let marks = rows.iter().map(|row| match row.level {
-        Level::Down | Level::Degraded => Mark::Bad,
-        Level::Unknown | Level::Changing => Mark::Waiting,
-        Level::Healthy | Level::Hibernated => Mark::Plain,
+        RowLevel::Down | RowLevel::Degraded => Mark::Bad,
+        RowLevel::Unknown | RowLevel::Changing => Mark::Waiting,
+        RowLevel::Healthy | RowLevel::Hibernated => Mark::Plain,
     });
     [Mark::Title]
         .into_iter()

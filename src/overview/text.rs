@@ -8,7 +8,7 @@ use super::summary::{Event, Summary, problems};
 use crate::controller::status::Phase;
 use crate::controller::status::explanations;
 use crate::etcd::conditions::explanation::Explanation;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::etcd::{
     ConditionStatus, ConditionType, FormerCluster, Operation, OwnedCondition, Reason,
 };
@@ -100,8 +100,8 @@ fn head(summary: &Summary) -> Vec<Line> {
     if summary.phase.is_none() {
         lines.push(line(
             Mark::Bad,
-            "no status yet: does the controller run? See etcd-warden explain \
-             docs/no-progress.md#the-controller-does-nothing",
+            "no status yet: does the controller run? See \
+             etcd-warden explain docs/no-progress.md#the-controller-does-nothing",
         ));
     } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));
@@ -252,10 +252,10 @@ fn span(seconds: i64) -> String {
 }
 
 pub(super) fn operation(operation: &Operation, ages: Ages) -> Line {
-    let mark = match State::read(&operation.state) {
-        Some(State::Pending | State::InProgress) => Mark::Waiting,
-        Some(State::Failed | State::Rejected) => Mark::Bad,
-        Some(State::Succeeded | State::Cancelled) | None => Mark::Plain,
+    let mark = match OpState::read(&operation.state) {
+        Some(OpState::Pending | OpState::InProgress) => Mark::Waiting,
+        Some(OpState::Failed | OpState::Rejected) => Mark::Bad,
+        Some(OpState::Succeeded | OpState::Cancelled) | None => Mark::Plain,
     };
     let time = operation
         .ended_at

@@ -41,13 +41,13 @@ pub(crate) enum Flaw {
 
 /// A certificate chain, the private key, and the CAs that the other side trusts, all in PEM.
 #[derive(Clone, Copy)]
-pub(crate) struct Pair<'a> {
+pub(crate) struct KeyMaterial<'a> {
     pub(crate) certificate: &'a [u8],
     pub(crate) key: &'a [u8],
     pub(crate) authorities: &'a [u8],
 }
 
-impl Pair<'_> {
+impl KeyMaterial<'_> {
     /// Checks the certificate for client authentication.
     pub(crate) fn check_client(self, now: Timestamp) -> Result<(), Flaw> {
         let (leaf, intermediates) = self.parse_chain(now)?;

@@ -13,7 +13,7 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 use zeroize::Zeroizing;
 
-use super::check::Pair;
+use super::check::KeyMaterial;
 use super::issue::{self, BACKDATED};
 use super::{inspect, issuer, names, validity};
 use crate::text::sha256;
@@ -23,7 +23,7 @@ const LINKS_MAX: usize = 3;
 
 /// A CA, in PEM.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Authority {
+pub(crate) struct ClusterCa {
     pub(crate) certificate: String,
     pub(crate) key: Zeroizing<String>,
     /// The certificates by which each former CA has cross-signed the next CA, the newest first.
@@ -34,14 +34,14 @@ pub(crate) struct Authority {
 
 /// What a certificate is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Subject {
+pub(crate) struct CertSubject {
     /// etcd uses the common name as the user name.
     pub(crate) common_name: String,
     /// Host names and addresses. Without any, the certificate is only for a client.
     pub(crate) hosts: BTreeSet<String>,
 }
 
-impl Authority {
+impl ClusterCa {
     /// Creates a CA that also trusts `former`. A predecessor that hasn't expired cross-signs the
     /// new CA.
     pub(crate) fn create(
@@ -119,7 +119,7 @@ impl Authority {
     /// this CA.
     pub(crate) fn issue(
         &self,
-        subject: &Subject,
+        subject: &CertSubject,
         now: Timestamp,
         life: Duration,
     ) -> Result<(String, Zeroizing<String>), rcgen::Error> {
@@ -158,10 +158,15 @@ impl Authority {
     }
 }
 
-impl Subject {
+impl CertSubject {
     /// Whether a certificate is valid for exactly this subject, and is in the first half of both
     /// the actual and the wanted lifetime.
-    pub(crate) fn is_served_by(&self, pair: Pair<'_>, now: Timestamp, life: Duration) -> bool {
+    pub(crate) fn is_served_by(
+        &self,
+        pair: KeyMaterial<'_>,
+        now: Timestamp,
+        life: Duration,
+    ) -> bool {
         let certificate = String::from_utf8_lossy(pair.certificate);
         let found: BTreeSet<String> = parse_pem(&certificate)
             .map(|der| names(&der))
@@ -238,8 +243,8 @@ mod tests {
         "2027-01-01T00:00:00Z".parse::<Timestamp>().unwrap() + DAY * number
     }
 
-    fn subject(hosts: &[&str]) -> Subject {
-        Subject {
+    fn subject(hosts: &[&str]) -> CertSubject {
+        CertSubject {
             common_name: "main".to_owned(),
             hosts: hosts.iter().map(|host| (*host).to_owned()).collect(),
         }
@@ -248,8 +253,8 @@ mod tests {
     fn pair<'a>(
         (certificate, key): &'a (String, Zeroizing<String>),
         authorities: &'a str,
-    ) -> Pair<'a> {
-        Pair {
+    ) -> KeyMaterial<'a> {
+        KeyMaterial {
             certificate: certificate.as_bytes(),
             key: key.as_bytes(),
             authorities: authorities.as_bytes(),
@@ -258,13 +263,13 @@ mod tests {
 
     #[test]
     fn former_cas_accept_certificates_of_their_successors() {
-        let first = Authority::create("CA", "", None, day(0), DAY * 30).unwrap();
+        let first = ClusterCa::create("CA", "", None, day(0), DAY * 30).unwrap();
         let second =
-            Authority::create("CA", &first.bundle(), Some(&first), day(20), DAY * 30).unwrap();
+            ClusterCa::create("CA", &first.bundle(), Some(&first), day(20), DAY * 30).unwrap();
         let third =
-            Authority::create("CA", &second.bundle(), Some(&second), day(21), DAY * 30).unwrap();
+            ClusterCa::create("CA", &second.bundle(), Some(&second), day(21), DAY * 30).unwrap();
         let issued = third.issue(&subject(&["a"]), day(21), DAY * 20).unwrap();
-        let check = |ca: &Authority, now| {
+        let check = |ca: &ClusterCa, now| {
             pair(&issued, &ca.certificate).check_server(&["a".to_owned()], day(now))
         };
         assert_eq!([&first, &second, &third].map(|ca| check(ca, 22)), [Ok(()), Ok(()), Ok(())]);
@@ -280,7 +285,7 @@ mod tests {
     #[test]
     fn each_flaw_of_a_certificate_is_named() {
         let [ca, other] =
-            [(); 2].map(|()| Authority::create("CA", "", None, day(1), DAY * 30).unwrap());
+            [(); 2].map(|()| ClusterCa::create("CA", "", None, day(1), DAY * 30).unwrap());
         let [server, client] =
             [&["a"][..], &[]].map(|hosts| ca.issue(&subject(hosts), day(1), DAY * 9).unwrap());
         let good = pair(&server, &ca.certificate);
@@ -288,9 +293,9 @@ mod tests {
             (good, "a", 11, Flaw::Expired(day(10))),
             (good, "a", 0, Flaw::TooEarly(day(1) - BACKDATED)),
             (good, "b", 2, Flaw::OtherNames("b".to_owned())),
-            (Pair { key: client.1.as_bytes(), ..good }, "a", 2, Flaw::OtherKey),
-            (Pair { key: b"", ..good }, "a", 2, Flaw::NoKey),
-            (Pair { certificate: b"text", ..good }, "a", 2, Flaw::NoCertificate),
+            (KeyMaterial { key: client.1.as_bytes(), ..good }, "a", 2, Flaw::OtherKey),
+            (KeyMaterial { key: b"", ..good }, "a", 2, Flaw::NoKey),
+            (KeyMaterial { certificate: b"text", ..good }, "a", 2, Flaw::NoCertificate),
             (pair(&server, &other.certificate), "a", 2, Flaw::Untrusted),
             (pair(&client, &ca.certificate), "a", 2, Flaw::OtherUsage("serverAuth")),
         ] {

@@ -47,8 +47,8 @@ impl ControllerLease {
     pub(crate) fn absence(&self, namespace: &str) -> Option<LastError> {
         let why = if !self.managed.contains(namespace) {
             format!(
-                "the controller's --namespaces doesn't list {namespace}: see etcd-warden explain \
-                 no-controller"
+                "the controller's --namespaces doesn't list {namespace}: see \
+                 etcd-warden explain no-controller"
             )
         } else if Timestamp::now().duration_since(self.renewed) > RENEWAL_AGE_MAX {
             format!(

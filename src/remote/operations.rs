@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{Named, RemoteError};
-use crate::controller::operation::{Request, annotation_of};
+use crate::controller::operation::{OpRequest, annotation_of};
 use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
-use crate::etcd::operation::{Source, Stage, State};
+use crate::etcd::operation::{OpSource, OpStage, OpState};
 use crate::etcd::{ConditionType, Operation};
 use crate::kubernetes::{CallError, Target};
 use crate::text::escaped;
@@ -37,7 +37,7 @@ impl Submitted {
         match self {
             Self::Task(task) => operation.id == task.uid,
             Self::Annotation { name, time } => {
-                operation.is_from(Source::Annotation)
+                operation.is_from(OpSource::Annotation)
                     && annotation_of(&operation.kind) == Some(name)
                     && operation.requested_at == *time
             }
@@ -57,7 +57,7 @@ impl fmt::Display for Submitted {
 /// Requests an operation by an `EtcdOpsTask`.
 pub(crate) async fn create_task(
     named: &Named,
-    request: &Request,
+    request: &OpRequest,
     dry_run: bool,
 ) -> Result<OpsTask, CallError> {
     let spec = json!({"etcdName": named.name, "config": {&request.kind: request.parameters}});
@@ -74,7 +74,7 @@ pub(crate) async fn create_task(
 /// Requests an operation by an annotation of the Etcd.
 pub(crate) async fn annotate(
     named: &Named,
-    request: &Request,
+    request: &OpRequest,
     annotation: &'static str,
     dry_run: bool,
 ) -> Result<Submitted, RemoteError> {
@@ -107,7 +107,7 @@ pub(crate) enum Earlier {
 /// each time.
 pub(crate) async fn earlier_request(
     named: &Named,
-    request: &Request,
+    request: &OpRequest,
 ) -> Result<Option<Earlier>, RemoteError> {
     if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
         return Ok(None);
@@ -129,11 +129,11 @@ pub(crate) async fn earlier_request(
 /// operation.
 fn has_lost_quorum(etcd: &Etcd, operation: &Operation) -> bool {
     operation.cluster_id.is_some()
-        && operation.is_at(&[Stage::Join])
+        && operation.is_at(&[OpStage::Join])
         && !etcd.status.holds(ConditionType::Ready)
 }
 
-fn is_for_request(operation: &Operation, request: &Request) -> bool {
+fn is_for_request(operation: &Operation, request: &OpRequest) -> bool {
     operation.kind == request.kind
         && serde_json::from_str::<Value>(&operation.parameters)
             .is_ok_and(|parameters| parameters == request.parameters)
@@ -167,7 +167,7 @@ pub(crate) async fn with_all_operations(
 pub(crate) async fn end_of_task(
     named: &Named,
     submitted: Option<&Submitted>,
-) -> Option<(State, String)> {
+) -> Option<(OpState, String)> {
     let Submitted::Task(task) = submitted? else { return None };
     let target = Target::in_namespace("get", TASKS, &named.namespace, &task.name);
     let task = OpsTask::read(&target.call(named.tasks().get(&task.name)).await.ok()?);
@@ -199,7 +199,7 @@ pub(crate) async fn withdraw_request(
             Err(error) if !error.is_not_found() => return Err(error.into()),
             Ok(_) | Err(_) => {}
         }
-    } else if operation.is_from(Source::Annotation)
+    } else if operation.is_from(OpSource::Annotation)
         && let Some(annotation) = annotation_of(&operation.kind)
     {
         patch(
@@ -208,9 +208,9 @@ pub(crate) async fn withdraw_request(
             /* dry_run */ false,
         )
         .await?;
-    } else if operation.is_from(Source::Schedule) {
+    } else if operation.is_from(OpSource::Schedule) {
         return Ok(Err(NotWithdrawable::Scheduled));
-    } else if operation.is_from(Source::Spec) {
+    } else if operation.is_from(OpSource::Spec) {
         return Ok(Err(NotWithdrawable::InSpec));
     } else {
         return Ok(Err(NotWithdrawable::QuotaAlarm));

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use super::tunnel::Tunnel;
 use super::{Named, RemoteError};
 use crate::controller::Etcd;
-use crate::controller::takeover::{Check, DRUID_FINALIZER};
+use crate::controller::takeover::{DRUID_FINALIZER, TakeoverCheck};
 use crate::etcd::Minor;
-use crate::etcd_client::Clients;
+use crate::etcd_client::ClientFactory;
 use crate::import::{Survey, faults};
 use crate::kubernetes::Target;
 use crate::member::Config;
@@ -25,7 +25,7 @@ pub(crate) async fn survey(
     named: &Named,
     etcd: &Etcd,
 ) -> Result<Survey, RemoteError> {
-    let clients = Clients::default();
+    let clients = ClientFactory::default();
     let mut tunnels = Vec::new();
     for ordinal in 0..etcd.spec.replicas {
         tunnels.push(Tunnel::open(kubectl(), named, etcd, ordinal, &clients).await?);
@@ -44,7 +44,11 @@ pub(crate) async fn survey(
     }
 }
 
-pub(crate) fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -> [Check; 5] {
+pub(crate) fn checks_of_cluster(
+    survey: &Survey,
+    config: &Config,
+    image: &str,
+) -> [TakeoverCheck; 5] {
     let unlisted = (0..config.replicas).find(|ordinal| !lists_member(survey, config, *ordinal));
     let unlisted = unlisted.map(|ordinal| {
         format!(

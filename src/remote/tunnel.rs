@@ -14,7 +14,7 @@ use crate::controller::Etcd;
 use crate::controller::render::{client_secrets, root_password};
 use crate::etcd::desired::OwnSecret;
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{Clients, Endpoint, Trust, User};
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, ServerTrust};
 use crate::member::PasswordRef;
 use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::text::escaped;
@@ -32,7 +32,7 @@ impl Tunnel {
         named: &Named,
         etcd: &Etcd,
         ordinal: u32,
-        clients: &Clients,
+        clients: &ClientFactory,
     ) -> Result<Self, RemoteError> {
         let pod = etcd.pod_name(ordinal);
         let port = etcd.desired().client_port();
@@ -84,9 +84,9 @@ impl Tunnel {
         };
 
         let (scheme, trust) = match &files {
-            Some(files) => ("https", Trust::Authorities(files, Some(&host))),
-            None if etcd.spec.security.client_auto_tls => ("https", Trust::Anybody),
-            None => ("http", Trust::Nobody),
+            Some(files) => ("https", ServerTrust::Authorities(files, Some(&host))),
+            None if etcd.spec.security.client_auto_tls => ("https", ServerTrust::Anybody),
+            None => ("http", ServerTrust::Nobody),
         };
         let endpoint =
             clients.connect(&format!("{scheme}://{address}"), trust, /* shares_key */ false);
@@ -107,8 +107,8 @@ fn port_forward_error(pod: &str, why: &str) -> RemoteError {
 
 /// Returns the factory of clients that are root at an Etcd. With the members' token key, the
 /// clients need no quorum to log in.
-pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, RemoteError> {
-    let Some(place) = root_password(etcd) else { return Ok(Clients::default()) };
+pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<ClientFactory, RemoteError> {
+    let Some(place) = root_password(etcd) else { return Ok(ClientFactory::default()) };
     let key = named
         .secret(&PasswordRef::new(OwnSecret::TokenKey.name(&etcd.name), TOKEN_KEY))
         .await
@@ -120,7 +120,7 @@ pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, Remot
         secret => secret.ok().map(Zeroizing::new),
     };
     let user = secret.map(|secret| {
-        User::with_password(ROOT, without_line_end(&String::from_utf8_lossy(&secret)))
+        EtcdUser::with_password(ROOT, without_line_end(&String::from_utf8_lossy(&secret)))
     });
-    Ok(Clients::new(None, user).signing_with(key.as_deref().map(Vec::as_slice)))
+    Ok(ClientFactory::new(None, user).signing_with(key.as_deref().map(Vec::as_slice)))
 }

@@ -30,7 +30,7 @@ pub(crate) use common::types::wrong_type;
 pub use engine::Request;
 pub(crate) use engine::{Levels, Setting, SettingError, find, list_enforcers, still_enforced};
 pub use finding::{Cause, Report, WarningCollector};
-pub(crate) use finding::{Finding, Findings, Level, warning};
+pub(crate) use finding::{Finding, Findings, RuleLevel, warning};
 pub(crate) use input::NAMESPACE;
 pub(crate) use input::replicas::{REPLICAS, hibernated_size};
 pub use input::{

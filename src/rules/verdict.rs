@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::engine::{Request, find};
-use super::finding::{Cause, EffectiveLevels, Finding, Findings, Origin, Report, warning};
+use super::finding::{Cause, EffectiveLevels, Finding, FindingOrigin, Findings, Report, warning};
 use super::input::Settings;
 use crate::text::WOULD_BE_REJECTED;
 use crate::text::phrase::plain;
@@ -32,13 +32,13 @@ impl Verdict {
         Self {
             violations: findings.rejecting().map(Violation::from_finding).collect(),
             more_violations: findings.left_out,
-            warnings: print_warnings(findings, Origin::Warning),
-            ratcheted: print_warnings(findings, Origin::Ratcheted),
+            warnings: print_warnings(findings, FindingOrigin::Warning),
+            ratcheted: print_warnings(findings, FindingOrigin::Ratcheted),
         }
     }
 }
 
-fn print_warnings(findings: &Findings, origin: Origin) -> Vec<Warning> {
+fn print_warnings(findings: &Findings, origin: FindingOrigin) -> Vec<Warning> {
     let warnings = findings.warnings().filter(|finding| finding.origin == origin);
     warnings.map(|finding| Warning::from_finding(finding, "")).collect()
 }

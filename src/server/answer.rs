@@ -17,7 +17,7 @@ const WRAP_MANIFEST: &str = "wrap it with `etcd-warden review FILE | curl -d @- 
 
 /// Why a request gets no review. Each variant has a distinct status or message.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Rejection {
+pub(super) enum HttpRejection {
     #[error(transparent)]
     NoReview(#[from] NoReview),
     #[error("the body is a manifest, not an AdmissionReview: {WRAP_MANIFEST}")]
@@ -58,7 +58,7 @@ pub(super) enum Rejection {
     Overloaded,
 }
 
-impl Rejection {
+impl HttpRejection {
     /// Names the usual mistakes of people who post a file.
     pub(super) fn explain_by(self, body: &[u8]) -> Self {
         if !matches!(self, Self::NoReview(_)) {
@@ -95,7 +95,7 @@ impl Rejection {
     }
 }
 
-impl IntoResponse for Rejection {
+impl IntoResponse for HttpRejection {
     fn into_response(self) -> Response {
         let mut response = text(self.status(), format!("{self}\n"));
         let headers = response.headers_mut();

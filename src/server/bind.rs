@@ -18,7 +18,7 @@ use super::descriptors;
 use super::handler::Webhooks;
 use super::limits::{BACKLOG, PROBE_CONNECTIONS, SHORT_AT_ONCE};
 use super::listener::{Closing, Listener};
-use super::metrics::Metrics;
+use super::metrics::ServerMetrics;
 use super::readiness::{AuditCondition, Readiness};
 use super::reload::Reloader;
 use super::semaphore::FairSemaphore;
@@ -82,7 +82,7 @@ pub struct Server {
     pub(super) shutdown: Shutdown,
     pub(super) reloader: Reloader,
     pub(super) readiness: Arc<Readiness>,
-    pub(super) metrics: Arc<Metrics>,
+    pub(super) metrics: Arc<ServerMetrics>,
     pub(super) audit_log: Option<Arc<AuditLog>>,
     pub(super) audit_writer_exit: Option<oneshot::Receiver<()>>,
     pub(super) webhooks: Arc<Webhooks>,
@@ -116,7 +116,7 @@ impl Server {
             audit_writer_exit = Some(writer_exit);
         }
 
-        let metrics = Arc::new(Metrics::new(
+        let metrics = Arc::new(ServerMetrics::new(
             audit_log.as_deref().map(AuditLog::counters),
             &config.attached.metrics,
         ));

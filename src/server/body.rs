@@ -7,23 +7,23 @@ use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::answer::Rejection;
+use super::answer::HttpRejection;
 use super::limits::{BODY_BYTES, DISCARD_TIME, DISCARDED_BYTES, LONG_BODY_TIME, SHORT_BODY_BYTES};
 
 /// Checks the content type and the announced length before the server reads the body.
-pub(super) fn check(headers: &HeaderMap, body: &Body) -> Result<(), Rejection> {
+pub(super) fn check(headers: &HeaderMap, body: &Body) -> Result<(), HttpRejection> {
     check_type(headers)?;
-    if announced_length(body) > BODY_BYTES { Err(Rejection::LongBody) } else { Ok(()) }
+    if announced_length(body) > BODY_BYTES { Err(HttpRejection::LongBody) } else { Ok(()) }
 }
 
 /// Checks that the content type is `application/json`, with or without parameters.
-fn check_type(headers: &HeaderMap) -> Result<(), Rejection> {
+fn check_type(headers: &HeaderMap) -> Result<(), HttpRejection> {
     let found = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let media_type = found.split(';').next().unwrap_or_default().trim();
     if media_type.eq_ignore_ascii_case("application/json") {
         Ok(())
     } else {
-        Err(Rejection::NotJson)
+        Err(HttpRejection::NotJson)
     }
 }
 
@@ -36,7 +36,10 @@ pub(super) enum ReceivedBody {
 }
 
 /// Reads a short body, or the beginning of a long one.
-pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<ReceivedBody, Rejection> {
+pub(super) async fn read(
+    body: &mut Body,
+    deadline: Instant,
+) -> Result<ReceivedBody, HttpRejection> {
     before_deadline(deadline, async {
         let mut read = BytesMut::new();
         while let Some(data) = next_chunk(body).await? {
@@ -67,12 +70,12 @@ pub(super) async fn read_rest(
     body: &mut Body,
     mut begun: BytesMut,
     deadline: Instant,
-) -> Result<Bytes, Rejection> {
+) -> Result<Bytes, HttpRejection> {
     before_deadline(deadline.min(Instant::now() + LONG_BODY_TIME), async {
         begun.reserve(announced_length(body).min(BODY_BYTES));
         while let Some(data) = next_chunk(body).await? {
             if begun.len() + data.len() > BODY_BYTES {
-                return Err(Rejection::LongBody);
+                return Err(HttpRejection::LongBody);
             }
             begun.extend_from_slice(&data);
         }
@@ -83,14 +86,14 @@ pub(super) async fn read_rest(
 
 async fn before_deadline<T>(
     deadline: Instant,
-    reading: impl Future<Output = Result<T, Rejection>>,
-) -> Result<T, Rejection> {
-    timeout_at(deadline, reading).await.unwrap_or(Err(Rejection::SlowBody))
+    reading: impl Future<Output = Result<T, HttpRejection>>,
+) -> Result<T, HttpRejection> {
+    timeout_at(deadline, reading).await.unwrap_or(Err(HttpRejection::SlowBody))
 }
 
-async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, Rejection> {
+async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, HttpRejection> {
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(Rejection::BrokenBody)?;
+        let frame = frame.map_err(HttpRejection::BrokenBody)?;
         if let Ok(data) = frame.into_data() {
             return Ok(Some(data));
         }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::admission::{NoReview, Outcome, Reply, ReviewSettings, Stored, reply, reply_too_late};
 use crate::audit::Stage;
 
-use super::answer::Rejection;
+use super::answer::HttpRejection;
 use super::limits::SHORT_BODY_BYTES;
 use super::semaphore::Permit;
 
@@ -98,7 +98,7 @@ impl WebhookCall {
     }
 
     /// Validates the review. If the deadline passes first, returns the answer for that case.
-    pub(super) async fn decide(&self, reviewer: &Reviewer) -> Result<TimedReply, Rejection> {
+    pub(super) async fn decide(&self, reviewer: &Reviewer) -> Result<TimedReply, HttpRejection> {
         let validated = {
             let reviewer = reviewer.clone();
             let call = self.clone();
@@ -107,18 +107,18 @@ impl WebhookCall {
         if let Ok(finished) = timeout_at(self.deadline(), validated).await
             && Instant::now() < self.deadline()
         {
-            let reply = finished?.map_err(Rejection::NoReview)?;
+            let reply = finished?.map_err(HttpRejection::NoReview)?;
             return Ok(TimedReply { reply, late: false });
         }
 
         self.give_up(reviewer).await
     }
 
-    async fn give_up(&self, reviewer: &Reviewer) -> Result<TimedReply, Rejection> {
+    async fn give_up(&self, reviewer: &Reviewer) -> Result<TimedReply, HttpRejection> {
         let reviewer = reviewer.clone();
         let call = self.clone();
         let answered = self.run(move || reviewer.reply_too_late(&call));
-        let reply = answered.await?.map_err(Rejection::NoReview)?;
+        let reply = answered.await?.map_err(HttpRejection::NoReview)?;
         Ok(TimedReply { reply, late: true })
     }
 
@@ -127,7 +127,7 @@ impl WebhookCall {
     pub(super) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Rejection> {
+    ) -> Result<T, HttpRejection> {
         if self.body.len() <= SHORT_BODY_BYTES {
             return catch_panic(work);
         }
@@ -137,11 +137,11 @@ impl WebhookCall {
             let _permit = permit;
             catch_panic(work)
         });
-        done.await.unwrap_or(Err(Rejection::Panicked))
+        done.await.unwrap_or(Err(HttpRejection::Panicked))
     }
 }
 
 // Unwind safe: a panic in `work` leaves no half-changed state that other requests share.
-fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Rejection> {
-    catch_unwind(AssertUnwindSafe(work)).map_err(|_| Rejection::Panicked)
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, HttpRejection> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|_| HttpRejection::Panicked)
 }

@@ -14,14 +14,14 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::audit::Stage;
 
-use super::answer::{self, Rejection};
+use super::answer::{self, HttpRejection};
 use super::audit_log::AuditLog;
 use super::body::{self, ReceivedBody};
 use super::deadline::time_for;
 use super::decide::{Reviewer, TimedReply, WebhookCall};
-use super::listener::Peer;
+use super::listener::Caller;
 use super::log;
-use super::metrics::Metrics;
+use super::metrics::ServerMetrics;
 use super::semaphore::{FairSemaphore, Permit};
 
 /// State that both webhooks share.
@@ -32,12 +32,12 @@ pub(super) struct Webhooks {
     pub(super) short: Arc<FairSemaphore>,
     /// Permits for the long reviews that are in memory at once.
     pub(super) long: Arc<FairSemaphore>,
-    pub(super) metrics: Arc<Metrics>,
+    pub(super) metrics: Arc<ServerMetrics>,
 }
 
 impl Webhooks {
     /// Answers a request to the webhook `stage`.
-    pub(super) async fn answer(&self, stage: Stage, peer: &Peer, request: Request) -> Response {
+    pub(super) async fn answer(&self, stage: Stage, peer: &Caller, request: Request) -> Response {
         let started = Instant::now();
         let _in_flight = self.metrics.in_flight(stage);
         let answered = self.handle(stage, peer, request, started).await;
@@ -53,10 +53,10 @@ impl Webhooks {
     async fn handle(
         &self,
         stage: Stage,
-        peer: &Peer,
+        peer: &Caller,
         request: Request,
         started: Instant,
-    ) -> Result<Response, Rejection> {
+    ) -> Result<Response, HttpRejection> {
         let limit = time_for(request.uri().query());
         let (head, mut body) = request.into_parts();
         let received = match body::check(&head.headers, &body) {
@@ -67,7 +67,7 @@ impl Webhooks {
             Ok(()) => self.receive(peer, &mut body, started, limit).await,
         };
 
-        if received.as_ref().is_err_and(Rejection::leaves_a_body) {
+        if received.as_ref().is_err_and(HttpRejection::leaves_a_body) {
             body::discard(&mut body).await;
         }
 
@@ -80,11 +80,11 @@ impl Webhooks {
     /// while it arrives, so that slow clients delay no other request.
     async fn receive(
         &self,
-        peer: &Peer,
+        peer: &Caller,
         body: &mut Body,
         started: Instant,
         limit: Duration,
-    ) -> Result<(Bytes, Permit), Rejection> {
+    ) -> Result<(Bytes, Permit), HttpRejection> {
         let deadline = started + limit;
         // A client that is rejected after half of its time can try again in the other half.
         let queue_deadline = started + limit / 2;
@@ -103,7 +103,7 @@ impl Webhooks {
         }
     }
 
-    async fn validate(&self, call: WebhookCall) -> Result<Response, Rejection> {
+    async fn validate(&self, call: WebhookCall) -> Result<Response, HttpRejection> {
         let TimedReply { mut reply, late } = call
             .decide(&self.reviewer)
             .await
@@ -129,8 +129,10 @@ impl Webhooks {
 
 async fn wait_for_permit(
     semaphore: &Arc<FairSemaphore>,
-    peer: &Peer,
+    peer: &Caller,
     deadline: Instant,
-) -> Result<Permit, Rejection> {
-    timeout_at(deadline, semaphore.acquire(peer.address())).await.map_err(|_| Rejection::Overloaded)
+) -> Result<Permit, HttpRejection> {
+    timeout_at(deadline, semaphore.acquire(peer.address()))
+        .await
+        .map_err(|_| HttpRejection::Overloaded)
 }

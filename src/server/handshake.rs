@@ -18,7 +18,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::limits::ALERT_TIME;
 use super::semaphore::FairSemaphore;
-use super::stream::Stream;
+use super::stream::ClosableStream;
 
 /// Accepts TLS connections.
 #[derive(Clone)]
@@ -29,14 +29,14 @@ pub(super) struct Acceptor {
     pub(super) time: Duration,
 }
 
-type Accepted<S> = io::Result<(TlsStream<Stream>, S)>;
+type Accepted<S> = io::Result<(TlsStream<ClosableStream>, S)>;
 
-impl<S: Send + 'static> Accept<Stream, S> for Acceptor {
-    type Stream = TlsStream<Stream>;
+impl<S: Send + 'static> Accept<ClosableStream, S> for Acceptor {
+    type Stream = TlsStream<ClosableStream>;
     type Service = S;
     type Future = Pin<Box<dyn Future<Output = Accepted<S>> + Send>>;
 
-    fn accept(&self, stream: Stream, service: S) -> Self::Future {
+    fn accept(&self, stream: ClosableStream, service: S) -> Self::Future {
         let semaphore = Arc::clone(&self.semaphore);
         let address = stream.address;
         let handshake = TlsAcceptor::from(self.tls.get_inner()).accept(stream).into_fallible();
@@ -59,7 +59,7 @@ impl<S: Send + 'static> Accept<Stream, S> for Acceptor {
 /// With TLS 1.3, a client sends the first request before learning whether the server accepts the
 /// client certificate. Closing a connection with unread bytes would cause a TCP reset, and the
 /// client would report a broken pipe instead of the alert that says what is wrong.
-async fn let_alert_arrive(mut stream: Stream) {
+async fn let_alert_arrive(mut stream: ClosableStream) {
     let rest = async {
         stream.shutdown().await?;
         copy(&mut stream, &mut sink()).await

@@ -20,8 +20,8 @@ use super::handshake::Acceptor;
 use super::handshake_log::HandshakeLog;
 use super::labels::HandshakeFailure;
 use super::limits::{ATTACHED_EXIT_TIME, AUDIT_WAIT, HEADER_BYTES, Limits};
-use super::listener::{Closing, Listener, Peer};
-use super::metrics::Metrics;
+use super::listener::{Caller, Closing, Listener};
+use super::metrics::ServerMetrics;
 use super::probes::{self, Probes};
 use super::router;
 use super::shutdown::Shutdown;
@@ -51,7 +51,7 @@ pub enum RunError {
 struct Drain {
     draining: CancellationToken,
     closing: Closing,
-    handle: Handle<Peer>,
+    handle: Handle<Caller>,
     closing_time: Duration,
     grace: Duration,
     limits: Limits,
@@ -83,7 +83,7 @@ impl Server {
         ended.and(attached)
     }
 
-    fn spawn(self, handle: Handle<Peer>) -> Tasks {
+    fn spawn(self, handle: Handle<Caller>) -> Tasks {
         let metrics = self.metrics;
         let limits = self.config.limits;
         let app = router::router(self.webhooks, self.shutdown.draining());
@@ -250,9 +250,9 @@ async fn serve_https(
     listener: Listener,
     acceptor: Acceptor,
     app: Router,
-    handle: Handle<Peer>,
+    handle: Handle<Caller>,
     limits: Limits,
-    metrics: Arc<Metrics>,
+    metrics: Arc<ServerMetrics>,
 ) -> io::Result<()> {
     let server = http_server(listener, limits).handle(handle).acceptor(acceptor);
     let log = HandshakeLog::default();
@@ -264,7 +264,7 @@ async fn serve_https(
             tracing::warn!(%error, "a connection can't be accepted");
         }
     });
-    server.serve(app.into_make_service_with_connect_info::<Peer>()).await
+    server.serve(app.into_make_service_with_connect_info::<Caller>()).await
 }
 
 pub(super) async fn serve_probes(
@@ -272,7 +272,7 @@ pub(super) async fn serve_probes(
     app: Router,
     limits: Limits,
 ) -> io::Result<()> {
-    http_server(listener, limits).serve(app.into_make_service_with_connect_info::<Peer>()).await
+    http_server(listener, limits).serve(app.into_make_service_with_connect_info::<Caller>()).await
 }
 
 /// Closes connections whose client is late, again and again. Never returns.
@@ -286,8 +286,8 @@ pub(super) async fn close_late(ports: Vec<Arc<Connections>>, limits: Limits) -> 
     }
 }
 
-fn http_server(listener: Listener, limits: Limits) -> axum_server::Server<Peer> {
-    let mut server = axum_server::Server::<Peer>::from_listener(listener)
+fn http_server(listener: Listener, limits: Limits) -> axum_server::Server<Caller> {
+    let mut server = axum_server::Server::<Caller>::from_listener(listener)
         .first_request_timeout(limits.first_request)
         .http1_only();
     server.http_builder().http1().header_read_timeout(limits.idle).max_buf_size(HEADER_BYTES);

@@ -14,13 +14,13 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::connections::{Connections, Registration};
-use super::stream::Stream;
+use super::stream::ClosableStream;
 
 /// The client at the other end of a connection. axum-server keeps a clone for as long as the
 /// connection's task exists. So the connection's resources are released when that task ends,
 /// whatever the reason.
 #[derive(Clone, Debug)]
-pub(super) struct Peer {
+pub(super) struct Caller {
     connection: Arc<ConnectionGuard>,
 }
 
@@ -34,7 +34,7 @@ struct ConnectionGuard {
     connections: Arc<Connections>,
 }
 
-impl Peer {
+impl Caller {
     /// Returns the client's address, which many clients may share.
     pub(super) fn address(&self) -> IpAddr {
         self.connection.address
@@ -65,14 +65,14 @@ impl Drop for ConnectionGuard {
     }
 }
 
-impl Connected<Self> for Peer {
+impl Connected<Self> for Caller {
     fn connect_info(peer: Self) -> Self {
         peer
     }
 }
 
-impl Address for Peer {
-    type Stream = Stream;
+impl Address for Caller {
+    type Stream = ClosableStream;
     type Listener = Listener;
 }
 
@@ -118,7 +118,7 @@ impl Listener {
 
     /// Accepts a connection. Waits for room first, since an accepted connection can't be returned
     /// to the kernel.
-    async fn accept(&self) -> io::Result<(Stream, Peer)> {
+    async fn accept(&self) -> io::Result<(ClosableStream, Caller)> {
         let Some(listener) = self.open() else { return std::future::pending().await };
         self.connections.wait_for_room().await;
         let (socket, address) = listener.accept().await?;
@@ -159,7 +159,7 @@ impl Listener {
         socket: TcpStream,
         address: IpAddr,
         Registration { number, closed }: Registration,
-    ) -> (Stream, Peer) {
+    ) -> (ClosableStream, Caller) {
         self.gauge.inc();
         // A response is one small write, which would be delayed until a packet is full. If the
         // client has already disconnected, the handshake fails.
@@ -168,10 +168,10 @@ impl Listener {
         let fresh = Mutex::new(Some(self.closing.fresh.token()));
         let gauge = self.gauge.clone();
         let connections = Arc::clone(&self.connections);
-        let peer = Peer {
+        let peer = Caller {
             connection: Arc::new(ConnectionGuard { fresh, gauge, address, number, connections }),
         };
-        (Stream::new(socket, address, closed), peer)
+        (ClosableStream::new(socket, address, closed), peer)
     }
 
     // No code that can panic runs while the lock is held.
@@ -193,12 +193,12 @@ impl ListenerPhase {
     }
 }
 
-impl AddrListener<Stream, Peer> for Listener {
-    async fn bind_to(_: Peer) -> io::Result<Self> {
+impl AddrListener<ClosableStream, Caller> for Listener {
+    async fn bind_to(_: Caller) -> io::Result<Self> {
         Err(io::Error::other("a listener is made from a bound socket"))
     }
 
-    async fn accept_stream(&self) -> io::Result<(Stream, Peer)> {
+    async fn accept_stream(&self) -> io::Result<(ClosableStream, Caller)> {
         tokio::select! {
             biased;
             () = self.closing.stop.cancelled() => {}
@@ -211,7 +211,7 @@ impl AddrListener<Stream, Peer> for Listener {
     }
 
     // Never called: the code that bound the socket knows the address.
-    fn get_local_addr(&self) -> io::Result<Peer> {
+    fn get_local_addr(&self) -> io::Result<Caller> {
         Err(io::ErrorKind::Unsupported.into())
     }
 }

@@ -15,9 +15,9 @@ use prometheus_client::registry::Registry;
 
 use crate::admission::Reply;
 use crate::audit::{Counters, Stage};
-use crate::rules::{self, Level, Levels};
+use crate::rules::{self, Levels, RuleLevel};
 
-use super::answer::Rejection;
+use super::answer::HttpRejection;
 use super::attached::Measured;
 use super::labels::{
     CODES, DecisionLabels, HandshakeFailure, HandshakeLabels, ResponseLabels, RuleLabels,
@@ -36,7 +36,7 @@ const BODY_BUCKETS: [f64; 8] =
 
 /// The metrics of a server, with their registry.
 #[derive(Debug)]
-pub(super) struct Metrics {
+pub(super) struct ServerMetrics {
     registry: Registry,
     latency: Family<WebhookLabels, Histogram, fn() -> Histogram>,
     requests: Family<ResponseLabels, Counter>,
@@ -73,7 +73,7 @@ impl Drop for InFlight {
     }
 }
 
-impl Metrics {
+impl ServerMetrics {
     pub(super) fn new(audit: Option<&Counters>, attached: &[Measured]) -> Self {
         let mut metrics = Self {
             registry: Registry::default(),
@@ -272,7 +272,7 @@ impl Metrics {
                 .get_or_create(&RuleLevelLabels { rule, scope, level: setting.level.word() })
                 .set(1);
         }
-        for (rule, _) in levels.in_use().filter(|(_, level)| *level == Level::Reject) {
+        for (rule, _) in levels.in_use().filter(|(_, level)| *level == RuleLevel::Reject) {
             drop(self.violations.get_or_create(&RuleLabels { rule }));
         }
     }
@@ -296,14 +296,14 @@ impl Metrics {
         self.body_bytes.observe(bytes as f64);
     }
 
-    pub(super) fn count_rejection(&self, rejection: &Rejection) {
+    pub(super) fn count_rejection(&self, rejection: &HttpRejection) {
         match rejection {
-            Rejection::NoReview(_) | Rejection::Manifest | Rejection::ByteOrderMark => {
+            HttpRejection::NoReview(_) | HttpRejection::Manifest | HttpRejection::ByteOrderMark => {
                 self.malformed.inc();
             }
-            Rejection::SlowBody => drop(self.deadline_exceeded.inc()),
-            Rejection::Overloaded => drop(self.shed.inc()),
-            Rejection::Panicked => drop(self.panics.inc()),
+            HttpRejection::SlowBody => drop(self.deadline_exceeded.inc()),
+            HttpRejection::Overloaded => drop(self.shed.inc()),
+            HttpRejection::Panicked => drop(self.panics.inc()),
             _ => {}
         }
     }

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 
 use super::answer::{close, text, with_type};
-use super::listener::Peer;
+use super::listener::Caller;
 use super::readiness::Readiness;
 
 const OPEN_METRICS: HeaderValue =
@@ -41,7 +41,7 @@ pub(super) fn router(probes: Probes) -> Router {
 // Closes the connection after each response: an idle connection would take a place that the kubelet
 // needs.
 async fn close_after_response(
-    ConnectInfo(peer): ConnectInfo<Peer>,
+    ConnectInfo(peer): ConnectInfo<Caller>,
     request: Request,
     next: Next,
 ) -> Response {

@@ -9,7 +9,7 @@ use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 
 use super::config::{Source, Tls};
-use super::metrics::Metrics;
+use super::metrics::ServerMetrics;
 use super::readiness::Readiness;
 use super::tls::{LoadedConfig, PemFiles, TlsError};
 
@@ -19,7 +19,7 @@ pub(super) struct Reloader {
     served: RustlsConfig,
     known: KnownFiles,
     readiness: Arc<Readiness>,
-    metrics: Arc<Metrics>,
+    metrics: Arc<ServerMetrics>,
 }
 
 /// The results of the last reads.
@@ -61,7 +61,7 @@ impl Reloader {
     pub(super) fn new(
         tls: Tls,
         readiness: Arc<Readiness>,
-        metrics: Arc<Metrics>,
+        metrics: Arc<ServerMetrics>,
     ) -> Result<Self, TlsError> {
         metrics.certificate_reads.inc();
         let good = PemFiles::read(&tls)?;

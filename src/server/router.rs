@@ -12,24 +12,24 @@ use tokio_util::sync::CancellationToken;
 
 use crate::audit::Stage;
 
-use super::answer::{Rejection, close};
+use super::answer::{HttpRejection, close};
 use super::handler::Webhooks;
-use super::listener::Peer;
+use super::listener::Caller;
 
 /// Creates the router. Once `draining` is cancelled, every response closes its connection.
 pub(super) fn router(webhooks: Arc<Webhooks>, draining: CancellationToken) -> Router {
     Router::new()
         .route("/validate", post(validate))
         .route("/mutate", post(mutate))
-        .method_not_allowed_fallback(async || Rejection::NotPost)
-        .fallback(async || Rejection::NoSuchPath)
+        .method_not_allowed_fallback(async || HttpRejection::NotPost)
+        .fallback(async || HttpRejection::NoSuchPath)
         .with_state(webhooks)
         .layer(from_fn_with_state(draining, track_connection))
 }
 
 async fn validate(
     State(webhooks): State<Arc<Webhooks>>,
-    ConnectInfo(peer): ConnectInfo<Peer>,
+    ConnectInfo(peer): ConnectInfo<Caller>,
     request: Request,
 ) -> Response {
     webhooks.answer(Stage::Validate, &peer, request).await
@@ -37,7 +37,7 @@ async fn validate(
 
 async fn mutate(
     State(webhooks): State<Arc<Webhooks>>,
-    ConnectInfo(peer): ConnectInfo<Peer>,
+    ConnectInfo(peer): ConnectInfo<Caller>,
     request: Request,
 ) -> Response {
     webhooks.answer(Stage::Mutate, &peer, request).await
@@ -45,7 +45,7 @@ async fn mutate(
 
 async fn track_connection(
     State(draining): State<CancellationToken>,
-    ConnectInfo(peer): ConnectInfo<Peer>,
+    ConnectInfo(peer): ConnectInfo<Caller>,
     request: Request,
     next: Next,
 ) -> Response {

@@ -13,14 +13,14 @@ use super::connections::CloseSignal;
 
 /// A socket that fails once the server has closed its connection.
 #[derive(Debug)]
-pub(super) struct Stream {
+pub(super) struct ClosableStream {
     socket: TcpStream,
     /// The client's address.
     pub(super) address: IpAddr,
     closed: Arc<CloseSignal>,
 }
 
-impl Stream {
+impl ClosableStream {
     pub(super) fn new(socket: TcpStream, address: IpAddr, closed: Arc<CloseSignal>) -> Self {
         Self { socket, address, closed }
     }
@@ -34,7 +34,7 @@ impl Stream {
     }
 }
 
-impl AsyncRead for Stream {
+impl AsyncRead for ClosableStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -45,7 +45,7 @@ impl AsyncRead for Stream {
     }
 }
 
-impl AsyncWrite for Stream {
+impl AsyncWrite for ClosableStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

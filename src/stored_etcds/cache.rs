@@ -16,17 +16,17 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
-use super::watched::Watched;
+use super::watched::WatchedEtcd;
 use crate::admission::{Asked, Lookup, Neighbours, ReviewSettings, Stored};
 use crate::etcd::{BackupPlace, BackupPlaces};
-use crate::rules::Level;
+use crate::rules::RuleLevel;
 
 /// What to do if an Etcd isn't in the cache.
 const REMEDY: &str = "change spec.replicas of the Etcd itself";
 
 /// The limits of the cache.
 #[derive(Clone, Copy, Debug)]
-struct Bounds {
+struct CacheLimits {
     /// The most Etcds: many times what one cluster runs.
     objects: usize,
     /// The most bytes of JSON in total.
@@ -36,15 +36,15 @@ struct Bounds {
     object_bytes: usize,
 }
 
-const BOUNDS: Bounds =
-    Bounds { objects: 10_000, bytes: 64 * 1024 * 1024, object_bytes: 256 * 1024 };
+const BOUNDS: CacheLimits =
+    CacheLimits { objects: 10_000, bytes: 64 * 1024 * 1024, object_bytes: 256 * 1024 };
 
 /// The most values of an Etcd that is checked against the rules. Checking such an Etcd takes up to
 /// 3 MiB for a moment.
 const CHECKED_VALUES_MAX: usize = 10_000;
 
 /// The rules that an Etcd breaks and the warnings that it gets, each once.
-type BrokenRules = Box<[(&'static str, Level)]>;
+type BrokenRules = Box<[(&'static str, RuleLevel)]>;
 
 /// The metrics of the cache.
 #[derive(Clone, Debug, Default)]
@@ -95,7 +95,7 @@ pub enum Health {
 /// All Etcds of the cluster, within the limits of the cache.
 #[derive(Debug)]
 pub struct Etcds {
-    bounds: Bounds,
+    bounds: CacheLimits,
     metrics: Metrics,
     /// Checks each Etcd that comes in.
     scanner: Option<ReviewSettings>,
@@ -169,7 +169,7 @@ impl CachedEtcd {
 #[derive(Debug, Default)]
 pub(super) struct FindingCounts {
     /// The Etcds that break a rule, or get a warning.
-    pub(super) by_rule: BTreeMap<(&'static str, Level), i64>,
+    pub(super) by_rule: BTreeMap<(&'static str, RuleLevel), i64>,
     /// The Etcds that are too large, or too many, to be checked.
     pub(super) unchecked: i64,
 }
@@ -180,7 +180,7 @@ impl Etcds {
         Self::bounded(metrics, BOUNDS)
     }
 
-    fn bounded(metrics: Metrics, bounds: Bounds) -> Self {
+    fn bounded(metrics: Metrics, bounds: CacheLimits) -> Self {
         Self {
             bounds,
             metrics,
@@ -197,13 +197,13 @@ impl Etcds {
     }
 
     /// Fills the cache without a cluster.
-    pub(crate) fn fill(&self, etcds: Vec<Watched>) {
+    pub(crate) fn fill(&self, etcds: Vec<WatchedEtcd>) {
         self.is_fixed.store(true, Ordering::Relaxed);
         let events = [Event::Init].into_iter().chain(etcds.into_iter().map(Event::InitApply));
         events.chain([Event::InitDone]).for_each(|event| self.apply_event(event));
     }
 
-    fn build_entry(&self, watched: &Watched) -> CachedEtcd {
+    fn build_entry(&self, watched: &WatchedEtcd) -> CachedEtcd {
         let json = Some(watched.json()).filter(|json| json.len() <= self.bounds.object_bytes);
         CachedEtcd {
             uid: watched.uid().to_owned(),
@@ -214,7 +214,7 @@ impl Etcds {
         }
     }
 
-    fn find_broken_rules(&self, watched: &Watched, json: &str) -> Option<BrokenRules> {
+    fn find_broken_rules(&self, watched: &WatchedEtcd, json: &str) -> Option<BrokenRules> {
         let scanner = self.scanner.as_ref()?;
         let (namespace, _) = watched.key()?;
         let findings = scanner.scan(json, namespace, Neighbours::default(), CHECKED_VALUES_MAX)?;
@@ -232,7 +232,7 @@ impl Etcds {
         }
 
         let scanner = self.scanner.as_ref()?;
-        let in_use = scanner.levels.in_use().filter(|(_, level)| *level != Level::Off);
+        let in_use = scanner.levels.in_use().filter(|(_, level)| *level != RuleLevel::Off);
         let mut counts = FindingCounts {
             by_rule: in_use.map(|series| (series, 0)).collect(),
             unchecked: i64::try_from(state.kept.left_out.len()).unwrap_or(i64::MAX),
@@ -264,7 +264,7 @@ impl Etcds {
     }
 
     /// Applies an event of the watch.
-    pub(super) fn apply_event(&self, event: Event<Watched>) {
+    pub(super) fn apply_event(&self, event: Event<WatchedEtcd>) {
         // The rules run before the lock is taken, so that no review waits for them.
         let entry = match &event {
             Event::InitApply(watched) | Event::Apply(watched) => Some(self.build_entry(watched)),
@@ -379,7 +379,7 @@ impl Etcds {
 }
 
 impl CachedEtcds {
-    fn put(&mut self, watched: &Watched, entry: CachedEtcd, bounds: Bounds) {
+    fn put(&mut self, watched: &WatchedEtcd, entry: CachedEtcd, bounds: CacheLimits) {
         let Some((namespace, name)) = watched.key() else {
             tracing::warn!("an Etcd without a readable name is passed over");
             return;
@@ -406,7 +406,7 @@ impl CachedEtcds {
         self.entries.insert(key(namespace, name), entry);
     }
 
-    fn remove(&mut self, watched: &Watched) {
+    fn remove(&mut self, watched: &WatchedEtcd) {
         let Some((namespace, name)) = watched.key() else { return };
         let key = key(namespace, name);
         self.left_out.remove(&key);
@@ -474,15 +474,15 @@ impl Stored for Etcds {
 mod tests {
     use super::*;
 
-    const SMALL: Bounds = Bounds { objects: 2, bytes: 1000, object_bytes: 300 };
+    const SMALL: CacheLimits = CacheLimits { objects: 2, bytes: 1000, object_bytes: 300 };
 
-    fn etcd(name: &str, uid: &str, version: &str, more: &str) -> Watched {
-        Watched::from_json(&format!(
+    fn etcd(name: &str, uid: &str, version: &str, more: &str) -> WatchedEtcd {
+        WatchedEtcd::from_json(&format!(
             r#"{{"metadata":{{"name":"{name}","namespace":"shop","uid":"{uid}","resourceVersion":"{version}"}},"spec":{{"storageClass":"{more}"}}}}"#
         ))
     }
 
-    fn cache(listed: &[Watched]) -> Etcds {
+    fn cache(listed: &[WatchedEtcd]) -> Etcds {
         let etcds = Etcds::bounded(Metrics::default(), SMALL);
         etcds.apply_event(Event::Init);
         for watched in listed {
@@ -553,11 +553,11 @@ mod tests {
             )
         };
         let etcds = cache(&[
-            Watched::from_json(&backed_up("old", "x")),
-            Watched::from_json(&backed_up("new", "y")),
+            WatchedEtcd::from_json(&backed_up("old", "x")),
+            WatchedEtcd::from_json(&backed_up("new", "y")),
         ]);
         let other = |prefix: &str, name: &str| {
-            let place = Watched::from_json(&backed_up(name, prefix)).backup_place().unwrap();
+            let place = WatchedEtcd::from_json(&backed_up(name, prefix)).backup_place().unwrap();
             etcds.with_backups_at(&place, ("shop", name))
         };
 
@@ -565,7 +565,7 @@ mod tests {
         assert_eq!(other("x", "old"), None);
         assert_eq!(other("z", "new"), None);
 
-        etcds.apply_event(Event::Delete(Watched::from_json(&backed_up("old", "x"))));
+        etcds.apply_event(Event::Delete(WatchedEtcd::from_json(&backed_up("old", "x"))));
         assert_eq!(other("x", "new"), None);
     }
 

@@ -3,7 +3,7 @@
 use kube::api::ListParams;
 use kube::{Api, Client};
 
-use super::watched::Watched;
+use super::watched::WatchedEtcd;
 use crate::etcd::{DEFINITION, GROUP, RESOURCE, VERSION};
 use crate::kubernetes::{CallError, PAGE_SIZE, Target};
 
@@ -11,8 +11,8 @@ use crate::kubernetes::{CallError, PAGE_SIZE, Target};
 pub(crate) async fn list(
     client: &Client,
     namespace: Option<&str>,
-) -> Result<Vec<Watched>, CallError> {
-    let api: Api<Watched> = match namespace {
+) -> Result<Vec<WatchedEtcd>, CallError> {
+    let api: Api<WatchedEtcd> = match namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
     };

@@ -12,4 +12,4 @@ pub use cache::{Etcds, Health, Metrics};
 pub(crate) use findings::StoredFindings;
 pub(crate) use list::{has_own_crd, list};
 pub use watch::watch;
-pub(crate) use watched::Watched;
+pub(crate) use watched::WatchedEtcd;

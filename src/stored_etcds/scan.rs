@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use super::watched::Watched;
+use super::watched::WatchedEtcd;
 use crate::admission::{ReviewSettings, Scanned, VALUES_MAX};
 use crate::etcd::BackupPlaces;
-use crate::rules::Level;
+use crate::rules::RuleLevel;
 
 /// The result of a scan. The field names are the format of `scan --output json`.
 #[derive(Default, Serialize)]
@@ -19,11 +19,11 @@ pub(crate) struct Scan {
     pub(crate) warned: usize,
     /// The Etcds that can't be read, as `namespace/name`.
     pub(crate) unchecked: Vec<String>,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) findings: Vec<ScanFinding>,
 }
 
 #[derive(Serialize)]
-pub(crate) struct Finding {
+pub(crate) struct ScanFinding {
     pub(crate) namespace: String,
     pub(crate) name: String,
     #[serde(flatten)]
@@ -31,7 +31,7 @@ pub(crate) struct Finding {
 }
 
 impl Scan {
-    pub(crate) fn new(etcds: &[Watched], settings: &ReviewSettings) -> Self {
+    pub(crate) fn new(etcds: &[WatchedEtcd], settings: &ReviewSettings) -> Self {
         let operator = settings.rules.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
 
@@ -55,13 +55,16 @@ impl Scan {
             };
 
             match found.iter().map(|found| found.level).max() {
-                Some(Level::Reject) => scan.rejected += 1,
-                Some(Level::Warn) => scan.warned += 1,
-                Some(Level::Off) | None => {}
+                Some(RuleLevel::Reject) => scan.rejected += 1,
+                Some(RuleLevel::Warn) => scan.warned += 1,
+                Some(RuleLevel::Off) | None => {}
             }
 
-            let finding =
-                |found| Finding { namespace: namespace.to_owned(), name: name.to_owned(), found };
+            let finding = |found| ScanFinding {
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+                found,
+            };
             scan.findings.extend(found.into_iter().map(finding));
         }
 
@@ -70,7 +73,7 @@ impl Scan {
 }
 
 /// Returns `namespace/name`.
-fn qualified_name(etcd: &Watched) -> Option<String> {
+fn qualified_name(etcd: &WatchedEtcd) -> Option<String> {
     let (namespace, name) = etcd.key()?;
     Some(format!("{namespace}/{name}"))
 }

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::cache::Etcds;
-use super::watched::Watched;
+use super::watched::WatchedEtcd;
 use crate::etcd::DEFINITION;
 use crate::kubernetes::{PAGE_SIZE, WatchStream, watch_failed};
 
@@ -25,7 +25,7 @@ const RESTART_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Lists and watches all Etcds until `stop` is cancelled. Logs failures, and retries with back-off.
 pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -> io::Result<()> {
-    let api = Api::<Watched>::all(client);
+    let api = Api::<WatchedEtcd>::all(client);
     let config = Config::default().page_size(PAGE_SIZE);
     let mut events =
         WatchStream::new(move || watcher(api.clone(), config.clone()).default_backoff());

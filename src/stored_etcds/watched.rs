@@ -16,14 +16,14 @@ use crate::etcd::{self, BackupPlace, Etcd, Metadata, Spec, Status};
 
 /// An object from a watch.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Watched {
+pub(crate) struct WatchedEtcd {
     /// Only name, namespace, UID and resource version.
     metadata: ObjectMeta,
     /// The fields that rules read, as JSON.
     json: String,
 }
 
-impl Watched {
+impl WatchedEtcd {
     pub(crate) fn from_json(json: &str) -> Self {
         let object = raw_fields(json);
         let metadata = object.get("metadata").map(|raw| raw_fields(raw.get())).unwrap_or_default();
@@ -64,16 +64,16 @@ impl Watched {
     }
 }
 
-type Fields<'a> = BTreeMap<String, &'a RawValue>;
+type WatchedFields<'a> = BTreeMap<String, &'a RawValue>;
 
 /// Returns the fields of an object as unparsed JSON. Returns no fields if the JSON isn't an object.
-fn raw_fields(json: &str) -> Fields<'_> {
+fn raw_fields(json: &str) -> WatchedFields<'_> {
     serde_json::from_str(json).unwrap_or_default()
 }
 
 #[derive(Serialize)]
 struct ReducedEtcd<'a> {
-    metadata: Fields<'a>,
+    metadata: WatchedFields<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     spec: Option<ReducedPart<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -84,11 +84,11 @@ struct ReducedEtcd<'a> {
 #[derive(Serialize)]
 #[serde(untagged)]
 enum ReducedPart<'a> {
-    Known(Fields<'a>),
+    Known(WatchedFields<'a>),
     Other(&'a RawValue),
 }
 
-fn reduce(object: &Fields<'_>, metadata: Fields<'_>) -> String {
+fn reduce(object: &WatchedFields<'_>, metadata: WatchedFields<'_>) -> String {
     // Of other programs' labels and annotations, rules only check the form, which the API server
     // has done for a stored object.
     let maps = ["labels", "annotations"]
@@ -120,24 +120,24 @@ fn own_entries(map: &RawValue) -> Option<Box<RawValue>> {
 }
 
 fn reduce_part<'a>(raw: &'a RawValue, names: &[(&str, &str)]) -> ReducedPart<'a> {
-    match serde_json::from_str::<Fields<'a>>(raw.get()) {
+    match serde_json::from_str::<WatchedFields<'a>>(raw.get()) {
         Ok(fields) => ReducedPart::Known(keep_known(fields, names)),
         Err(_) => ReducedPart::Other(raw),
     }
 }
 
-fn keep_known<'a>(mut fields: Fields<'a>, names: &[(&str, &str)]) -> Fields<'a> {
+fn keep_known<'a>(mut fields: WatchedFields<'a>, names: &[(&str, &str)]) -> WatchedFields<'a> {
     fields.retain(|field, _| names.iter().any(|(_, name)| name == field));
     fields
 }
 
-impl<'de> Deserialize<'de> for Watched {
+impl<'de> Deserialize<'de> for WatchedEtcd {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Box::<RawValue>::deserialize(deserializer).map(|raw| Self::from_json(raw.get()))
     }
 }
 
-impl Resource for Watched {
+impl Resource for WatchedEtcd {
     type DynamicType = ();
     type Scope = NamespaceResourceScope;
 
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn watched_drops_fields_that_no_rule_reads() {
-        let watched = Watched::from_json(
+        let watched = WatchedEtcd::from_json(
             r#"{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd",
                 "metadata":{"name":"main","namespace":"shop","uid":"u","resourceVersion":"7","managedFields":[{"a":1}],
                   "annotations":{"kubectl.kubernetes.io/last-applied-configuration":"{}","etcd-warden.dev/x":"true"}},
@@ -189,7 +189,7 @@ mod tests {
 
     #[derive(Deserialize)]
     struct List {
-        items: Vec<Watched>,
+        items: Vec<WatchedEtcd>,
     }
 
     #[test]
@@ -201,7 +201,7 @@ mod tests {
             let json = format!(
                 r#"{{"metadata":{{"name":"m","namespace":"n","labels":3}},"spec":{spec}}}"#
             );
-            let watched = Watched::from_json(&json);
+            let watched = WatchedEtcd::from_json(&json);
             assert_eq!(watched.key(), Some(("n", "m")));
             assert!(watched.json().ends_with(&format!(r#""spec":{kept}}}"#)), "{}", watched.json());
         }
@@ -210,7 +210,10 @@ mod tests {
             r#"{{"items":[{{"metadata":{{"name":"m","namespace":"n"}},"spec":{{"etcd":{deep},"other":{deep}}}}},3]}}"#
         );
         let items = serde_json::from_str::<List>(&json).unwrap().items;
-        assert_eq!(items.iter().map(Watched::key).collect::<Vec<_>>(), [Some(("n", "m")), None]);
+        assert_eq!(
+            items.iter().map(WatchedEtcd::key).collect::<Vec<_>>(),
+            [Some(("n", "m")), None]
+        );
         assert!(items[0].json().contains(&deep));
         assert!(!items[0].json().contains("other"));
     }

@@ -30,18 +30,18 @@ pub(crate) use phrase;
 pub(crate) struct Phrase {
     text: Cow<'static, str>,
     /// The marks of quotes are in the order of the text.
-    marks: Vec<Mark>,
+    marks: Vec<MarkedWords>,
 }
 
 /// Some words of a phrase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Mark {
+struct MarkedWords {
     range: Range<usize>,
-    role: Role,
+    role: WordRole,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum Role {
+enum WordRole {
     /// The words quote a manifest.
     Quote,
     /// The words are the value or the key of an edit, as YAML.
@@ -51,14 +51,14 @@ enum Role {
 /// An edit of the manifest that a phrase names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Suggestion {
-    pub(crate) action: Action,
+    pub(crate) action: FixAction,
     /// The field to edit, if the message is about another field.
     pub(crate) field: Option<Cow<'static, str>>,
 }
 
 /// What a suggestion does to the field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Action {
+pub(crate) enum FixAction {
     /// Writes a value.
     Write,
     /// Writes one of all values that the field allows. Most of these values need other fields to
@@ -128,13 +128,13 @@ impl Phrase {
     fn append(&mut self, other: Self) {
         let start = self.text.len();
         self.text.to_mut().push_str(&other.text);
-        for Mark { range, role } in other.marks {
-            self.marks.push(Mark { range: start + range.start..start + range.end, role });
+        for MarkedWords { range, role } in other.marks {
+            self.marks.push(MarkedWords { range: start + range.start..start + range.end, role });
         }
     }
 
     fn quotes(&self) -> impl DoubleEndedIterator<Item = &Range<usize>> {
-        self.marks.iter().filter(|mark| mark.role == Role::Quote).map(|mark| &mark.range)
+        self.marks.iter().filter(|mark| mark.role == WordRole::Quote).map(|mark| &mark.range)
     }
 
     pub(crate) fn as_str(&self) -> &str {
@@ -171,8 +171,8 @@ impl Phrase {
     #[cfg(test)]
     pub(crate) fn suggestions(&self) -> impl Iterator<Item = (&Suggestion, &str)> {
         self.marks.iter().filter_map(|mark| match &mark.role {
-            Role::Suggestion(suggestion) => Some((suggestion, &self.text[mark.range.clone()])),
-            Role::Quote => None,
+            WordRole::Suggestion(suggestion) => Some((suggestion, &self.text[mark.range.clone()])),
+            WordRole::Quote => None,
         })
     }
 
@@ -180,21 +180,21 @@ impl Phrase {
     pub(crate) fn at(mut self, field: impl Into<Cow<'static, str>>) -> Self {
         let field = field.into();
         for mark in &mut self.marks {
-            if let Role::Suggestion(suggestion) = &mut mark.role {
+            if let WordRole::Suggestion(suggestion) = &mut mark.role {
                 suggestion.field = Some(field.clone());
             }
         }
         self
     }
 
-    fn suggesting(mut self, action: Action) -> Self {
-        let role = Role::Suggestion(Suggestion { action, field: None });
-        self.marks.push(Mark { range: 0..self.text.len(), role });
+    fn suggesting(mut self, action: FixAction) -> Self {
+        let role = WordRole::Suggestion(Suggestion { action, field: None });
+        self.marks.push(MarkedWords { range: 0..self.text.len(), role });
         self
     }
 
     fn quoting(text: String, range: Range<usize>) -> Self {
-        Self { text: text.into(), marks: vec![Mark { range, role: Role::Quote }] }
+        Self { text: text.into(), marks: vec![MarkedWords { range, role: WordRole::Quote }] }
     }
 }
 
@@ -262,7 +262,7 @@ pub(crate) fn plain(words: impl Display) -> Phrase {
 
 /// Names a value to write, as YAML.
 pub(crate) fn value(yaml: impl Into<Phrase>) -> Phrase {
-    yaml.into().suggesting(Action::Write)
+    yaml.into().suggesting(FixAction::Write)
 }
 
 /// Names a string to write, in quotation marks.
@@ -272,7 +272,7 @@ pub(crate) fn string(text: &'static str) -> Phrase {
 
 /// Names one of all values that a field allows, as YAML.
 pub(crate) fn choice(yaml: impl Into<Phrase>) -> Phrase {
-    yaml.into().suggesting(Action::Choose)
+    yaml.into().suggesting(FixAction::Choose)
 }
 
 /// Lists all values that a field allows.
@@ -282,12 +282,12 @@ pub(crate) fn choices(words: &[&'static str]) -> Phrase {
 
 /// Names the key to write instead of a field's own, as YAML.
 pub(crate) fn key(yaml: impl Into<Phrase>) -> Phrase {
-    yaml.into().suggesting(Action::Rename)
+    yaml.into().suggesting(FixAction::Rename)
 }
 
 /// Marks words that advise to remove a field.
 pub(crate) fn removal(words: impl Into<Phrase>) -> Phrase {
-    words.into().suggesting(Action::Remove)
+    words.into().suggesting(FixAction::Remove)
 }
 
 #[cfg(test)]
@@ -310,7 +310,10 @@ mod tests {
         let found = fix.suggestions().map(|(it, words)| (it.action, it.field.as_deref(), words));
         assert_eq!(
             found.collect::<Vec<_>>(),
-            [(Action::Write, None, "\"30m\""), (Action::Remove, Some("spec.a"), "remove that")]
+            [
+                (FixAction::Write, None, "\"30m\""),
+                (FixAction::Remove, Some("spec.a"), "remove that")
+            ]
         );
     }
 }

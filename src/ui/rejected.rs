@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::rejection::Rejection;
+use super::rejection::UiRejection;
 use crate::audit::Decision;
 use crate::audit::query::{Item, Log, LogError, Pairs, Recorded};
 use crate::audit::report::Groups;
@@ -28,7 +28,7 @@ pub(crate) enum FollowError {
 }
 
 struct CollectedRejections {
-    groups: Groups<Rejection>,
+    groups: Groups<UiRejection>,
     /// The logs that are still being read, by their display names.
     watched: Vec<String>,
     skipped: u64,
@@ -105,7 +105,7 @@ impl Rejected {
 
     fn add(&self, recorded: &Recorded) {
         if recorded.entry.decision != Decision::Allowed {
-            let rejection = Rejection::new(recorded);
+            let rejection = UiRejection::new(recorded);
             self.lock().groups.add(recorded, rejection);
         }
     }

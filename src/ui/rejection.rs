@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::audit::query::Recorded;
-use crate::audit::report::{Options, Rendered};
+use crate::audit::report::{PageOptions, RecordHtml};
 use crate::rules::RULES;
 use crate::text::shortened;
 
@@ -15,15 +15,15 @@ const VIOLATIONS_MAX: usize = 20;
 /// messages.
 const TEXT_MAX: usize = 1024;
 
-pub(super) enum Rejection {
+pub(super) enum UiRejection {
     /// Rendered only when a page asks: most records of a long log are displaced before any page
     /// asks.
     Whole(Box<Recorded>),
     /// A record that is too long to keep.
-    Shortened { rendered: Rendered, json: Value },
+    Shortened { rendered: RecordHtml, json: Value },
 }
 
-impl Rejection {
+impl UiRejection {
     pub(super) fn new(recorded: &Recorded) -> Self {
         if recorded.line().len() <= WHOLE_BYTES_MAX {
             Self::Whole(Box::new(recorded.clone()))
@@ -58,8 +58,8 @@ fn about_rule(id: &str) -> Option<&'static str> {
     RULES.iter().find(|rule| rule.id == id).map(|rule| rule.summary)
 }
 
-fn render(recorded: &Recorded) -> Rendered {
-    Rendered::new(recorded, &Options { about_rule: &about_rule, is_found_rejected: true })
+fn render(recorded: &Recorded) -> RecordHtml {
+    RecordHtml::new(recorded, &PageOptions { about_rule: &about_rule, is_found_rejected: true })
 }
 
 fn describe(recorded: &Recorded) -> Value {

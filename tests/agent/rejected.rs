@@ -188,9 +188,9 @@ async fn unreachable_learner_is_removed_and_joins_again() {
 
     let taken_out = |report: &Report| {
         let waiting = report.waiting.as_ref();
-        waiting.is_some_and(|waiting| waiting.message.contains("it took itself out as member"))
+        waiting.is_some_and(|waiting| waiting.message.contains("and removed its member"))
     };
-    let report = shop.until(0, "took itself out", taken_out).await;
+    let report = shop.until(0, "has withdrawn", taken_out).await;
     let message = report.waiting.unwrap().message;
     assert!(message.contains("no connection to its peer URL comes from source-1"), "{message}");
 

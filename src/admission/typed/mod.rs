@@ -4,7 +4,7 @@
 mod known;
 mod typos;
 
-use super::case::{Case, Change};
+use super::case::{Case, UpdatePair};
 use super::context::ReviewContext;
 use crate::etcd::fields::Walk as _;
 use crate::etcd::{Etcd, Path};
@@ -72,7 +72,7 @@ fn is_from_api_server(body: &str) -> bool {
 }
 
 fn changes_only_status(case: &Case<'_>) -> bool {
-    let Case::Update(Change { old, new }) = case else { return false };
+    let Case::Update(UpdatePair { old, new }) = case else { return false };
     old.status != new.status && old.spec == new.spec && old.metadata == new.metadata
 }
 

@@ -11,14 +11,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::agent::decide::Blocked;
-use crate::agent::decide::origin::{Checked, Evidence};
+use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::volume::Volume;
 use crate::etcd_client::Endpoint;
 use crate::member::stamp::Shortage;
 use crate::member::{MemberId, WaitReason};
 use crate::text::size;
-use transfer::{Reading, Transfer, has_shortage_ended};
+use transfer::{SenderState, Transfer, has_shortage_ended};
 
 const READING_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the leader's writes are counted before another attempt.
@@ -38,7 +38,7 @@ impl CopyWatch {
     /// raises the alarm.
     pub(in crate::agent) fn start(
         observer: Observer,
-        own: Evidence<'static>,
+        own: OwnCluster<'static>,
         volume: Volume,
         spares_sender: bool,
     ) -> Self {
@@ -78,7 +78,7 @@ struct SnapshotSender {
 }
 
 impl SnapshotSender {
-    async fn find(observer: &Observer, own: Evidence<'_>) -> Option<Self> {
+    async fn find(observer: &Observer, own: OwnCluster<'_>) -> Option<Self> {
         let client = observer.find_leader(own).await?;
         Some(Self { quota: client.quota().await.map(i64::unsigned_abs), endpoint: client.endpoint })
     }
@@ -90,9 +90,9 @@ impl SnapshotSender {
         self.quota.is_none() || status.header.is_none_or(|header| header.member_id != status.leader)
     }
 
-    async fn read(&self) -> Option<Reading> {
+    async fn read(&self) -> Option<SenderState> {
         let status = self.endpoint.status().await.ok()?;
-        Some(Reading {
+        Some(SenderState {
             at: Instant::now(),
             bytes: status.db_size.unsigned_abs(),
             in_use: status.db_size_in_use.unsigned_abs(),
@@ -104,7 +104,7 @@ impl SnapshotSender {
 
 async fn follow_snapshots(
     observer: Observer,
-    own: Evidence<'static>,
+    own: OwnCluster<'static>,
     volume: Volume,
     publish: watch::Sender<Option<Transfer>>,
     alarm: Option<CancellationToken>,
@@ -183,7 +183,7 @@ pub(in crate::agent) fn explain_shortage(shortage: Shortage) -> Blocked {
 
 /// The first reading of a measurement of the leader's write rate.
 #[derive(Default)]
-pub(in crate::agent) struct WriteCount(Option<Reading>);
+pub(in crate::agent) struct WriteCount(Option<SenderState>);
 
 impl WriteCount {
     /// Returns why no other copy may begin, or `None` once a finished count shows that one can
@@ -191,11 +191,11 @@ impl WriteCount {
     pub(in crate::agent) async fn blocker(
         &mut self,
         observer: &Observer,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
         shortage: Shortage,
     ) -> Option<Blocked> {
         let Some(leader) = seen.leader() else { return Some(explain_shortage(shortage)) };
-        let own = Evidence::Member(leader, seen.live.cluster);
+        let own = OwnCluster::Member(leader, seen.live.cluster);
         let Some(now) = read_with_quota(observer, own).await else {
             let name = seen.live.member(leader).map_or("", |member| &member.name);
             return Some(explain_unread_leader(name, leader));
@@ -212,7 +212,7 @@ impl WriteCount {
     }
 }
 
-async fn read_with_quota(observer: &Observer, own: Evidence<'_>) -> Option<Reading> {
+async fn read_with_quota(observer: &Observer, own: OwnCluster<'_>) -> Option<SenderState> {
     let reading = SnapshotSender::find(observer, own).await?.read().await?;
     reading.quota.is_some().then_some(reading)
 }

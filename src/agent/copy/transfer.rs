@@ -19,7 +19,7 @@ const WITHDRAWAL_LEAD_TIME: Duration = Duration::from_secs(30);
 
 /// The sender's database at one moment.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reading {
+pub(super) struct SenderState {
     pub(super) at: Instant,
     /// The size of the file.
     pub(super) bytes: u64,
@@ -29,7 +29,7 @@ pub(super) struct Reading {
     pub(super) quota: Option<u64>,
 }
 
-impl Reading {
+impl SenderState {
     /// Returns how many bytes the quota has left next to `taken`. A fiftieth of the quota is
     /// reserved for a burst.
     fn room(&self, taken: u64) -> Option<u64> {
@@ -64,7 +64,7 @@ pub(super) struct Transfer {
     pub(super) ended: Option<Instant>,
     pub(super) received: u64,
     pub(super) total: Option<u64>,
-    readings: VecDeque<Reading>,
+    readings: VecDeque<SenderState>,
 }
 
 impl Transfer {
@@ -72,7 +72,7 @@ impl Transfer {
         Self { earlier, began, ended: None, received: 0, total: None, readings: VecDeque::new() }
     }
 
-    pub(super) fn note(&mut self, reading: Reading) {
+    pub(super) fn note(&mut self, reading: SenderState) {
         self.total.get_or_insert(reading.bytes);
         while self.readings.get(1).is_some_and(|old| reading.at - old.at >= RATE_WINDOW) {
             self.readings.pop_front();
@@ -154,7 +154,11 @@ impl Transfer {
 
 /// Whether another copy can succeed: the leader has a quarter more room than the present writes
 /// need. etcd commits in batches, so the need falls only once the writes have more than halved.
-pub(super) fn has_shortage_ended(shortage: Shortage, earlier: &Reading, now: &Reading) -> bool {
+pub(super) fn has_shortage_ended(
+    shortage: Shortage,
+    earlier: &SenderState,
+    now: &SenderState,
+) -> bool {
     let before = u128::from(shortage.revisions_per_minute.max(1));
     let present = (2 * u128::from(now.revisions_per_minute(earlier))).min(before);
     let needed = u128::from(shortage.needed_bytes) * present / before;
@@ -171,10 +175,10 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     /// 100 MiB, which grow by 0.3 MiB and 50 revisions a second.
-    fn reading(began: Instant, second: u64, quota: u64) -> Reading {
+    fn reading(began: Instant, second: u64, quota: u64) -> SenderState {
         let bytes = 100 * MIB + second * 3 * MIB / 10;
         let at = began + Duration::from_secs(second);
-        Reading { at, bytes, in_use: bytes, revision: 50 * second, quota: Some(quota * MIB) }
+        SenderState { at, bytes, in_use: bytes, revision: 50 * second, quota: Some(quota * MIB) }
     }
 
     /// Returns the second in which a copy at 1 MiB/s is withdrawn, if its sender answers for so
@@ -185,7 +189,7 @@ mod tests {
 
     fn withdraw_from(
         answers_for: u64,
-        read: impl Fn(Instant, u64) -> Reading,
+        read: impl Fn(Instant, u64) -> SenderState,
     ) -> Option<(u64, Shortage)> {
         let began = Instant::now();
         let mut transfer = Transfer::new(0, began);
@@ -209,16 +213,17 @@ mod tests {
     }
 
     /// The same growth, in a file of which 55 MiB are free, with a quota of 128 MiB.
-    fn fragmented(began: Instant, second: u64) -> Reading {
+    fn fragmented(began: Instant, second: u64) -> SenderState {
         let dense = reading(began, second, 128);
-        Reading { in_use: dense.bytes - 55 * MIB, ..dense }
+        SenderState { in_use: dense.bytes - 55 * MIB, ..dense }
     }
 
     #[test]
     fn copy_is_withdrawn_if_free_pages_absorb_no_write() {
         assert_eq!(withdraw_from(100, fragmented).unwrap().0, 55);
 
-        let absorbing = |began, second| Reading { bytes: 127 * MIB, ..fragmented(began, second) };
+        let absorbing =
+            |began, second| SenderState { bytes: 127 * MIB, ..fragmented(began, second) };
         assert_eq!(withdraw_from(100, absorbing), None);
     }
 
@@ -227,7 +232,7 @@ mod tests {
         let (_, shortage) = withdraw_from(100, fragmented).unwrap();
         let began = Instant::now();
         let unchanged = fragmented(began, 10);
-        let defragmented = Reading { bytes: unchanged.in_use, ..unchanged };
+        let defragmented = SenderState { bytes: unchanged.in_use, ..unchanged };
 
         assert!(!has_shortage_ended(shortage, &fragmented(began, 0), &unchanged));
         assert!(has_shortage_ended(shortage, &fragmented(began, 0), &defragmented));
@@ -240,7 +245,7 @@ mod tests {
         for (quota, revision, is_repeated) in
             [(128, 500, false), (128, 400, false), (256, 500, true), (128, 50, true)]
         {
-            let now = Reading { revision, ..reading(began, 10, quota) };
+            let now = SenderState { revision, ..reading(began, 10, quota) };
             assert_eq!(
                 has_shortage_ended(shortage, &reading(began, 0, quota), &now),
                 is_repeated,

@@ -137,7 +137,7 @@ fn too_few_healthy_voters(
     }
 
     let message = format!(
-        "{healthy} of {} voters are well, and an add needs {needed}: waits for {}",
+        "{healthy} of {} voters are healthy, and adding a member needs {needed}: waits for {}",
         voters.len(),
         describe_awaited(&voters, healthy_for)
     );

@@ -103,7 +103,7 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
         "; if it was restored, delete the Etcd, keep the PVC, and create it again with one replica";
     let message = format!(
         "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}: if \
-         nobody needs that data, delete the PVC and the pod{}; nothing was changed",
+         you don't need that data, delete the PVC and the pod{}; nothing was changed",
         describe_pvc(facts),
         if may_be_restored { restored } else { "" }
     );

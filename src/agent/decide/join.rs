@@ -197,8 +197,8 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
     }
 
     format!(
-        "its peer URL {} is that of {title}: take it off that member (etcdctl member update {} \
-         --peer-urls=…), or give this Etcd another name",
+        "its peer URL {} is that of {title}: take it off that member \
+         (etcdctl member update {} --peer-urls=…), or give this Etcd another name",
         facts.config.peer_urls(facts.ordinal).join(" or "),
         other.id
     )

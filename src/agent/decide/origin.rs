@@ -12,23 +12,23 @@ use super::record::MembershipState;
 use crate::member::{ClusterId, MemberId, Starts, Volume, WaitReason};
 
 /// What the agent has learned from member lists that passed the check of their origin. Only
-/// [`Evidence::select`] creates this type.
+/// [`OwnCluster::select`] creates this type.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Checked<T>(T);
+pub(crate) struct CheckedLists<T>(T);
 
-impl<T> Checked<T> {
+impl<T> CheckedLists<T> {
     /// Adds what the members in the checked list report.
-    pub(crate) fn map<U>(self, add: impl FnOnce(T) -> U) -> Checked<U> {
-        Checked(add(self.0))
+    pub(crate) fn map<U>(self, add: impl FnOnce(T) -> U) -> CheckedLists<U> {
+        CheckedLists(add(self.0))
     }
 
     /// Borrows a part of what was checked.
-    pub(crate) fn part<U>(&self, select: impl FnOnce(&T) -> &U) -> Checked<&U> {
-        Checked(select(&self.0))
+    pub(crate) fn part<U>(&self, select: impl FnOnce(&T) -> &U) -> CheckedLists<&U> {
+        CheckedLists(select(&self.0))
     }
 }
 
-impl<T> Deref for Checked<T> {
+impl<T> Deref for CheckedLists<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -37,7 +37,7 @@ impl<T> Deref for Checked<T> {
 }
 
 /// The member list that one endpoint has returned.
-pub(crate) struct Answer<E> {
+pub(crate) struct ListAnswer<E> {
     pub(crate) url: String,
     pub(crate) live: Live,
     pub(crate) endpoint: E,
@@ -45,7 +45,7 @@ pub(crate) struct Answer<E> {
 
 /// What an agent knows about its own cluster.
 #[derive(Clone, Copy)]
-pub(crate) enum Evidence<'a> {
+pub(crate) enum OwnCluster<'a> {
     /// This member is in the cluster. A running etcd is such a member, since it exits when it is
     /// removed.
     Member(MemberId, ClusterId),
@@ -61,13 +61,13 @@ pub(crate) enum Evidence<'a> {
     Id(Option<ClusterId>),
 }
 
-impl Evidence<'_> {
+impl OwnCluster<'_> {
     /// Keeps the answers that may come from the agent's own cluster, and that list the same members.
     /// Returns `None` if there is no answer.
     pub(crate) fn select<E>(
         self,
-        mut answers: Vec<Answer<E>>,
-    ) -> Option<Result<Checked<Vec<Answer<E>>>, Unseen>> {
+        mut answers: Vec<ListAnswer<E>>,
+    ) -> Option<Result<CheckedLists<Vec<ListAnswer<E>>>, Unseen>> {
         let mut doubt = None;
         answers.retain(|answer| {
             let Some(message) = self.explain_stranger(&answer.live) else { return true };
@@ -93,7 +93,7 @@ impl Evidence<'_> {
         let Some(first) = answers.first() else { return doubt.map(Err) };
         let listed: BTreeSet<MemberId> = ids(&first.live);
         answers.retain(|answer| ids(&answer.live) == listed);
-        Some(Ok(Checked(answers)))
+        Some(Ok(CheckedLists(answers)))
     }
 
     fn cluster(self) -> Option<ClusterId> {
@@ -133,7 +133,7 @@ impl Evidence<'_> {
 }
 
 /// Keeps only the answers with a property, if any answer has it.
-fn prefer<E>(answers: &mut Vec<Answer<E>>, has_property: impl Fn(&Live) -> bool) {
+fn prefer<E>(answers: &mut Vec<ListAnswer<E>>, has_property: impl Fn(&Live) -> bool) {
     if answers.iter().any(|answer| has_property(&answer.live)) {
         answers.retain(|answer| has_property(&answer.live));
     }
@@ -219,8 +219,8 @@ mod tests {
 
     const DATA: Volume = Volume::Data { member: MemberId(8), cluster: CLUSTER, starts: 1 };
 
-    fn answers(lists: &[Live]) -> Vec<Answer<()>> {
-        let answer = |(number, live): (usize, &Live)| Answer {
+    fn answers(lists: &[Live]) -> Vec<ListAnswer<()>> {
+        let answer = |(number, live): (usize, &Live)| ListAnswer {
             url: format!("endpoint {number}"),
             live: live.clone(),
             endpoint: (),
@@ -229,7 +229,7 @@ mod tests {
     }
 
     /// Returns the endpoints whose answers count.
-    fn select(evidence: Evidence<'_>, lists: &[Live]) -> Result<Vec<String>, Unseen> {
+    fn select(evidence: OwnCluster<'_>, lists: &[Live]) -> Result<Vec<String>, Unseen> {
         let kept = evidence.select(answers(lists)).unwrap()?;
         Ok(kept.iter().map(|answer| answer.url.clone()).collect())
     }
@@ -240,7 +240,7 @@ mod tests {
         starts: &Starts,
         is_removed: impl Fn(MemberId) -> bool + Sync,
     ) -> Option<Unseen> {
-        let evidence = Evidence::Volume { facts, starts, is_removed: &is_removed };
+        let evidence = OwnCluster::Volume { facts, starts, is_removed: &is_removed };
         let lists = Vec::from_iter(facts.live().cloned());
         assert_eq!(lists.len(), 1);
         select(evidence, &lists).err()
@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn running_member_believes_only_a_list_that_has_it() {
-        let evidence = Evidence::Member(MemberId(7), CLUSTER);
+        let evidence = OwnCluster::Member(MemberId(7), CLUSTER);
         let own = live(vec![voter(7, "main-0", &[]), voter(8, "main-1", &[])]);
         let same_id = live(vec![others(1)]);
         let other_id = Live { cluster: ClusterId(2), ..own.clone() };
@@ -304,7 +304,7 @@ mod tests {
         let own = live(vec![others(1), voter(8, "main-1", &[])]);
         let lists = [own.clone(), live(vec![others(1)]), own];
 
-        assert_eq!(select(Evidence::Id(None), &lists).unwrap(), ["endpoint 0", "endpoint 2"]);
+        assert_eq!(select(OwnCluster::Id(None), &lists).unwrap(), ["endpoint 0", "endpoint 2"]);
     }
 
     #[test]
@@ -312,8 +312,11 @@ mod tests {
         let lists =
             [live(vec![others(1)]), Live { cluster: ClusterId(2), ..live(vec![others(2)]) }];
         let facts = Facts { config: config(2, &[("source-1", "http://source-1:2380")]), ..facts() };
-        let evidence =
-            Evidence::Volume { facts: &facts, starts: &Starts::default(), is_removed: &|_| false };
+        let evidence = OwnCluster::Volume {
+            facts: &facts,
+            starts: &Starts::default(),
+            is_removed: &|_| false,
+        };
 
         assert_eq!(select(evidence, &lists).unwrap_err().why, WaitReason::SourceMismatch);
     }

@@ -101,7 +101,7 @@ fn after_leaving(facts: &Facts, id: MemberId) -> Step {
 fn after_leaving_earlier_etcd(facts: &Facts, id: MemberId) -> Step {
     let message = format!(
         "{} is that of member {id}, which left its cluster with an earlier Etcd of this name: if \
-         nobody needs its data, delete the PVC and the pod",
+         you don't need its data, delete the PVC and the pod",
         describe_pvc(facts)
     );
     let may_join = facts.config.source.is_some();

@@ -17,21 +17,21 @@ use crate::member::{Owner, Volume, WaitReason, quorum};
 #[derive(Debug)]
 pub(crate) struct Restored {
     pub(crate) volume: RestoredVolume,
-    pub(crate) voters: Voters,
+    pub(crate) voters: StoredVoters,
     /// All other pods of the Etcd.
     pub(crate) siblings: Vec<(Sibling, Stamp)>,
 }
 
 /// The voters that a volume's data lists.
 #[derive(Debug)]
-pub(crate) struct Voters {
+pub(crate) struct StoredVoters {
     own: usize,
     /// The number of voters of other Etcds, or of no Etcd.
     others: usize,
     is_lowest_id_own: bool,
 }
 
-impl Voters {
+impl StoredVoters {
     /// Counts voters, each given as an id and whether the voter belongs to this Etcd.
     pub(crate) fn count(voters: &[(u64, bool)]) -> Self {
         let own = voters.iter().filter(|(_, is_own)| *is_own).count();
@@ -81,7 +81,7 @@ impl Restored {
         }
 
         let Owner { name, namespace, .. } = &facts.config.owner;
-        let recover = format!("go on without it: etcd-warden recover {name} -n {namespace}");
+        let recover = format!("continue without it: etcd-warden recover {name} -n {namespace}");
         if self.volume.learner {
             // The learner may have been promoted before the other snapshots were taken.
             let remedy = if self.voters.others > 0 {
@@ -146,7 +146,7 @@ mod tests {
                 let shares = [0, 1].map(|etcd| {
                     let voters: Vec<_> =
                         (0..size).map(|id| (id, (owners >> id) & 1 == etcd)).collect();
-                    Voters::count(&voters).share() as u64
+                    StoredVoters::count(&voters).share() as u64
                 });
                 assert_eq!(shares[0] + shares[1], size / 2 + 1, "{owners:b} of {size}");
             }

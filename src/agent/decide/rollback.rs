@@ -88,17 +88,18 @@ fn rollback_remedy(facts: &Facts) -> String {
     let Owner { name, namespace, .. } = &facts.config.owner;
     if view.siblings.iter().all(is_older_or_empty) {
         return format!(
-            "so are all volumes of this Etcd, as after a restore. To go on with what they hold, \
-             delete the Etcd and create it again from its manifest: kubectl delete etcd {name} -n \
-             {namespace} keeps the PVCs. What was written later is lost then. If other Etcds share \
-             the cluster, do that only if all their volumes were restored too"
+            "so are all volumes of this Etcd, as after a restore. To continue with their data, \
+             delete the Etcd and create it again from its manifest: \
+             kubectl delete etcd {name} -n {namespace} keeps the PVCs. What was written later is \
+             lost then. If other Etcds share the cluster, do that only if all their volumes were \
+             restored too"
         );
     }
 
     format!(
         "it waits until the others have a quorum, and then joins again: with what it has \
-         forgotten, it must not vote. If half of the volumes are older or lost: etcd-warden \
-         recover {name} -n {namespace}"
+         forgotten, it must not vote. If half of the volumes are older or lost: \
+         etcd-warden recover {name} -n {namespace}"
     )
 }
 

@@ -7,7 +7,7 @@ use std::{fs, io};
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-use crate::pki::check::{Flaw, Pair};
+use crate::pki::check::{Flaw, KeyMaterial};
 
 /// The paths of a TLS endpoint's files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,8 +70,8 @@ impl TlsContent {
 
     fn check(&self, authorities: &[u8], hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
         let [_, certificate, key, client, client_key] = &self.0;
-        Pair { certificate, key, authorities }.check_server(hosts, now)?;
-        Pair { certificate: client, key: client_key, authorities }.check_client(now)
+        KeyMaterial { certificate, key, authorities }.check_server(hosts, now)?;
+        KeyMaterial { certificate: client, key: client_key, authorities }.check_client(now)
     }
 
     /// Writes the files to a new directory, and atomically points `link` at that directory.
@@ -132,18 +132,18 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::pki::cluster::{Authority, Subject};
+    use crate::pki::cluster::{CertSubject, ClusterCa};
 
     #[test]
     fn only_files_that_work_replace_files_that_work() {
         let (day, now) = (Duration::from_hours(24), Timestamp::now());
         let [ca, other] =
-            [(); 2].map(|()| Authority::create("CA", "", None, now, day * 9).unwrap());
+            [(); 2].map(|()| ClusterCa::create("CA", "", None, now, day * 9).unwrap());
         let root = tempfile::tempdir().unwrap();
         let (mounted, link) = (Paths::within(root.path()), root.path().join("peer"));
-        let offer = |ca: &Authority, host: &str, now| {
+        let offer = |ca: &ClusterCa, host: &str, now| {
             let subject =
-                Subject { common_name: "main".to_owned(), hosts: [host.to_owned()].into() };
+                CertSubject { common_name: "main".to_owned(), hosts: [host.to_owned()].into() };
             let (certificate, key) = ca.issue(&subject, now, day).unwrap();
             for (path, content) in mounted.all().into_iter().zip([
                 &ca.certificate,

@@ -14,7 +14,7 @@ use crate::member::{Config, Role, Scheme};
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::METRICS_PORT;
-use crate::etcd_client::{Cause, Endpoint, Fault, Kind, List};
+use crate::etcd_client::{Endpoint, Fault, FaultCause, Kind, List};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
 
 /// How the agent reaches this pod's running etcd.
@@ -22,7 +22,7 @@ use crate::pb::etcdserverpb::{Member, StatusResponse};
 pub struct Local {
     mounted: Mounted,
     address: String,
-    running: Mutex<Option<Listener>>,
+    running: Mutex<Option<LocalListener>>,
     /// Whether etcd is about to restart with another peer scheme.
     is_switching: AtomicBool,
     /// Whether clients are to use other members.
@@ -33,7 +33,7 @@ pub struct Local {
 }
 
 #[derive(Clone, Debug)]
-struct Listener {
+struct LocalListener {
     scheme: Scheme,
     port: u16,
     host: String,
@@ -81,7 +81,7 @@ impl Local {
 
     /// Sets the configuration and ordinal that etcd runs with, or `None` once etcd has stopped.
     pub fn runs(&self, by: Option<(&Config, u32)>) {
-        let running = by.map(|(config, ordinal)| Listener {
+        let running = by.map(|(config, ordinal)| LocalListener {
             scheme: config.endpoints.client_scheme,
             port: config.endpoints.client_port,
             host: config.host(ordinal),
@@ -105,14 +105,14 @@ impl Local {
         &self.address
     }
 
-    fn running(&self) -> Option<Listener> {
+    fn running(&self) -> Option<LocalListener> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns a new client, or `None` if etcd doesn't run. A new client for each use sees a
     /// changed certificate at once, and has no dead connection to an etcd that was restarted.
     pub fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
-        let Listener { scheme, port, host, .. } = self.running()?;
+        let LocalListener { scheme, port, host, .. } = self.running()?;
         let endpoint = self
             .mounted
             .connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host));
@@ -172,7 +172,7 @@ impl Local {
             Err(fault) if fault.kind == Kind::Authentication => Ok(()),
             // An alarm rejects the writes of all members. If no member were ready, the cluster
             // couldn't be repaired.
-            Err(fault) if fault.says(Cause::Corrupt) => Ok(()),
+            Err(fault) if fault.says(FaultCause::Corrupt) => Ok(()),
             written => written.map_err(NotReady::WriteCheck),
         }
     }

@@ -10,7 +10,7 @@ use crate::member::{Alarm, ClusterId, Config, MemberId, Scheme, WaitReason};
 
 use crate::agent::decide::entry::has_other_members;
 use crate::agent::decide::facts::{Live, Member, Unseen};
-use crate::agent::decide::origin::{Answer, Checked, Evidence};
+use crate::agent::decide::origin::{CheckedLists, ListAnswer, OwnCluster};
 use crate::agent::etcd::contact::{AtClientPort, AtPeerPort};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::peer::Peer;
@@ -145,13 +145,13 @@ impl Seen {
 }
 
 /// What an endpoint has returned, next to its answer for the check of the origin.
-struct Reply {
+struct EndpointReply {
     client: AtClientPort,
     list: List,
 }
 
 /// What the endpoints have returned. Only [`Observer::complete`] can read it.
-pub(in crate::agent) struct Replies(Vec<Result<Answer<Reply>, Fault>>);
+pub(in crate::agent) struct Replies(Vec<Result<ListAnswer<EndpointReply>, Fault>>);
 
 /// How a member answered.
 enum Probe {
@@ -255,14 +255,14 @@ impl Observer {
     /// Observes whichever cluster answers, once.
     #[deprecated = "another cluster may answer at an endpoint: run an `Agent`, which checks that"]
     pub async fn observe(&mut self) -> Result<Seen, Unseen> {
-        self.observe_own(Evidence::Id(self.cluster)).await.map(|seen| Seen::clone(&seen))
+        self.observe_own(OwnCluster::Id(self.cluster)).await.map(|seen| Seen::clone(&seen))
     }
 
     /// Observes the agent's own cluster once.
     pub(in crate::agent) async fn observe_own(
         &mut self,
-        evidence: Evidence<'_>,
-    ) -> Result<Checked<Seen>, Unseen> {
+        evidence: OwnCluster<'_>,
+    ) -> Result<CheckedLists<Seen>, Unseen> {
         let replies = self.ask_all().await;
         self.complete(replies, evidence).await
     }
@@ -275,19 +275,23 @@ impl Observer {
         Replies(join_all(self.endpoints.iter().filter(is_asked).map(|url| self.ask(url))).await)
     }
 
-    async fn ask(&self, url: &str) -> Result<Answer<Reply>, Fault> {
+    async fn ask(&self, url: &str) -> Result<ListAnswer<EndpointReply>, Fault> {
         let client = AtClientPort::ask(self.dial(url)?).await?;
         let list = client.endpoint.list(client.status.version.parse().ok()).await?;
         let live = self.describe(&list, &BTreeMap::new(), &[]);
-        Ok(Answer { url: client.endpoint.url().to_owned(), live, endpoint: Reply { client, list } })
+        Ok(ListAnswer {
+            url: client.endpoint.url().to_owned(),
+            live,
+            endpoint: EndpointReply { client, list },
+        })
     }
 
     /// Returns the first member list of the agent's own cluster, and the endpoints with that list.
     fn select(
         &self,
         Replies(replies): Replies,
-        evidence: Evidence<'_>,
-    ) -> Result<Checked<(List, Vec<AtClientPort>)>, Unseen> {
+        evidence: OwnCluster<'_>,
+    ) -> Result<CheckedLists<(List, Vec<AtClientPort>)>, Unseen> {
         if let Some(origin) = &self.copied_from {
             return Err(Unseen {
                 why: WaitReason::ForeignData,
@@ -307,8 +311,8 @@ impl Observer {
     pub(in crate::agent) async fn complete(
         &mut self,
         replies: Replies,
-        evidence: Evidence<'_>,
-    ) -> Result<Checked<Seen>, Unseen> {
+        evidence: OwnCluster<'_>,
+    ) -> Result<CheckedLists<Seen>, Unseen> {
         let own = self.select(replies, evidence)?;
         let (list, known) = &*own;
         let mut probes = self.probe_all(list).await;
@@ -335,7 +339,7 @@ impl Observer {
     /// Returns a client of the leader, or `None` if the leader answers at no client URL.
     pub(in crate::agent) async fn find_leader(
         &self,
-        evidence: Evidence<'_>,
+        evidence: OwnCluster<'_>,
     ) -> Option<AtClientPort> {
         let own = self.select(self.ask_all().await, evidence).ok()?;
         let (list, known) = &*own;
@@ -563,7 +567,7 @@ mod tests {
             Observer::new(vec![url], Mounted::below(std::path::Path::new("/nonexistent")));
         observer.set_copied_from(Some("shop"));
 
-        let unseen = observer.observe_own(Evidence::Id(None)).await.unwrap_err();
+        let unseen = observer.observe_own(OwnCluster::Id(None)).await.unwrap_err();
         assert_eq!(unseen.why, WaitReason::ForeignData);
         assert_eq!(original.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     }
@@ -591,7 +595,7 @@ mod tests {
             Observer::new(urls.into(), Mounted::below(std::path::Path::new("/nonexistent")));
         observer.set_asks_source(false);
 
-        assert!(observer.observe_own(Evidence::Id(None)).await.is_err());
+        assert!(observer.observe_own(OwnCluster::Id(None)).await.is_err());
         assert_eq!(source.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     }
 

@@ -14,7 +14,7 @@ pub use crate::agent::etcd::checked::Paths;
 use crate::agent::etcd::checked::{Adoption, adopt};
 use crate::etcd::MemberUrl;
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{Clients, Endpoint, Fault, Trust, User};
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, Fault, ServerTrust};
 use crate::member::security::{CHECKED, TOKEN_DIRECTORY, TOKEN_KEY};
 use crate::member::{Config, Expiring, Scheme, TlsFiles};
 use crate::pki::{Validity, fingerprints, validity};
@@ -47,7 +47,7 @@ pub struct Mounted {
     /// The name of the Etcd.
     etcd: String,
     namespace: String,
-    clients: Clients,
+    clients: ClientFactory,
 }
 
 /// How a pod departs from the configuration. All pods share the configuration, but change over one
@@ -78,7 +78,7 @@ impl Mounted {
             modes: Modes::default(),
             etcd: String::new(),
             namespace: String::new(),
-            clients: Clients::default(),
+            clients: ClientFactory::default(),
         }
     }
 
@@ -88,13 +88,13 @@ impl Mounted {
         etcd: &str,
         namespace: &str,
         modes: Modes,
-        user: Option<User>,
+        user: Option<EtcdUser>,
     ) -> Self {
         Self {
             modes,
             etcd: etcd.to_owned(),
             namespace: namespace.to_owned(),
-            clients: Clients::new(self.token_key(), user),
+            clients: ClientFactory::new(self.token_key(), user),
             ..self
         }
     }
@@ -118,15 +118,15 @@ impl Mounted {
             || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
 
         match Scheme::from_url(url) {
-            Scheme::Http => self.clients.connect(url, Trust::Nobody, is_of_etcd),
+            Scheme::Http => self.clients.connect(url, ServerTrust::Nobody, is_of_etcd),
             Scheme::Https if self.modes.clients.is_automatic => {
-                self.clients.connect(url, Trust::Anybody, is_of_etcd)
+                self.clients.connect(url, ServerTrust::Anybody, is_of_etcd)
             }
             Scheme::Https => {
                 let files = self
                     .read(&TlsFiles::CLIENT)
                     .map_err(|error| Fault::from_tls_error(url, &error))?;
-                self.clients.connect(url, Trust::Authorities(&files, own_host), is_of_etcd)
+                self.clients.connect(url, ServerTrust::Authorities(&files, own_host), is_of_etcd)
             }
         }
     }

@@ -9,11 +9,11 @@ use crate::member::{BootstrapPermit, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
-use crate::agent::membership::restore::Recovery;
+use crate::agent::membership::restore::RecoveryState;
 use crate::agent::membership::{preflight, reach};
 use crate::agent::process::settings::{StartMode, initial_cluster};
 pub use crate::agent::state::FirstStart;
-use crate::agent::state::{Agent, Next, Observation};
+use crate::agent::state::{AfterStep, Agent, Observation};
 use crate::agent::volume::record::MembershipState;
 
 /// Number of first starts that leave no WAL, after which a joining member gives up its entry in the
@@ -46,7 +46,7 @@ impl Agent {
         facts: &Facts,
         permit: BootstrapPermit,
         shutdown: &CancellationToken,
-    ) -> io::Result<Next> {
+    ) -> io::Result<AfterStep> {
         // Whatever can be checked is checked before the permit is used up.
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
         if let Some(blocked) = preflight::own_release(binary.release) {
@@ -55,8 +55,8 @@ impl Agent {
 
         let recovered = if let Some(request) = &permit.restore {
             match self.recover(facts, &permit, request, shutdown).await? {
-                Recovery::Ready(recovered) => Some(recovered),
-                Recovery::NotYet(next) => return Ok(next),
+                RecoveryState::Ready(recovered) => Some(recovered),
+                RecoveryState::NotYet(next) => return Ok(next),
             }
         } else {
             self.context.volume.end_recovery()?;
@@ -73,7 +73,7 @@ impl Agent {
             // From now on, the volume has a member's data, and the next decision is an ordinary
             // start.
             self.context.volume.adopt(&recovered)?;
-            return Ok(Next::Now);
+            return Ok(AfterStep::Now);
         }
 
         let BootstrapPermit { token, initial_cluster, restore: _ } = permit;
@@ -103,9 +103,9 @@ impl Agent {
         facts: &Facts,
         first: FirstStart,
         shutdown: &CancellationToken,
-    ) -> io::Result<Next> {
+    ) -> io::Result<AfterStep> {
         let FirstStart { id, tries } = first;
-        let Some(live) = facts.live() else { return Ok(Next::Now) };
+        let Some(live) = facts.live() else { return Ok(AfterStep::Now) };
         if let Some(blocked) = reach::lags_behind_add(&self.context.mounted, live, id).await {
             return Ok(blocked.into());
         }
@@ -132,7 +132,7 @@ impl Agent {
         &mut self,
         observation: &Observation,
         shutdown: &CancellationToken,
-    ) -> io::Result<Option<Next>> {
+    ) -> io::Result<Option<AfterStep>> {
         let Some(first) = self.first_start.take() else { return Ok(None) };
         match first.is_repeated(&observation.facts) {
             Ok(true) => self.start_learner(&observation.facts, first, shutdown).await.map(Some),

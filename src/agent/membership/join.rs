@@ -8,12 +8,12 @@ use tokio::time::sleep;
 use crate::member::{MemberId, Owner, WaitReason};
 
 use crate::agent::decide::facts::{Facts, Live};
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
-use crate::agent::membership::preflight::{Candidate, Room};
+use crate::agent::membership::preflight::{Joiner, Room};
 use crate::agent::membership::{preflight, reach};
-use crate::agent::state::{Agent, Next};
+use crate::agent::state::{AfterStep, Agent};
 use crate::agent::volume::record::MembershipState;
 use crate::etcd::Release;
 use crate::etcd_client::{Kind, V2Keys};
@@ -28,8 +28,8 @@ impl Agent {
     pub(in crate::agent) async fn add(
         &mut self,
         facts: &Facts,
-        seen: Option<Checked<Seen>>,
-    ) -> io::Result<Next> {
+        seen: Option<CheckedLists<Seen>>,
+    ) -> io::Result<AfterStep> {
         let Some(seen) = seen else { return Ok(self.no_binary()) };
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
 
@@ -62,7 +62,7 @@ impl Agent {
                 file.write(
                     &facts.next_record(MembershipState::Prepared { id, cluster: list.cluster }),
                 )?;
-                Ok(Next::Now)
+                Ok(AfterStep::Now)
             }
             Err(fault) => {
                 // The next member list shows whether the member was added, unless etcd itself
@@ -83,7 +83,7 @@ impl Agent {
     async fn run_preflight(
         &self,
         facts: &Facts,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
         own: Release,
     ) -> io::Result<Option<Blocked>> {
         let room = Room { database: seen.database_bytes(), free: self.context.volume.free()? };
@@ -91,7 +91,7 @@ impl Agent {
             return Ok(Some(blocked));
         }
 
-        let mut candidate = Candidate::new(&facts.config, &seen.live, own, room);
+        let mut candidate = Joiner::new(&facts.config, &seen.live, own, room);
         if candidate.begins_join {
             candidate.finds_v2_keys = V2Keys::find(&seen.endpoints).await == V2Keys::Present;
         }
@@ -101,8 +101,8 @@ impl Agent {
             if lacks_room && self.room_without_aside(seen)?.suffices() {
                 let Owner { name, namespace, .. } = &facts.config.owner;
                 blocked.message = format!(
-                    "{}. Or delete the data that it has set aside: etcd-warden discard {name} -n \
-                     {namespace}",
+                    "{}. Or delete the data that it has set aside: \
+                     etcd-warden discard {name} -n {namespace}",
                     blocked.message
                 );
             }
@@ -117,8 +117,8 @@ impl Agent {
     pub(in crate::agent) fn set_aside(
         &self,
         facts: &Facts,
-        seen: Option<&Checked<Seen>>,
-    ) -> io::Result<Next> {
+        seen: Option<&CheckedLists<Seen>>,
+    ) -> io::Result<AfterStep> {
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
         if let Some(seen) = seen
             && let Some(blocked) =
@@ -128,11 +128,14 @@ impl Agent {
         }
 
         self.context.volume.set_aside()?;
-        Ok(Next::Now)
+        Ok(AfterStep::Now)
     }
 
     /// Returns the room once the data that was set aside earlier is deleted.
-    pub(in crate::agent) fn room_without_aside(&self, seen: &Checked<Seen>) -> io::Result<Room> {
+    pub(in crate::agent) fn room_without_aside(
+        &self,
+        seen: &CheckedLists<Seen>,
+    ) -> io::Result<Room> {
         let volume = &self.context.volume;
         Ok(Room {
             database: seen.database_bytes(),
@@ -143,11 +146,11 @@ impl Agent {
     pub(in crate::agent) async fn remove_own(
         &mut self,
         facts: &Facts,
-        seen: Option<Checked<Seen>>,
+        seen: Option<CheckedLists<Seen>>,
         id: MemberId,
-    ) -> io::Result<Next> {
+    ) -> io::Result<AfterStep> {
         let Some(cluster) = seen.as_ref().map(|seen| seen.live.cluster) else {
-            return Ok(Next::Now);
+            return Ok(AfterStep::Now);
         };
         let record = facts.next_record(MembershipState::Rejoining { id, cluster });
         self.context.volume.record().write(&record)?;
@@ -168,7 +171,11 @@ impl Agent {
 
     /// Returns why no copy may begin: this member's or another member's copy was withdrawn, and
     /// would be withdrawn again.
-    async fn blocker_of_copy(&mut self, facts: &Facts, seen: &Checked<Seen>) -> Option<Blocked> {
+    async fn blocker_of_copy(
+        &mut self,
+        facts: &Facts,
+        seen: &CheckedLists<Seen>,
+    ) -> Option<Blocked> {
         let Some(shortage) = self.reporter.as_mut()?.stamp().shortage else {
             let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
                 Ok(siblings) => siblings,
@@ -198,14 +205,14 @@ pub(in crate::agent) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
 
 /// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft drops
 /// the second of two simultaneous changes, whose sender then waits in vain until the timeout.
-async fn wait_for_pods_before(facts: &Facts, seen: &Checked<Seen>) -> Option<Next> {
+async fn wait_for_pods_before(facts: &Facts, seen: &CheckedLists<Seen>) -> Option<AfterStep> {
     let before = pods_before(facts, &seen.live);
     if before == 0 {
         return None;
     }
 
     sleep(TURN_DURATION * before).await;
-    seen.has_other_size().await.unwrap_or(true).then_some(Next::Now)
+    seen.has_other_size().await.unwrap_or(true).then_some(AfterStep::Now)
 }
 
 /// Counts the pods with lower ordinals whose members are not listed.
@@ -219,20 +226,20 @@ fn pods_before(facts: &Facts, live: &Live) -> u32 {
 /// Removes a member by id, unless the member has started or was promoted since the observation: a
 /// namesake in another Kubernetes cluster may run the member now. The next observation shows
 /// whether the removal worked.
-pub(in crate::agent) async fn remove(seen: Option<Checked<Seen>>, id: MemberId) -> Next {
-    let Some(seen) = seen else { return Next::Now };
+pub(in crate::agent) async fn remove(seen: Option<CheckedLists<Seen>>, id: MemberId) -> AfterStep {
+    let Some(seen) = seen else { return AfterStep::Now };
     match seen.has_changed(id).await {
         Ok(false) => {}
-        Ok(true) => return Next::Now,
+        Ok(true) => return AfterStep::Now,
         Err(fault) => return Blocked::new(fault.why(), fault.to_string()).into(),
     }
 
     match seen.remove(id).await {
         Ok(()) => {
             tracing::info!(member = %id, "removed");
-            Next::Now
+            AfterStep::Now
         }
-        Err(fault) if fault.kind == Kind::NotFound => Next::Now,
+        Err(fault) if fault.kind == Kind::NotFound => AfterStep::Now,
         Err(fault) => Blocked::new(fault.why(), fault.to_string()).into(),
     }
 }

@@ -127,8 +127,8 @@ impl Agent {
             let names = Vec::from_iter(names).join(", ");
             return Some(format!(
                 "its data lists the voters {names}: set spec.replicas to {0}, and scale in once \
-                 they have a quorum. To keep all data: kubectl scale etcd {1} -n {2} \
-                 --replicas={0}",
+                 they have a quorum. To keep all data: \
+                 kubectl scale etcd {1} -n {2} --replicas={0}",
                 last + 1,
                 config.owner.name,
                 config.owner.namespace

@@ -29,7 +29,7 @@ impl Room {
 /// The member that would be added, and the facts about the cluster that the member list doesn't
 /// show.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Candidate {
+pub(crate) struct Joiner {
     /// `None` if the image's tag doesn't tell the release.
     pub(crate) release: Option<Release>,
     pub(crate) quota_bytes: u64,
@@ -39,7 +39,7 @@ pub(crate) struct Candidate {
     pub(crate) finds_v2_keys: bool,
 }
 
-impl Candidate {
+impl Joiner {
     pub(super) fn new(config: &Config, live: &Live, own: Release, room: Room) -> Self {
         let has_sibling = live.members.iter().any(|member| is_sibling(config, member));
         let begins_join = config.source.is_some() && !has_sibling;
@@ -55,7 +55,7 @@ impl Candidate {
 
 /// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent
 /// waits until the list is empty.
-pub(crate) fn obstacles(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
+pub(crate) fn obstacles(live: &Live, candidate: &Joiner) -> Vec<Blocked> {
     obstacles_to_add(live).chain(misfits(live, candidate)).collect()
 }
 
@@ -65,8 +65,7 @@ pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Opti
     let live = facts.live()?;
     live.voters().find(|voter| voter.id == member)?;
 
-    let misfit =
-        misfits(live, &Candidate::new(&facts.config, live, own, room)).into_iter().next()?;
+    let misfit = misfits(live, &Joiner::new(&facts.config, live, own, room)).into_iter().next()?;
     let message = format!(
         "its volume counts as restored, and keeps its data until the member can join again: {}",
         misfit.message
@@ -75,7 +74,7 @@ pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Opti
 }
 
 /// Lists what etcd would accept, although the join would fail.
-fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
+fn misfits(live: &Live, candidate: &Joiner) -> Vec<Blocked> {
     let mut all = Vec::new();
     if candidate.begins_join {
         all.extend(live.voters().filter_map(unusable_source_member));
@@ -128,7 +127,7 @@ pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Opt
 
 /// Returns why this member must not be added yet, although etcd would accept the add, or `None`.
 pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
-    let candidate = Candidate::new(config, live, own, room);
+    let candidate = Joiner::new(config, live, own, room);
     mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
 }
 
@@ -286,7 +285,7 @@ pub(in crate::agent) const fn room_to_join(database: u64) -> u64 {
 
 /// Checks the quota and the volume's free space. A member with too little of either raises an alarm
 /// for the whole cluster.
-fn check_space(candidate: &Candidate) -> Option<Blocked> {
+fn check_space(candidate: &Joiner) -> Option<Blocked> {
     let Room { database, free } = candidate.room;
     let quota = candidate.quota_bytes;
     if quota < database {

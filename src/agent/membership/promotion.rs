@@ -60,7 +60,7 @@ impl PromotionCheck {
             return None;
         }
 
-        let message = "has caught up, and is looked at once more before its promotion";
+        let message = "has caught up, and is checked once more before its promotion";
         Some(Blocked::new(WaitReason::CatchingUp, message))
     }
 }
@@ -159,7 +159,7 @@ fn check_enough_voters(view: &View<'_>) -> Option<Blocked> {
     }
 
     let message = format!(
-        "{healthy} of {} voters are well, and its promotion needs {needed}: waits for {}",
+        "{healthy} of {} voters are healthy, and its promotion needs {needed}: waits for {}",
         voters.len(),
         describe_awaited(&voters, Duration::ZERO)
     );

@@ -18,7 +18,7 @@ use crate::etcd::Release;
 use crate::etcd_client::{Fault, Kind};
 
 /// The answers at one voter's peer URLs.
-type Answers = Vec<Result<Peer, Fault>>;
+type PeerAnswers = Vec<Result<Peer, Fault>>;
 
 /// Returns why this member must not be added yet, or `None`: this member and a voter couldn't
 /// connect to each other.
@@ -36,7 +36,7 @@ pub async fn blocker(
     let asked = voters
         .iter()
         .map(|voter| join_all(voter.peer_urls.iter().map(|url| peer::ask(mounted, url))));
-    let answers: Vec<Answers> = join_all(asked).await;
+    let answers: Vec<PeerAnswers> = join_all(asked).await;
 
     for (voter, answers) in voters.iter().zip(&answers) {
         if let Some(blocked) = check_voter_answers(voter, live.cluster, answers) {
@@ -124,7 +124,7 @@ fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
 
     let message = format!(
         "the peer certificate of {} can't be used: {fault} (it must be for servers and clients, \
-         for {}, and signed by an authority in peerUrlTls.tlsCASecretRef); nothing was added",
+         for {}, and signed by a CA in peerUrlTls.tlsCASecretRef); nothing was added",
         facts.name(),
         hosts.join(" or ")
     );

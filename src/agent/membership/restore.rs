@@ -12,10 +12,10 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::agent::background::Failure;
+use crate::agent::background::TaskFailure;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
-use crate::agent::state::{Agent, Next};
+use crate::agent::state::{AfterStep, Agent};
 use crate::backup::prepared::{Outcome, Prepared};
 use crate::backup::replay::{Progress, Recovered};
 use crate::backup::request::V2_WARNING;
@@ -29,11 +29,11 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// How far the recovery of a backup is.
-pub(super) enum Recovery {
+pub(super) enum RecoveryState {
     /// This data directory was complete before the agent decided, so etcd may start.
     Ready(PathBuf),
     /// etcd must not start yet, and the agent takes this step instead.
-    NotYet(Next),
+    NotYet(AfterStep),
 }
 
 impl Agent {
@@ -45,10 +45,10 @@ impl Agent {
         permit: &BootstrapPermit,
         request: &RestoreRequest,
         shutdown: &CancellationToken,
-    ) -> io::Result<Recovery> {
+    ) -> io::Result<RecoveryState> {
         let recovered = self.context.volume.recovered(permit);
         if recovered.exists() {
-            return Ok(Recovery::Ready(recovered));
+            return Ok(RecoveryState::Ready(recovered));
         }
 
         let scratch = self.context.volume.scratch()?;
@@ -59,7 +59,7 @@ impl Agent {
             tokio::select! {
                 done = &mut work => break done,
                 () = sleep(REPORT_INTERVAL) => {}
-                () = shutdown.cancelled() => return Ok(Recovery::NotYet(Next::End)),
+                () = shutdown.cancelled() => return Ok(RecoveryState::NotYet(AfterStep::End)),
             }
 
             let step = match *now.borrow() {
@@ -75,12 +75,12 @@ impl Agent {
             // agent observes and decides again before using the permit.
             Ok(directory) => {
                 std::fs::rename(directory, &recovered)?;
-                Ok(Recovery::NotYet(Next::Now))
+                Ok(RecoveryState::NotYet(AfterStep::Now))
             }
             Err(fault) => {
                 let message =
                     format!("can't recover {} from {}: {fault}", request.moment, request.store);
-                Ok(Recovery::NotYet(Next::Pause(
+                Ok(RecoveryState::NotYet(AfterStep::Pause(
                     Blocked::new(WaitReason::RestoreFailed, message),
                     RETRY_AFTER,
                 )))
@@ -101,7 +101,7 @@ async fn recover_in(
     request: &RestoreRequest,
     member: &Member,
     progress: &watch::Sender<Option<Progress>>,
-) -> Result<PathBuf, Failure> {
+) -> Result<PathBuf, TaskFailure> {
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
     let report = |now| _ = progress.send_replace(Some(now));
     let (outcome, _) = recover_backup(scratch, request, &tools, &report).await?;
@@ -117,7 +117,7 @@ pub(in crate::agent) async fn recover_backup(
     request: &RestoreRequest,
     tools: &Tools,
     progress: &(dyn Fn(Progress) + Sync),
-) -> Result<(Outcome, String), Failure> {
+) -> Result<(Outcome, String), TaskFailure> {
     let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
     let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;

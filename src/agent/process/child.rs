@@ -206,7 +206,7 @@ impl Child {
     fn describe(&self, status: io::Result<ExitStatus>) -> Ended {
         if status.as_ref().is_ok_and(|status| status.signal() == Some(Signal::KILL.as_raw())) {
             // etcd's last output has nothing to do with a kill.
-            let message = "etcd was killed (signal 9), which is mostly a lack of memory: look at \
+            let message = "etcd was killed (signal 9), which is mostly a lack of memory: check \
                            the pod's last state and events, and raise \
                            spec.etcd.resources.limits.memory";
             return Ended { why: WaitReason::EtcdCrashLooping, message: message.to_owned() };

@@ -27,12 +27,12 @@ struct UsageSample {
     time: Instant,
     cpu: Duration,
     memory: u64,
-    fsyncs: Vec<Bucket>,
+    fsyncs: Vec<LatencyBucket>,
 }
 
 /// A bucket of a histogram: the number of writes that took at most `bound`.
 #[derive(Debug)]
-struct Bucket {
+struct LatencyBucket {
     bound: Duration,
     count: u64,
 }
@@ -63,11 +63,11 @@ fn parse_number(text: &str) -> Option<Duration> {
     Duration::try_from_secs_f64(text.trim().parse().ok()?).ok()
 }
 
-fn parse_fsync_bucket(line: &str) -> Option<Bucket> {
+fn parse_fsync_bucket(line: &str) -> Option<LatencyBucket> {
     let rest = line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"")?;
     let (bound, count) = rest.split_once("\"}")?;
     let bound = parse_number(bound).unwrap_or(Duration::from_mins(1));
-    Some(Bucket { bound, count: parse_number(count)?.as_secs() })
+    Some(LatencyBucket { bound, count: parse_number(count)?.as_secs() })
 }
 
 impl Meter {
@@ -98,7 +98,7 @@ impl Meter {
         let last = self.0.back()?;
         let mut buckets = Vec::new();
         for (before, after) in first.fsyncs.iter().zip(&last.fsyncs) {
-            buckets.push(Bucket {
+            buckets.push(LatencyBucket {
                 bound: after.bound,
                 count: after.count.saturating_sub(before.count),
             });

@@ -12,15 +12,15 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::decide::facts::{Data, Facts};
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::removal::decide_eviction;
 use crate::agent::decide::{Blocked, Step, decide, note_of_removal, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::{join, leave};
 use crate::agent::process::settings::StartMode;
 use crate::agent::report::api::OwnPod;
+use crate::agent::state::{AfterStep, Decision, FirstStart, Observation, SHORTEST_INTERVAL, pace};
 pub use crate::agent::state::{Agent, Context};
-use crate::agent::state::{Decision, FirstStart, Next, Observation, SHORTEST_INTERVAL, pace};
 use crate::agent::supervise::member_list;
 use crate::agent::volume::record::MembershipState;
 use crate::agent::volume::succession::{cluster_in_volume, next_move};
@@ -47,9 +47,9 @@ impl Agent {
                 .unwrap_or_else(|error| self.note_volume_error(&error));
 
             let wait = match next {
-                Next::Now => Duration::ZERO,
-                Next::End => break,
-                Next::Wait(blocked) => {
+                AfterStep::Now => Duration::ZERO,
+                AfterStep::End => break,
+                AfterStep::Wait(blocked) => {
                     self.set_withdrawal(None);
                     let waited = self.log_wait(&blocked);
                     let longest = match blocked.why {
@@ -62,7 +62,7 @@ impl Agent {
                     self.report_wait(Some(&blocked)).await;
                     pace(waited, longest)
                 }
-                Next::Restart(blocked, wait) => {
+                AfterStep::Restart(blocked, wait) => {
                     self.set_withdrawal(None);
                     self.log_wait(&blocked);
                     let began = Instant::now();
@@ -74,7 +74,7 @@ impl Agent {
                     }
                     wait.saturating_sub(began.elapsed())
                 }
-                Next::Pause(blocked, wait) => {
+                AfterStep::Pause(blocked, wait) => {
                     self.set_withdrawal(None);
                     self.log_wait(&blocked);
                     self.report_wait(Some(&blocked)).await;
@@ -87,7 +87,7 @@ impl Agent {
         Ok(())
     }
 
-    fn note_volume_error(&mut self, error: &io::Error) -> Next {
+    fn note_volume_error(&mut self, error: &io::Error) -> AfterStep {
         if let Some(reporter) = &mut self.reporter {
             reporter.stamp().disk_fails =
                 matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::ROFS));
@@ -113,7 +113,7 @@ impl Agent {
 
     /// Observes, decides, and takes one step. An error always comes from the volume: the agent
     /// reports the error and tries again.
-    async fn reconcile(&mut self, shutdown: &CancellationToken) -> io::Result<Next> {
+    async fn reconcile(&mut self, shutdown: &CancellationToken) -> io::Result<AfterStep> {
         let observation = match self.observe().await {
             Ok(observation) => observation,
             Err(blocked) => return Ok(blocked.into()),
@@ -140,7 +140,7 @@ impl Agent {
 
         if let Some(record) = note_of_removal(facts, |id| self.context.volume.has_removed(id)) {
             self.context.volume.record().write(&record)?;
-            return Ok(Next::Now);
+            return Ok(AfterStep::Now);
         }
 
         if let Some(record) = note_of_rollback(&observation.facts) {
@@ -169,7 +169,7 @@ impl Agent {
         &mut self,
         facts: &Facts,
         pod: Option<&OwnPod>,
-    ) -> io::Result<Option<Next>> {
+    ) -> io::Result<Option<AfterStep>> {
         let recorded = facts.controller_view().and_then(|view| view.formed);
         if let Some(recorded) = recorded {
             let holds_another = cluster_in_volume(facts).is_some_and(|held| held != recorded);
@@ -188,7 +188,7 @@ impl Agent {
                 tracing::info!(?next, cluster = %recorded, "a new cluster has succeeded the former one");
                 self.log_end = None;
                 self.context.volume.carry_out(next)?;
-                return Ok(Some(Next::Now));
+                return Ok(Some(AfterStep::Now));
             }
         }
 
@@ -199,7 +199,10 @@ impl Agent {
         }
 
         let message = "etcd is stopped, since a new cluster begins with its data";
-        Ok(Some(Next::Pause(Blocked::new(WaitReason::Restoring, message), 2 * SHORTEST_INTERVAL)))
+        Ok(Some(AfterStep::Pause(
+            Blocked::new(WaitReason::Restoring, message),
+            2 * SHORTEST_INTERVAL,
+        )))
     }
 
     async fn act(
@@ -207,7 +210,7 @@ impl Agent {
         step: Step,
         observation: Observation,
         shutdown: &CancellationToken,
-    ) -> io::Result<Next> {
+    ) -> io::Result<AfterStep> {
         let Observation { facts, seen } = observation;
         let seen = seen.ok();
         let is_listed = |id| facts.live().is_some_and(|live| live.lists(id));
@@ -235,21 +238,21 @@ impl Agent {
         }
     }
 
-    fn forget(&self, facts: &Facts) -> io::Result<Next> {
+    fn forget(&self, facts: &Facts) -> io::Result<AfterStep> {
         if facts.data != Data::None {
             self.context.volume.set_aside()?;
         }
         self.context.volume.record().forget()?;
-        Ok(Next::Now)
+        Ok(AfterStep::Now)
     }
 
     async fn start(
         &mut self,
         facts: &Facts,
-        seen: Option<Checked<Seen>>,
+        seen: Option<CheckedLists<Seen>>,
         shutdown: &CancellationToken,
-    ) -> io::Result<Next> {
-        let Data::Log { member, cluster } = facts.data else { return Ok(Next::Now) };
+    ) -> io::Result<AfterStep> {
+        let Data::Log { member, cluster } = facts.data else { return Ok(AfterStep::Now) };
         if self.is_useless_copy(facts, member) {
             return self.remove_own(facts, seen, member).await;
         }
@@ -261,9 +264,9 @@ impl Agent {
     async fn leave_while_stopped(
         &mut self,
         facts: &Facts,
-        seen: Option<Checked<Seen>>,
+        seen: Option<CheckedLists<Seen>>,
         id: MemberId,
-    ) -> io::Result<Next> {
+    ) -> io::Result<AfterStep> {
         let Some(seen) = seen else {
             let blocked = match &facts.cluster {
                 Err(unseen) => Blocked::new(unseen.why, format!("is to leave; {}", unseen.message)),
@@ -279,18 +282,18 @@ impl Agent {
 
         let record = facts.next_record(MembershipState::Left { id, cluster });
         self.context.volume.record().write(&record)?;
-        Ok(Next::Now)
+        Ok(AfterStep::Now)
     }
 }
 
 /// Explains a failed file operation on the volume. etcd isn't running at this point, so the agent
 /// loses nothing by waiting.
-fn unusable_volume(error: &io::Error) -> Next {
+fn unusable_volume(error: &io::Error) -> AfterStep {
     let (why, remedy) = match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
             (WaitReason::Space, "enlarge the volume with spec.storageCapacity")
         }
-        _ => (WaitReason::Configuration, "look at the node's log and at the storage"),
+        _ => (WaitReason::Configuration, "check the node's log and the storage"),
     };
     Blocked::new(why, format!("the volume can't be used: {error}; {remedy}")).into()
 }

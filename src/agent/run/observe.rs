@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Unseen};
-use crate::agent::decide::origin::{Checked, Evidence};
+use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::etcd::observe::{Replies, Seen};
 use crate::agent::etcd::source::with_port_hint;
 use crate::agent::membership::reach;
@@ -87,7 +87,7 @@ impl Agent {
         };
 
         let volume = &self.context.volume;
-        let evidence = Evidence::Volume {
+        let evidence = OwnCluster::Volume {
             facts: &facts,
             starts: &starts.unwrap_or_default(),
             is_removed: &|id| volume.has_removed(id),
@@ -192,7 +192,7 @@ impl Agent {
         Ok(view)
     }
 
-    fn report_volume_health(&mut self, disk_fails: bool, seen: Option<&Checked<Seen>>) {
+    fn report_volume_health(&mut self, disk_fails: bool, seen: Option<&CheckedLists<Seen>>) {
         let room = seen.and_then(|seen| self.room_without_aside(seen).ok());
         let Some(reporter) = &mut self.reporter else { return };
         reporter.stamp().disk_fails = disk_fails;

@@ -9,7 +9,7 @@ use super::{EtcdRun, SHUTDOWN_GRACE};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::process::child::Ended;
-use crate::agent::state::{Agent, Next};
+use crate::agent::state::{AfterStep, Agent};
 use crate::member::{MemberId, WaitReason};
 
 /// An etcd that has run for this long has started successfully.
@@ -27,7 +27,7 @@ impl Agent {
         facts: &Facts,
         run: &EtcdRun,
         Ended { why, message }: Ended,
-    ) -> Next {
+    ) -> AfterStep {
         if run.started.elapsed() >= STABLE_UPTIME {
             self.backoff.succeeded();
             self.early_exits = 0;
@@ -51,7 +51,7 @@ impl Agent {
             String::new()
         };
         let message = format!("{message}; it is started again in {} s{remedy}", wait.as_secs());
-        Next::Restart(Blocked::new(why, message), wait)
+        AfterStep::Restart(Blocked::new(why, message), wait)
     }
 
     /// Stops etcd at the agent's shutdown, once other members have taken over the leadership and

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use super::steps::{Observed, member_list};
+use super::steps::{ClusterView, member_list};
 use super::{EtcdRun, REACHED_WITHIN, RESOLVED_WITHIN};
 use crate::agent::copy::{self, CopyWatch};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::{
-    JoinFacts, Requests, RunningFacts, RunningStep, decide_running,
+    JoinFacts, PodRequests, RunningFacts, RunningStep, decide_running,
 };
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::ComparedMembers;
@@ -20,7 +20,7 @@ use crate::agent::membership::leave;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::Stage;
 use crate::agent::report::api::OwnPod;
-use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome, Next, pace};
+use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome, pace};
 use crate::agent::volume::record::MembershipState;
 use crate::data_dir::database::position;
 use crate::etcd_client::Kind;
@@ -42,7 +42,7 @@ impl Agent {
         run: &mut EtcdRun,
         own: MemberId,
         status: &StatusResponse,
-        observed: &Observed,
+        observed: &ClusterView,
     ) -> JoinFacts {
         if let Some(reporter) = &mut self.reporter {
             reporter.role(Some(Role::Learner));
@@ -72,7 +72,7 @@ impl Agent {
         run: &mut EtcdRun,
         own: MemberId,
         status: &StatusResponse,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
     ) -> Option<Blocked> {
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
         let leader = read_reference(seen).await;
@@ -103,7 +103,7 @@ impl Agent {
         &mut self,
         run: &mut EtcdRun,
         own: MemberId,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
     ) -> Option<Blocked> {
         run.promoted = Some(Instant::now());
         run.end_copy();
@@ -133,7 +133,7 @@ impl Agent {
         run: &mut EtcdRun,
         id: MemberId,
         cluster: ClusterId,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
         blocked: &Blocked,
     ) -> io::Result<CheckOutcome> {
         run.record.membership = MembershipState::Rejoining { id, cluster };
@@ -183,7 +183,7 @@ impl Agent {
 
     /// Aborts a copy that would fill the leader's quota. Stopping etcd needs no answer over a link
     /// that the snapshot fills. The next decision removes the learner.
-    pub(super) async fn withdraw_learner(&mut self, mut run: EtcdRun) -> io::Result<Next> {
+    pub(super) async fn withdraw_learner(&mut self, mut run: EtcdRun) -> io::Result<AfterStep> {
         let shortage = run.copy().and_then(CopyWatch::shortage).unwrap_or_default();
         run.child.stop(Duration::ZERO).await?;
 
@@ -202,7 +202,7 @@ impl Agent {
     }
 
     /// Returns the members that an earlier learner has found equal. That learner comes first.
-    async fn find_proved(&self, facts: &Facts, seen: &Checked<Seen>) -> Option<Vec<MemberId>> {
+    async fn find_proved(&self, facts: &Facts, seen: &CheckedLists<Seen>) -> Option<Vec<MemberId>> {
         let siblings = self.context.api.siblings(&facts.config, facts.ordinal).await.ok()?;
         let proofs = siblings.into_iter().filter_map(|(sibling, stamp)| {
             let Some(Volume::Data { member, .. }) = sibling.volume else { return None };
@@ -222,7 +222,7 @@ impl Agent {
         facts: &Facts,
         run: &mut EtcdRun,
         own: MemberId,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
     ) -> Option<Comparison> {
         run.comparer.note_members(&seen.live.members.iter().map(Listed::from).collect::<Vec<_>>());
         let comparison = run.comparer.result(None);
@@ -283,7 +283,7 @@ impl Agent {
                 is_learner: true,
                 has_leader: false,
                 has_task: false,
-                requests: Some(&Requests { removal, ..Requests::default() }),
+                requests: Some(&PodRequests { removal, ..PodRequests::default() }),
                 withdrawal: None,
                 now: Instant::now(),
                 members: Some(member_list(&observed)),
@@ -307,7 +307,7 @@ impl Agent {
 }
 
 /// Returns how far the cluster is now. The observation may be several timeouts old.
-async fn read_reference(seen: &Checked<Seen>) -> Option<StatusResponse> {
+async fn read_reference(seen: &CheckedLists<Seen>) -> Option<StatusResponse> {
     let mut reference = seen.reference()?.clone();
     let fresh = seen.endpoints.first()?.status().await.ok()?;
     reference.raft_applied_index = reference.raft_applied_index.max(fresh.raft_applied_index);
@@ -324,7 +324,7 @@ fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
         && run.started.elapsed() > RESOLVED_WITHIN
     {
         let message = format!(
-            "etcd can't resolve its peer {host}: if that pod runs, look at the cluster's DNS"
+            "etcd can't resolve its peer {host}: if that pod runs, check the cluster's DNS"
         );
         return Blocked::new(WaitReason::Unreachable, message);
     }
@@ -359,7 +359,6 @@ const fn join_stage(blocked: Option<&Blocked>, received: u64, applied: u64) -> S
 }
 
 fn explain_failed_join(blocked: &Blocked, id: MemberId) -> Blocked {
-    let message =
-        format!("{}: nothing moved any more; it took itself out as member {id}", blocked.message);
+    let message = format!("{}: it made no progress, and removed its member {id}", blocked.message);
     Blocked::new(blocked.why, message)
 }

@@ -30,7 +30,7 @@ use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
 use crate::agent::process::child::Child;
 use crate::agent::report::meter::Meter;
-use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome, Next};
+use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::member::MemberId;
@@ -109,14 +109,16 @@ impl Agent {
         facts: &Facts,
         mut run: EtcdRun,
         stop: &CancellationToken,
-    ) -> io::Result<Next> {
+    ) -> io::Result<AfterStep> {
         let mut wait = Duration::ZERO;
         loop {
             let mut finished = None;
             let quota_alarm = run.copy().map(|copy| copy.alarm.clone()).unwrap_or_default();
             tokio::select! {
                 ended = run.child.ended() => return Ok(self.handle_exit(facts, &run, ended)),
-                () = stop.cancelled() => return self.stop(facts, run).await.map(|()| Next::End),
+                () = stop.cancelled() => {
+                    return self.stop(facts, run).await.map(|()| AfterStep::End);
+                }
                 () = quota_alarm.cancelled() => return self.withdraw_learner(run).await,
                 (request, done) = RunningTask::end(&mut run.task) => finished = Some((request, done)),
                 () = self.wait_for_next_check(wait) => {}
@@ -151,7 +153,7 @@ impl Agent {
                 CheckOutcome::Again(wait) => wait,
                 CheckOutcome::Stop => {
                     run.child.stop(SHUTDOWN_GRACE).await?;
-                    return Ok(Next::Now);
+                    return Ok(AfterStep::Now);
                 }
                 CheckOutcome::Failed(blocked) => {
                     run.child.stop(SHUTDOWN_GRACE).await?;
@@ -160,7 +162,7 @@ impl Agent {
                         format!("{}, and joins again in {} s", blocked.message, wait.as_secs());
                     let blocked = Blocked::new(blocked.why, message);
                     self.report_wait_at_once(&blocked).await;
-                    return Ok(Next::Pause(blocked, wait));
+                    return Ok(AfterStep::Pause(blocked, wait));
                 }
             };
         }

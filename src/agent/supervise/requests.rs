@@ -1,6 +1,6 @@
 //! Carries out the controller's requests to remove a member, and to compare the voters.
 
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::removal::EvictionStep;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::{ComparedMembers, Comparer};
@@ -17,7 +17,7 @@ impl Agent {
         config: &Config,
         request: &EvictionRequest,
         step: EvictionStep,
-        seen: Option<&Checked<Seen>>,
+        seen: Option<&CheckedLists<Seen>>,
     ) {
         let is_rejected = matches!(step, EvictionStep::Reject(_));
         let waiting = match step {
@@ -43,7 +43,7 @@ impl Agent {
         id: MemberId,
         name: &str,
         config: &Config,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
     ) {
         if seen.leader() == Some(id)
             && let Some(transferee) = leave::transferee(&seen.live, id, config)
@@ -94,7 +94,7 @@ impl Agent {
 
     pub(in crate::agent) fn members_to_compare(
         &self,
-        seen: &Checked<Seen>,
+        seen: &CheckedLists<Seen>,
         members: Vec<MemberId>,
     ) -> ComparedMembers {
         let mut endpoints = seen.endpoints.clone();

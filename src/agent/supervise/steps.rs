@@ -6,9 +6,9 @@ use std::time::Instant;
 
 use super::EtcdRun;
 use crate::agent::decide::facts::{Facts, Unseen};
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::{
-    Defragmentation, MemberList, Requests, RunningFacts, RunningStep, Withdrawal, decide_running,
+    Defragmentation, MemberList, PodRequests, RunningFacts, RunningStep, Withdrawal, decide_running,
 };
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::leave;
@@ -19,9 +19,9 @@ use crate::member::{Action, ActionRequest, ClusterId, MemberId, Task};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// The cluster as the agent has observed it, or why it couldn't.
-pub(in crate::agent) type Observed = Result<Checked<Seen>, Unseen>;
+pub(in crate::agent) type ClusterView = Result<CheckedLists<Seen>, Unseen>;
 
-pub(in crate::agent) fn member_list(observed: &Observed) -> MemberList<'_> {
+pub(in crate::agent) fn member_list(observed: &ClusterView) -> MemberList<'_> {
     observed.as_ref().map(|seen| seen.part(|seen| &seen.live))
 }
 
@@ -124,12 +124,12 @@ impl Agent {
         pod: &OwnPod,
         own: MemberId,
         status: &StatusResponse,
-    ) -> Requests {
-        let mut requests = Requests {
+    ) -> PodRequests {
+        let mut requests = PodRequests {
             removal: pod.removal_request().map(|request| request.member),
             eviction: pod.eviction_request().cloned(),
             defragmentation: self.find_defragmentation(pod, status),
-            ..Requests::default()
+            ..PodRequests::default()
         };
 
         if requests.disturbs_clients(own) && !self.is_closed() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 
-use super::{Failure, NoMemberList, TaskOutcome, Work};
+use super::{DetachedWork, NoMemberList, TaskFailure, TaskOutcome};
 use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::state::Agent;
 use crate::member::MemberId;
@@ -13,13 +13,13 @@ use crate::member::comparison::{Comparison, Verdict};
 use crate::pb::etcdserverpb::AlarmType;
 
 impl Agent {
-    pub(super) async fn compare(&mut self, without: MemberId) -> Result<Work, Failure> {
+    pub(super) async fn compare(&mut self, without: MemberId) -> Result<DetachedWork, TaskFailure> {
         let voters = self.voters_to_compare(Some(without)).await?;
         let advice = "nothing was changed. Replace the member whose hash differs from most others";
         Ok(async move { require_agreement(voters, advice).await }.boxed())
     }
 
-    pub(super) async fn clear_corruption(&mut self) -> Result<Work, Failure> {
+    pub(super) async fn clear_corruption(&mut self) -> Result<DetachedWork, TaskFailure> {
         let voters = self.voters_to_compare(None).await?;
         let own = self.own_etcd()?;
         let work = async move {

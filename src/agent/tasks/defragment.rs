@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 
-use super::{Failure, TaskOutcome, Work, finished_work};
+use super::{DetachedWork, TaskFailure, TaskOutcome, finished_work};
 use crate::agent::decide::facts::{Facts, Live};
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
 use crate::member::{MemberId, quorum};
@@ -39,7 +39,7 @@ impl Agent {
         own: MemberId,
         status: &StatusResponse,
         seconds: u64,
-    ) -> Result<Work, Failure> {
+    ) -> Result<DetachedWork, TaskFailure> {
         let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
         if is_full && self.has_only_orphaned_alarms(facts).await {
             return Ok(finished_work("the member whose database was full has left".to_owned()));
@@ -136,7 +136,7 @@ const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
 /// Whether every running voter has a database well below the quota. A voter whose size is unknown
 /// may be full. A voter that is down may wait for this very alarm to clear, and raises the alarm
 /// again on returning with a full database.
-fn have_room(seen: &Checked<Seen>, quota: u64) -> bool {
+fn have_room(seen: &CheckedLists<Seen>, quota: u64) -> bool {
     let mut voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
     voters.all(|voter| {
         let size = seen.statuses.get(&voter.id).map(|status| status.db_size.unsigned_abs());

@@ -5,12 +5,12 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::{Instant, sleep};
 
-use super::{Failure, TaskOutcome, Work};
+use super::{DetachedWork, TaskFailure, TaskOutcome};
 use crate::agent::etcd::peer::storage_minor;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::state::Agent;
 use crate::etcd::Minor;
-use crate::etcd_client::{Cause, Endpoint};
+use crate::etcd_client::{Endpoint, FaultCause};
 use crate::pb::etcdserverpb::DowngradeAction;
 
 /// How long the members may take to convert their data.
@@ -27,7 +27,10 @@ struct MemberAddress {
 }
 
 impl Agent {
-    pub(super) async fn enable_downgrade(&mut self, minor: &str) -> Result<Work, Failure> {
+    pub(super) async fn enable_downgrade(
+        &mut self,
+        minor: &str,
+    ) -> Result<DetachedWork, TaskFailure> {
         let minor =
             Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
         let members = self.observe_for_task().await?.live.members.clone();
@@ -90,7 +93,9 @@ async fn find_unconverted(
 pub(super) async fn cancel(own: Endpoint) -> TaskOutcome {
     match own.downgrade(DowngradeAction::Cancel, "").await {
         Ok(()) => Ok("the downgrade is cancelled".to_owned()),
-        Err(fault) if fault.says(Cause::NoDowngrade) => Ok("no downgrade is enabled".to_owned()),
+        Err(fault) if fault.says(FaultCause::NoDowngrade) => {
+            Ok("no downgrade is enabled".to_owned())
+        }
         Err(fault) => Err(fault.into()),
     }
 }

@@ -13,9 +13,9 @@ use std::future::ready;
 
 use futures_util::FutureExt as _;
 
-use crate::agent::background::{Failure, RunningTask, TaskOutcome, Work};
+use crate::agent::background::{DetachedWork, RunningTask, TaskFailure, TaskOutcome};
 use crate::agent::decide::facts::{Facts, Unseen};
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
 use crate::etcd_client::Endpoint;
@@ -115,11 +115,11 @@ impl Agent {
         }
     }
 
-    async fn observe_for_task(&mut self) -> Result<Checked<Seen>, NoMemberList> {
+    async fn observe_for_task(&mut self) -> Result<CheckedLists<Seen>, NoMemberList> {
         self.observe_cluster().await.map_err(NoMemberList)
     }
 
-    fn own_etcd(&self) -> Result<Endpoint, Failure> {
+    fn own_etcd(&self) -> Result<Endpoint, TaskFailure> {
         self.context.local.endpoint().ok_or("etcd has ended")?.map_err(Into::into)
     }
 
@@ -137,6 +137,6 @@ impl Agent {
 }
 
 /// Returns the work of a task that has its result already.
-fn finished_work(message: String) -> Work {
+fn finished_work(message: String) -> DetachedWork {
     ready(Ok(message)).boxed()
 }

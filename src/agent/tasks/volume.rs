@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::timeout;
 
-use super::{RunningTask, TaskOutcome, Work};
+use super::{DetachedWork, RunningTask, TaskOutcome};
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::membership::restore::{recover_backup, restored_member};
 use crate::agent::report::api::OwnPod;
@@ -84,7 +84,7 @@ impl Agent {
         }
     }
 
-    fn volume_work(&self, facts: &Facts, action: &Action) -> Work {
+    fn volume_work(&self, facts: &Facts, action: &Action) -> DetachedWork {
         let volume = self.context.volume.clone();
         match action.clone() {
             Action::Inspect { cluster } => blocking(move || inspect(&volume, cluster)),
@@ -107,7 +107,7 @@ fn with_peer_scheme_of(initial_cluster: &str, facts: &Facts) -> Facts {
     in_new_cluster
 }
 
-fn blocking(work: impl FnOnce() -> TaskOutcome + Send + 'static) -> Work {
+fn blocking(work: impl FnOnce() -> TaskOutcome + Send + 'static) -> DetachedWork {
     tokio::task::spawn_blocking(work)
         .map(|done| done.unwrap_or_else(|error| Err(error.into())))
         .boxed()

@@ -8,11 +8,11 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use super::lock::{Lock, lock_path};
+use super::lock::{LogLock, lock_path};
 use super::{Counters, Medium};
 use crate::telemetry;
 use crate::text::size;
-use rotation::{Directory, Disk};
+use rotation::{Disk, RotationSteps};
 
 /// Number of bytes that are read at once to find the last newline.
 const TAIL_BYTES: u64 = 64 * 1024;
@@ -86,20 +86,20 @@ impl Target {
 fn open_stdout() -> Result<Box<dyn Medium>, OpenError> {
     let unusable = |cause| OpenError::Unusable { path: "-".into(), cause };
     let stdout = io::stdout().as_fd().try_clone_to_owned().map_err(unusable)?;
-    Ok(Box::new(Stream::new(File::from(stdout))))
+    Ok(Box::new(AppendOnly::new(File::from(stdout))))
 }
 
 fn open(
     path: &Path,
     rotation: Rotation,
-    mut directory: impl Directory + 'static,
+    mut directory: impl RotationSteps + 'static,
     counters: Counters,
 ) -> Result<Box<dyn Medium>, OpenError> {
     let unusable = |cause| OpenError::Unusable { path: path.to_owned(), cause };
     // A terminal, a pipe or /dev/null has no size, and is neither repaired nor rotated.
     if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
         let stream = OpenOptions::new().append(true).open(path).map_err(unusable)?;
-        return Ok(Box::new(Stream::new(stream)));
+        return Ok(Box::new(AppendOnly::new(stream)));
     }
 
     let file = directory.open(path).map_err(unusable)?;
@@ -116,8 +116,8 @@ fn open(
     }))
 }
 
-fn lock(path: &Path) -> Result<Lock, OpenError> {
-    Lock::take(path).map_err(|error| match error {
+fn lock(path: &Path) -> Result<LogLock, OpenError> {
+    LogLock::take(path).map_err(|error| match error {
         TryLockError::WouldBlock => {
             OpenError::InUse { path: path.to_owned(), lock: lock_path(path) }
         }
@@ -161,10 +161,10 @@ struct LogFile<D> {
     /// Whether a rotation has renamed the file, and hasn't deleted the oldest one yet.
     is_rotating: bool,
     counters: Counters,
-    _lock: Lock,
+    _lock: LogLock,
 }
 
-impl<D: Directory> LogFile<D> {
+impl<D: RotationSteps> LogFile<D> {
     /// Whether the path still leads to the open file. logrotate or a person may have moved the
     /// file.
     fn is_in_place(&self, open: &Metadata) -> bool {
@@ -222,7 +222,7 @@ fn fits(file: &Metadata, bytes: u64, max_bytes: u64) -> bool {
     file.len() == 0 || file.len() + bytes <= max_bytes
 }
 
-impl<D: Directory> Medium for LogFile<D> {
+impl<D: RotationSteps> Medium for LogFile<D> {
     fn prepare(&mut self, bytes: usize) -> io::Result<bool> {
         let bytes = bytes as u64;
         let open = self.file.metadata()?;
@@ -252,19 +252,19 @@ impl<D: Directory> Medium for LogFile<D> {
 }
 
 /// A medium that can only be appended to: a pipe, a terminal, a device.
-struct Stream {
+struct AppendOnly {
     file: File,
     /// Whether the server's own log goes there too, as after `2>&1`.
     is_shared: bool,
 }
 
-impl Stream {
+impl AppendOnly {
     fn new(file: File) -> Self {
         Self { is_shared: telemetry::is_standard_error(&file), file }
     }
 }
 
-impl Medium for Stream {
+impl Medium for AppendOnly {
     fn prepare(&mut self, _: usize) -> io::Result<bool> {
         Ok(false)
     }

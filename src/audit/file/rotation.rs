@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 const FILE_MODE: u32 = 0o640;
 
 /// The steps of a rotation. Tests let each of them fail.
-pub(super) trait Directory: Send {
+pub(super) trait RotationSteps: Send {
     fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         fs::rename(from, to)
     }
@@ -31,7 +31,7 @@ pub(super) trait Directory: Send {
 #[derive(Debug)]
 pub(super) struct Disk;
 
-impl Directory for Disk {}
+impl RotationSteps for Disk {}
 
 /// Returns the path of a rotated file, or for 0 that of the log itself.
 pub(super) fn numbered(log: &Path, number: u64) -> PathBuf {
@@ -39,7 +39,7 @@ pub(super) fn numbered(log: &Path, number: u64) -> PathBuf {
 }
 
 /// Renames the log to `<log>.1`, after moving the files up to the first free number.
-pub(super) fn shift(directory: &mut impl Directory, log: &Path) -> io::Result<()> {
+pub(super) fn shift(directory: &mut impl RotationSteps, log: &Path) -> io::Result<()> {
     for number in (0..find_free_number(log)?).rev() {
         let from = numbered(log, number);
         let to = numbered(log, number + 1);
@@ -67,7 +67,7 @@ fn find_free_number(log: &Path) -> io::Result<u64> {
 
 /// Deletes the file that a rotation has made one too many, if there is one.
 pub(super) fn delete_oldest(
-    directory: &mut impl Directory,
+    directory: &mut impl RotationSteps,
     log: &Path,
     max_files: u32,
 ) -> io::Result<()> {

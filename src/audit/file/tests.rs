@@ -82,7 +82,7 @@ impl Faulty {
     }
 }
 
-impl Directory for Faulty {
+impl RotationSteps for Faulty {
     fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         self.check("rename", from).and_then(|()| Disk.rename(from, to))
     }

@@ -8,7 +8,7 @@ use crate::audit::compat;
 use crate::diagnostics::{Sentence, is_about_its_key};
 
 /// A violation with the parts of its message.
-pub(crate) struct Explained<'r> {
+pub(crate) struct ExplainedViolation<'r> {
     pub(crate) found: &'r Found,
     pub(crate) sentence: Sentence,
     /// Whether the mistake is in the key of the field, and not in the value.
@@ -32,7 +32,7 @@ struct MessageParts {
 
 impl Recorded {
     /// Lists the violations. The message of an older record is taken apart.
-    pub(crate) fn explain_violations(&self) -> Vec<Explained<'_>> {
+    pub(crate) fn explain_violations(&self) -> Vec<ExplainedViolation<'_>> {
         let stored: StoredViolations = serde_json::from_slice(self.line()).unwrap_or_default();
         let mut all_parts = stored.violations.into_iter();
         let violations = self.entry.violations.iter();
@@ -40,12 +40,15 @@ impl Recorded {
     }
 }
 
-fn explain(found: &Found, MessageParts { problem, fix, at_key }: MessageParts) -> Explained<'_> {
+fn explain(
+    found: &Found,
+    MessageParts { problem, fix, at_key }: MessageParts,
+) -> ExplainedViolation<'_> {
     let Some(what) = problem else {
         let sentence = compat::split_message(&found.message, &found.rule);
         let is_at_key = is_about_its_key(&found.field, &sentence.what);
-        return Explained { found, sentence, is_at_key };
+        return ExplainedViolation { found, sentence, is_at_key };
     };
 
-    Explained { found, sentence: Sentence { what, help: fix }, is_at_key: at_key }
+    ExplainedViolation { found, sentence: Sentence { what, help: fix }, is_at_key: at_key }
 }

@@ -88,20 +88,20 @@ pub struct Log {
 #[derive(Debug)]
 struct CurrentFile {
     name: String,
-    lines: Lines<BufReader<Input>>,
+    lines: Lines<BufReader<LogInput>>,
     /// `None` for a stream, which can't be followed.
     file: Option<(Arc<File>, FileId)>,
 }
 
 #[derive(Debug)]
-enum Input {
+enum LogInput {
     File(Arc<File>),
     Stdin(io::Stdin),
     Utf16(Box<DecodeReaderBytes<BufReader<Self>, Vec<u8>>>),
     Reflowed(Box<Reflow<BufReader<Self>>>),
 }
 
-impl Read for Input {
+impl Read for LogInput {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
             Self::File(file) => file.read(buffer),
@@ -113,12 +113,12 @@ impl Read for Input {
 }
 
 impl CurrentFile {
-    fn new(name: String, input: Input, file: Option<(Arc<File>, FileId)>) -> Self {
+    fn new(name: String, input: LogInput, file: Option<(Arc<File>, FileId)>) -> Self {
         Self { name, lines: Lines::new(BufReader::with_capacity(BUFFER_BYTES, input)), file }
     }
 
     fn from_opened(OpenedFile { path, file, id }: OpenedFile) -> Self {
-        Self::new(path.display().to_string(), Input::File(Arc::clone(&file)), Some((file, id)))
+        Self::new(path.display().to_string(), LogInput::File(Arc::clone(&file)), Some((file, id)))
     }
 
     /// Detects the file's format, if no line was read yet. Converts a file that isn't lines of
@@ -139,9 +139,9 @@ impl CurrentFile {
         }
 
         let input = if matches!(begins, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
-            Input::Utf16(Box::new(DecodeReaderBytes::new(self.lines.into_input())))
+            LogInput::Utf16(Box::new(DecodeReaderBytes::new(self.lines.into_input())))
         } else if reflow::is_needed(begins) {
-            Input::Reflowed(Box::new(Reflow::new(self.lines.into_input())))
+            LogInput::Reflowed(Box::new(Reflow::new(self.lines.into_input())))
         } else {
             return Ok(self);
         };
@@ -184,7 +184,8 @@ impl Log {
 
         if path.as_os_str() == STDIN {
             log.stdin = FileId::behind(&io::stdin());
-            log.current = Some(CurrentFile::new(STDIN.to_owned(), Input::Stdin(io::stdin()), None));
+            log.current =
+                Some(CurrentFile::new(STDIN.to_owned(), LogInput::Stdin(io::stdin()), None));
             return Ok(log);
         }
 
@@ -194,7 +195,7 @@ impl Log {
             Ok(found) if !found.is_file() => {
                 let file = Arc::new(File::open(path).map_err(unreadable)?);
                 log.current =
-                    Some(CurrentFile::new(path.display().to_string(), Input::File(file), None));
+                    Some(CurrentFile::new(path.display().to_string(), LogInput::File(file), None));
             }
             _ => {
                 log.waiting = match series::open(path) {
@@ -345,7 +346,7 @@ enum EndOfInput {
 /// or to the start. Returns `None` if the length is the same.
 fn changed_length(
     file: &File,
-    lines: &mut Lines<BufReader<Input>>,
+    lines: &mut Lines<BufReader<LogInput>>,
 ) -> io::Result<Option<EndOfInput>> {
     let (whole, read) = lines.read();
     let length = file.metadata()?.len();

@@ -25,7 +25,7 @@ mod window;
 mod wrapping;
 
 pub use entry::{Entry, Evidence, Found, Time};
-pub(crate) use explained::Explained;
+pub(crate) use explained::ExplainedViolation;
 pub use filter::{Filter, Pattern};
 pub use item::{Recorded, Skipped, Why};
 pub use lines::{LINE_MAX, Line, Lines};

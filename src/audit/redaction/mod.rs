@@ -24,7 +24,7 @@ use crate::util::credentials::{REMOVED, REMOVED_OLD, is_mark};
 use crate::util::tree::Tree;
 pub(crate) use fields::is_removed_within;
 use fields::{any_text_within, is_garbled};
-use values::{Removal, Removed, ValueFilter};
+use values::{Removal, RemovedValues, ValueFilter};
 use words::{list_words, words_within};
 
 /// The objects of one review, with only the values that a record may contain.
@@ -35,7 +35,7 @@ pub(crate) struct Redacted<'a> {
     pub(crate) before: Option<Vec<Before>>,
     /// The objects that only messages can quote: the stored one, or the Etcd of a Scale.
     others: Vec<Tree<'a>>,
-    removed: Removed<'a>,
+    removed: RemovedValues<'a>,
     /// From each changed value to its replacement, as messages quote the two.
     replacements: OnceCell<HashMap<String, String, RandomState>>,
     /// Each recorded value, as messages quote it.

@@ -21,7 +21,7 @@ pub(super) struct Removal<'a> {
 
 /// What the objects of one review have lost.
 #[derive(Debug, Default)]
-pub(super) struct Removed<'a> {
+pub(super) struct RemovedValues<'a> {
     pub(super) all: Vec<Removal<'a>>,
     /// The strings that have failed the check of their field. Unlike unknown fields, these are
     /// values that rules read.
@@ -32,7 +32,7 @@ pub(super) struct Removed<'a> {
 /// credential: `null`, booleans and the empty string.
 pub(super) struct ValueFilter<'f, 'a> {
     pub(super) mark: &'static str,
-    pub(super) removed: &'f mut Removed<'a>,
+    pub(super) removed: &'f mut RemovedValues<'a>,
 }
 
 impl<'a> ValueFilter<'_, 'a> {

@@ -18,5 +18,5 @@ mod violations;
 
 pub(crate) use page::{LIST_SCRIPT, STYLE};
 pub use page::{Report, page};
-pub(crate) use records::{Options, Rendered};
+pub(crate) use records::{PageOptions, RecordHtml};
 pub(crate) use repeats::Groups;

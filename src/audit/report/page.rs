@@ -9,9 +9,9 @@ use crate::audit::query::{Newest, Recorded, Summary, Time};
 
 use super::chart::write_chart;
 use super::html::Html;
-use super::records::{Options, Rendered};
+use super::records::{PageOptions, RecordHtml};
 use super::repeats::Groups;
-use super::tables::{Table, write_sentence, write_table};
+use super::tables::{HtmlTable, write_sentence, write_table};
 
 pub(crate) const STYLE: &str = include_str!("page.css");
 pub(crate) const LIST_SCRIPT: &str = include_str!("list.js");
@@ -46,12 +46,12 @@ pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
 
     if report.summary.records > 0 {
         let groups = group_repeats(report.newest);
-        let options = Options { about_rule: report.about_rule, is_found_rejected: false };
+        let options = PageOptions { about_rule: report.about_rule, is_found_rejected: false };
         write_list_heading(&mut html, report, groups.newest_first().len());
         out.write_all(html.markup("<div class=\"records\">\n").take().as_bytes())?;
 
         for (_, group) in groups.newest_first() {
-            out.write_all(Rendered::new(group.newest, &options).to_html(group.times).as_bytes())?;
+            out.write_all(RecordHtml::new(group.newest, &options).to_html(group.times).as_bytes())?;
         }
 
         html.markup("</div>\n");
@@ -163,15 +163,20 @@ fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report
     html.markup("<div class=\"tables\">\n");
 
     for table in [
-        Table { title: "By rule", tally: &summary.rules, filters: Some("rule"), about: about_rule },
-        Table {
+        HtmlTable {
+            title: "By rule",
+            tally: &summary.rules,
+            filters: Some("rule"),
+            about: about_rule,
+        },
+        HtmlTable {
             title: "By namespace",
             tally: &summary.namespaces,
             filters: Some("namespace"),
             about: &nothing,
         },
-        Table { title: "By user", tally: &summary.users, filters: None, about: &nothing },
-        Table { title: "By object", tally: &summary.objects, filters: None, about: &nothing },
+        HtmlTable { title: "By user", tally: &summary.users, filters: None, about: &nothing },
+        HtmlTable { title: "By object", tally: &summary.objects, filters: None, about: &nothing },
     ] {
         write_table(html, &table);
     }

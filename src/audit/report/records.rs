@@ -10,7 +10,7 @@ use super::html::Html;
 use super::violations::{rule_ids, write_brief, write_violations, write_warnings};
 
 /// What a page knows about the records.
-pub(crate) struct Options<'o> {
+pub(crate) struct PageOptions<'o> {
     /// Returns what a rule requires, if the rule is known.
     pub(crate) about_rule: &'o dyn Fn(&str) -> Option<&'static str>,
     /// Whether the page has only those records of `/mutate` whose request the CRD has rejected.
@@ -20,14 +20,14 @@ pub(crate) struct Options<'o> {
 /// A record as HTML, before and after the place for the number of repeats. The length is bounded,
 /// whatever the record contains.
 #[derive(Debug)]
-pub(crate) struct Rendered {
+pub(crate) struct RecordHtml {
     head: String,
     rest: String,
 }
 
-impl Rendered {
+impl RecordHtml {
     /// Renders a record.
-    pub(crate) fn new(recorded: &Recorded, options: &Options<'_>) -> Self {
+    pub(crate) fn new(recorded: &Recorded, options: &PageOptions<'_>) -> Self {
         let recorded = recorded.redacted();
         let entry = &recorded.entry;
         let evidence = recorded.evidence();
@@ -71,7 +71,7 @@ impl Rendered {
 }
 
 /// Writes when and by whom the request was made, and what was decided.
-fn write_request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
+fn write_request(html: &mut Html, entry: &Entry, options: &PageOptions<'_>) {
     let is_by_crd = entry.is_crd_rejection()
         || (entry.decision == Decision::Found && options.is_found_rejected);
     let time = entry.time.to_the_second();
@@ -140,8 +140,8 @@ mod tests {
     const HOSTILE: &str = "<script>alert(\"1\")</script>'\u{202e}\u{2028}";
 
     fn written(change: impl FnOnce(&mut crate::audit::Record)) -> String {
-        let options = Options { about_rule: &|_| None, is_found_rejected: false };
-        Rendered::new(&recorded(change), &options).to_html(1)
+        let options = PageOptions { about_rule: &|_| None, is_found_rejected: false };
+        RecordHtml::new(&recorded(change), &options).to_html(1)
     }
 
     #[test]

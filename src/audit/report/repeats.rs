@@ -17,7 +17,7 @@ pub(crate) type Rank = (Timestamp, u64);
 
 /// The records of one request.
 #[derive(Debug)]
-pub(crate) struct Group<T> {
+pub(crate) struct RequestRecords<T> {
     /// The number of the record that was added first, which identifies the group.
     pub(crate) first: u64,
     /// The number of the record that was added last.
@@ -34,7 +34,7 @@ pub(crate) struct Group<T> {
 pub(crate) struct Groups<T> {
     most: usize,
     hasher: RandomState,
-    by_rank: BTreeMap<Rank, Group<T>>,
+    by_rank: BTreeMap<Rank, RequestRecords<T>>,
     ranks: HashMap<u64, Rank>,
     added: u64,
 }
@@ -57,7 +57,8 @@ impl<T> Groups<T> {
         let number = self.added;
         let request = self.hash_request(recorded);
         let mut rank = (recorded.entry.time.at, number);
-        let mut group = Group { first: number, last: number, times: 1, newest: kept, request };
+        let mut group =
+            RequestRecords { first: number, last: number, times: 1, newest: kept, request };
 
         let known = self.ranks.get(&request).and_then(|rank| self.by_rank.remove_entry(rank));
         if let Some((known_rank, known)) = known {
@@ -79,7 +80,9 @@ impl<T> Groups<T> {
     }
 
     /// Returns the groups, the newest first.
-    pub(crate) fn newest_first(&self) -> impl ExactSizeIterator<Item = (&Rank, &Group<T>)> {
+    pub(crate) fn newest_first(
+        &self,
+    ) -> impl ExactSizeIterator<Item = (&Rank, &RequestRecords<T>)> {
         self.by_rank.iter().rev()
     }
 

@@ -8,7 +8,7 @@ use super::html::Html;
 const ROWS_MAX: usize = 10;
 
 /// One table.
-pub(super) struct Table<'t> {
+pub(super) struct HtmlTable<'t> {
     /// The table's heading.
     pub(super) title: &'static str,
     /// What the table counts.
@@ -20,7 +20,10 @@ pub(super) struct Table<'t> {
 }
 
 /// Writes a table, or nothing if there are no rows.
-pub(super) fn write_table(html: &mut Html, Table { title, tally, filters, about }: &Table<'_>) {
+pub(super) fn write_table(
+    html: &mut Html,
+    HtmlTable { title, tally, filters, about }: &HtmlTable<'_>,
+) {
     let rows = tally.rows();
     let Some(most) = rows.first().map(|row| row.count) else { return };
     html.markup("<section class=\"table\"><h3>").markup(title).markup("</h3><table><tbody>\n");
@@ -98,7 +101,7 @@ mod tests {
         let mut html = Html::default();
         write_table(
             &mut html,
-            &Table { title: "By rule", tally, filters: Some("rule"), about: &about },
+            &HtmlTable { title: "By rule", tally, filters: Some("rule"), about: &about },
         );
         html.take()
     }

@@ -2,7 +2,7 @@
 //! line.
 
 use super::compat;
-use crate::audit::query::{Entry, Explained};
+use crate::audit::query::{Entry, ExplainedViolation};
 use crate::diagnostics::Sentence;
 use crate::text::shortened;
 
@@ -27,7 +27,7 @@ pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
 }
 
 /// Writes the two columns that only a closed record shows: the rules, and the first violation.
-pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[Explained<'_>]) {
+pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[ExplainedViolation<'_>]) {
     html.markup("<span class=\"rules\">");
     let mut ids = rule_ids(entry);
 
@@ -63,24 +63,28 @@ pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[Explained
 pub(super) fn write_violations(
     html: &mut Html,
     entry: &Entry,
-    mut explained: Vec<Explained<'_>>,
+    mut explained: Vec<ExplainedViolation<'_>>,
     about_rule: &dyn Fn(&str) -> Option<&'static str>,
 ) {
     explained.sort_by_key(|violation| violation.found.rule.as_str());
     let mut rule = None;
-    html.list("violations", &explained, |html, Explained { found, sentence: parts, .. }| {
-        if rule.replace(found.rule.as_str()) != Some(found.rule.as_str()) {
-            html.markup("<p class=\"about\"><code class=\"rule\">")
-                .text(&shortened(&found.rule, ID_MAX));
-            html.markup("</code> <span>");
-            write_sentence(html, about_rule(&found.rule).unwrap_or_default());
-            html.markup("</span></p>");
-        }
+    html.list(
+        "violations",
+        &explained,
+        |html, ExplainedViolation { found, sentence: parts, .. }| {
+            if rule.replace(found.rule.as_str()) != Some(found.rule.as_str()) {
+                html.markup("<p class=\"about\"><code class=\"rule\">")
+                    .text(&shortened(&found.rule, ID_MAX));
+                html.markup("</code> <span>");
+                write_sentence(html, about_rule(&found.rule).unwrap_or_default());
+                html.markup("</span></p>");
+            }
 
-        html.markup("<p>");
-        write_violation(html, &found.field, parts);
-        html.markup("</p>");
-    });
+            html.markup("<p>");
+            write_violation(html, &found.field, parts);
+            html.markup("</p>");
+        },
+    );
 
     if entry.violations_left_out > 0 {
         html.markup("<p class=\"note\">and ").count(entry.violations_left_out as u64);

@@ -5,7 +5,7 @@ use super::live::Running;
 use super::state::{Keys, State, Version};
 use super::trail::Trail;
 use crate::etcd_client::kv::KeyValue;
-use crate::etcd_client::{Cause, Fault, Kind};
+use crate::etcd_client::{Fault, FaultCause, Kind};
 use crate::member::ClusterId;
 use crate::text::printable;
 
@@ -167,7 +167,9 @@ impl Running {
         revision: i64,
     ) -> Result<bool, Discontinuity> {
         let found = match self.endpoint.get_at(key, revision).await {
-            Err(fault) if fault.kind == Kind::Authentication || fault.says(Cause::Compacted) => {
+            Err(fault)
+                if fault.kind == Kind::Authentication || fault.says(FaultCause::Compacted) =>
+            {
                 return Ok(false);
             }
             found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),

@@ -2,7 +2,7 @@
 
 use super::state::{Keys, KeysError, Reader, State};
 use super::trail::Trail;
-use crate::etcd_client::watch::{Event, Events};
+use crate::etcd_client::watch::{WatchEvent, WatchEvents};
 use crate::etcd_client::{Endpoint, Fault};
 use crate::member::ClusterId;
 use crate::text::tail;
@@ -72,7 +72,7 @@ impl Running {
                 .watch_all(trail.end.revision + i64::from(!is_compacted), trail.has_gap)
                 .await?;
             while trail.end.revision < until {
-                let Events { changes, canceled, compact_revision, cancel_reason } =
+                let WatchEvents { changes, canceled, compact_revision, cancel_reason } =
                     watch.next().await?;
                 if compact_revision > trail.end.revision {
                     trail.skip_to(compact_revision);
@@ -82,7 +82,7 @@ impl Running {
                     return Err(KeysError::NoWatch(tail(&cancel_reason)));
                 }
 
-                for Event { is_deletion, pair, previous } in changes {
+                for WatchEvent { is_deletion, pair, previous } in changes {
                     if pair.mod_revision > until {
                         return Ok(());
                     }

@@ -17,9 +17,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::edit::{as_update, scheduled_at, without_owners};
 use super::live::Running;
 use super::names::NAMESPACES;
-use super::plan::{Need, Plan, Role, UndoStep, Verdict};
+use super::plan::{Prerequisite, Role, UndoPlan, UndoStep, Verdict};
 use super::state::{Keys, KeysError, Values, Version};
-use crate::etcd_client::kv::{Condition, KeyValue, Write};
+use crate::etcd_client::kv::{KeyValue, TxnCondition, WriteOp};
 use crate::text::printable;
 
 /// Time in which Kubernetes' controllers notice an object.
@@ -53,7 +53,7 @@ impl Undo<'_> {
     /// gets its final verdict.
     pub(crate) async fn write(
         &self,
-        plan: &mut Plan<'_>,
+        plan: &mut UndoPlan<'_>,
         progress: &dyn Fn(u64, u64),
     ) -> Result<(), KeysError> {
         let mut pending: HashSet<&[u8]> = plan.writes().map(|step| step.change.key).collect();
@@ -120,7 +120,7 @@ impl Undo<'_> {
     /// see.
     async fn check_objects(
         &self,
-        plan: &mut Plan<'_>,
+        plan: &mut UndoPlan<'_>,
         written: &HashMap<&[u8], WrittenKey>,
     ) -> Result<(), KeysError> {
         let objects = plan.steps.iter_mut().filter(|step| step.change.object().is_some());
@@ -154,15 +154,15 @@ impl Undo<'_> {
     /// the needed key has failed.
     fn guard(
         &self,
-        Need { key, role }: &Need,
+        Prerequisite { key, role }: &Prerequisite,
         written: &HashMap<&[u8], WrittenKey>,
-    ) -> Option<Vec<Condition>> {
+    ) -> Option<Vec<TxnCondition>> {
         match written.get(&**key) {
             // The API server may delete an `IPAddress` while the Service is missing, and then
             // creates the address again.
             Some(_) if *role == Role::Address => return Some(Vec::new()),
             Some(written) => {
-                return Some(vec![Condition::created_at(key, written.create_revision)]);
+                return Some(vec![TxnCondition::created_at(key, written.create_revision)]);
             }
             None => {}
         }
@@ -174,9 +174,9 @@ impl Undo<'_> {
             || live.object.as_ref().is_some_and(|object| object.resource == NAMESPACES);
 
         Some(vec![if is_quiet {
-            Condition::modified_at(key, live.mod_revision)
+            TxnCondition::modified_at(key, live.mod_revision)
         } else {
-            Condition::created_at(key, live.create_revision)
+            TxnCondition::created_at(key, live.create_revision)
         }])
     }
 
@@ -184,7 +184,7 @@ impl Undo<'_> {
     async fn write_step(
         &self,
         step: &UndoStep<'_>,
-        conditions: &[Condition],
+        conditions: &[TxnCondition],
     ) -> Result<Option<i64>, KeysError> {
         let key = step.change.key;
         let endpoint = &self.running.endpoint;
@@ -210,10 +210,10 @@ impl Undo<'_> {
         &self,
         step: &UndoStep<'_>,
         present: Option<&KeyValue>,
-        conditions: &[Condition],
+        conditions: &[TxnCondition],
     ) -> Result<Option<i64>, KeysError> {
         let own =
-            Condition::modified_at(step.change.key, present.map_or(0, |pair| pair.mod_revision));
+            TxnCondition::modified_at(step.change.key, present.map_or(0, |pair| pair.mod_revision));
         Ok(self
             .running
             .endpoint
@@ -221,10 +221,10 @@ impl Undo<'_> {
             .await?)
     }
 
-    fn request(&self, step: &UndoStep<'_>, present: Option<&KeyValue>) -> io::Result<Write> {
+    fn request(&self, step: &UndoStep<'_>, present: Option<&KeyValue>) -> io::Result<WriteOp> {
         let key = step.change.key;
         let Some(old) = step.change.before.map(Version::restorable) else {
-            return Ok(Write::delete(key));
+            return Ok(WriteOp::delete(key));
         };
         let value = self.values.get(old)?;
         let value = match (old.object.as_deref().filter(|object| object.uid.is_some()), present) {
@@ -232,7 +232,7 @@ impl Undo<'_> {
             (Some(_), None) if step.skips_missed_runs() => scheduled_at(&value, Timestamp::now()),
             _ => value,
         };
-        Ok(Write::put(key, if step.adopter().is_some() { without_owners(&value) } else { value }))
+        Ok(WriteOp::put(key, if step.adopter().is_some() { without_owners(&value) } else { value }))
     }
 
     fn save(&self, pair: &KeyValue) -> io::Result<()> {

@@ -28,7 +28,7 @@ const NEAREST_PERIODS: usize = 2;
 
 /// What a recovery starts from.
 #[derive(Clone, Debug)]
-pub(crate) enum Plan<'c> {
+pub(crate) enum RecoveryPlan<'c> {
     /// A full snapshot and the following WAL. `fulls` are the snapshots that lead to the moment,
     /// the best snapshot first.
     Wal { history: &'c History, fulls: Vec<Full> },
@@ -37,7 +37,11 @@ pub(crate) enum Plan<'c> {
 }
 
 /// Plans the recovery of a moment. With `of_druid`, only etcd-druid's backups count.
-pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<Plan<'_>, Refusal> {
+pub(crate) fn plan(
+    catalog: &Catalog,
+    moment: Moment,
+    of_druid: bool,
+) -> Result<RecoveryPlan<'_>, Refusal> {
     let Moment { target, cluster } = moment;
     let mut histories = catalog.select(cluster);
     histories.retain(|history| {
@@ -61,8 +65,9 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
         _ => choose_timeline(&histories, newest, target),
     };
 
-    let own =
-        chosen.and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
+    let own = chosen.and_then(|history| {
+        Ok(RecoveryPlan::Wal { history, fulls: choose_fulls(history, target)? })
+    });
     // A prefix has both kinds of backups after a takeover from etcd-druid, or after a hand-back.
     let foreign = if cluster.is_none() { newest_foreign(catalog) } else { None };
     match (own, foreign, target) {
@@ -261,7 +266,7 @@ fn find_end(history: &History) -> Result<u64, Refusal> {
 }
 
 /// Plans a recovery from the backups of etcd-backup-restore.
-fn plan_druid(catalog: &Catalog, target: Target) -> Result<Plan<'_>, Refusal> {
+fn plan_druid(catalog: &Catalog, target: Target) -> Result<RecoveryPlan<'_>, Refusal> {
     let names = catalog.not_imported();
     let which = match target {
         _ if names.is_empty() => return Err(no_backup(catalog, String::new())),
@@ -279,7 +284,7 @@ fn plan_druid(catalog: &Catalog, target: Target) -> Result<Plan<'_>, Refusal> {
     }
 
     let which = match druid::find_shortfall(&names, &chain, target) {
-        None => return Ok(Plan::Druid(chain)),
+        None => return Ok(RecoveryPlan::Druid(chain)),
         Some(Shortfall::Gap { after }) => format!(
             " of revision {}, so the wanted state is unknown: to accept the loss of all later \
              writes, recover with --revision {after}",

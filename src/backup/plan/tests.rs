@@ -58,10 +58,10 @@ fn planned(
     cluster: Option<ClusterId>,
 ) -> Result<(Option<TimelineId>, Vec<u64>), String> {
     match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }, false) {
-        Ok(Plan::Wal { history, fulls }) => {
+        Ok(RecoveryPlan::Wal { history, fulls }) => {
             Ok((Some(history.id), fulls.iter().map(|full| full.at_least).collect()))
         }
-        Ok(Plan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
+        Ok(RecoveryPlan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
         Err(refusal) => Err(refusal.to_string()),
     }
 }

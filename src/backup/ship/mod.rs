@@ -241,7 +241,7 @@ impl Session {
                 Err(_) => "the program has a fault: its container log has the panic".to_owned(),
             };
 
-            tracing::error!(error = fault, "the backup is interrupted, and goes on soon");
+            tracing::error!(error = fault, "the backup is interrupted, and resumes soon");
             state.send_modify(|state| {
                 state.fault = Some(fault);
                 self.fault_is_notice.set(false);

@@ -32,8 +32,8 @@ impl Logs {
     /// Opens the logs, to be read from the oldest record on. With `follow`, reading goes on while
     /// the server writes.
     pub(super) fn open(&self, selector: Selector, follow: bool) -> Result<Reader, Failure> {
-        let none_named = "no log is named: give its file, or - to read what comes in (kubectl logs \
-                          ... | etcd-warden audit ... -)";
+        let none_named = "no log is named: give its file, or - to read what comes in \
+                          (kubectl logs ... | etcd-warden audit ... -)";
         if self.logs.is_empty() {
             return Err(usage(none_named));
         }

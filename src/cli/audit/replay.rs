@@ -6,7 +6,7 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 use clap::ValueEnum;
 
 use crate::admission::decide_again;
-use crate::admission::replay_diff::{Change, Counts, Difference, VALUE_REMOVED};
+use crate::admission::replay_diff::{ChangeCounts, ChangedRecord, VALUE_REMOVED, VerdictChange};
 use crate::audit::Decision;
 use crate::cli::cluster::AllowanceArgs;
 use crate::cli::format::{yaml, yaml_item};
@@ -73,12 +73,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut for_controller = settings.clone();
     for_controller.rules.controller_user.get_or_insert_default();
 
-    let mut same_for_controller = Counts::default();
+    let mut same_for_controller = ChangeCounts::default();
     let mut selector = args.selection.selector()?;
     selector.filter.decisions = args.selection.decisions(&VALIDATED);
     let mut reader = args.logs.open(selector, false)?;
 
-    let mut counts = Counts::default();
+    let mut counts = ChangeCounts::default();
     let mut printer = Printer::new(args.output);
     written(printer.begin())?;
 
@@ -109,7 +109,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if counts.now_accepted + counts.now_rejected > 0 { Err(Failure::Reported(1)) } else { Ok(()) }
 }
 
-fn describe_counts(counts: &Counts) -> String {
+fn describe_counts(counts: &ChangeCounts) -> String {
     let mut text = format!(
         "{} validated again: {} as before, {} would be accepted now, {} would be rejected now, {} \
          rejected by other rules\n",
@@ -133,11 +133,11 @@ fn describe_counts(counts: &Counts) -> String {
     text
 }
 
-fn difference_row(difference: &Difference<'_>) -> Row {
+fn difference_row(difference: &ChangedRecord<'_>) -> Row {
     let change = match difference.change {
-        Change::NowAccepted => "accepted",
-        Change::NowRejected => "rejected",
-        Change::OtherRules => "other rules",
+        VerdictChange::NowAccepted => "accepted",
+        VerdictChange::NowRejected => "rejected",
+        VerdictChange::OtherRules => "other rules",
     };
 
     let entry = difference.entry;
@@ -178,7 +178,7 @@ impl Printer {
         }
     }
 
-    fn print(&mut self, difference: &Difference<'_>) -> io::Result<()> {
+    fn print(&mut self, difference: &ChangedRecord<'_>) -> io::Result<()> {
         match self {
             Self::Table(table) => table.row(difference_row(difference)),
             Self::Yaml { out, is_first } => {
@@ -192,7 +192,7 @@ impl Printer {
         }
     }
 
-    fn end(&mut self, counts: &Counts) -> io::Result<()> {
+    fn end(&mut self, counts: &ChangeCounts) -> io::Result<()> {
         match self {
             Self::Table(table) => {
                 table.settle()?;

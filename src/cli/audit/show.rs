@@ -8,7 +8,9 @@ use clap::ValueEnum;
 
 use crate::audit::Before;
 use crate::audit::Decision;
-use crate::audit::query::{Entry, Evidence, Explained, Filter, Found, Newest, Recorded, Selector};
+use crate::audit::query::{
+    Entry, Evidence, ExplainedViolation, Filter, Found, Newest, Recorded, Selector,
+};
 use crate::cli::format::yaml;
 use crate::cli::output::{ColorArgs, terminal_width, written};
 use crate::cli::{Failure, usage};
@@ -213,7 +215,7 @@ fn underline_violations(yaml: &str, recorded: &Recorded, color: ColorArgs) -> St
 
 fn locate_violation(
     root: manifest::Part<'_>,
-    Explained { found, sentence, is_at_key }: Explained<'_>,
+    ExplainedViolation { found, sentence, is_at_key }: ExplainedViolation<'_>,
 ) -> Finding {
     let place = root.at_field(&found.field);
     let place = if is_at_key { place.at_key() } else { place };

@@ -4,14 +4,14 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use super::monitor::{Findings, MonitorArgs};
+use super::monitor::{MonitorArgs, MonitorFindings};
 use super::{StoreArgs, failed, shown, shown_origin, shown_timeline};
 use crate::backup::catalog::Catalog;
 use crate::backup::druid;
 use crate::backup::history::History;
 use crate::backup::moment::Moment;
 use crate::backup::plan::describe_losses;
-use crate::backup::plan::{Plan, Refusal, has_deltas, newest_foreign, plan};
+use crate::backup::plan::{RecoveryPlan, Refusal, has_deltas, newest_foreign, plan};
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
 use crate::text::size;
@@ -35,13 +35,13 @@ pub(super) struct Args {
 }
 
 pub(super) async fn list(args: Args) -> Result<(), Failure> {
-    let mut findings = Findings::default();
+    let mut findings = MonitorFindings::default();
     let result = check_store(&args, &mut findings).await;
     args.monitor.print("list", findings, result)
 }
 
 /// Describes the store in `findings`. Fails if the newest state can't be recovered, or is too old.
-async fn check_store(args: &Args, findings: &mut Findings) -> Result<(), Failure> {
+async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), Failure> {
     let catalog = Catalog::read(&args.store.open_existing().await?).await.map_err(failed)?;
     *findings = describe_all(&catalog);
 
@@ -59,14 +59,16 @@ async fn check_store(args: &Args, findings: &mut Findings) -> Result<(), Failure
     });
 
     let newest = match planned.map_err(failed)? {
-        Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).until).max(),
-        Plan::Druid(chain) => Some(chain.newest().taken),
+        RecoveryPlan::Wal { history, fulls } => {
+            fulls.iter().map(|full| history.reach(full).until).max()
+        }
+        RecoveryPlan::Druid(chain) => Some(chain.newest().taken),
     };
     findings.newest = newest;
     newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
 }
 
-fn describe_all(catalog: &Catalog) -> Findings {
+fn describe_all(catalog: &Catalog) -> MonitorFindings {
     let histories = catalog.select(None);
     let mut text =
         histories.iter().map(|history| describe_timeline(history)).collect::<Vec<_>>().concat();
@@ -81,7 +83,7 @@ fn describe_all(catalog: &Catalog) -> Findings {
     let is_newest =
         |foreign: druid::Snapshot| histories.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
-        && let Ok(Plan::Druid(chain)) = plan(catalog, LATEST, /* of_druid */ true)
+        && let Ok(RecoveryPlan::Druid(chain)) = plan(catalog, LATEST, /* of_druid */ true)
     {
         text.push_str(&describe_druid(&chain));
         let newest = chain.newest();
@@ -91,7 +93,7 @@ fn describe_all(catalog: &Catalog) -> Findings {
         );
     }
 
-    Findings { text, json, newest: None }
+    MonitorFindings { text, json, newest: None }
 }
 
 /// Describes the newest backup that etcd-druid has taken.

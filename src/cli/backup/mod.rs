@@ -111,7 +111,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         Command::Get(args) => run_until_done(until_signal(keys::get::get(args))),
         Command::Diff(args) => run_until_done(until_signal(keys::diff::diff(*args))),
         Command::Undo(args) => run_until_done(until_signal_with(
-            "run the same command again to go on",
+            "run the same command again to continue",
             keys::undo::undo(*args),
         )),
         Command::Restore(args) => run_until_done(until_signal(recover::restore(args))),

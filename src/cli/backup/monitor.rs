@@ -44,7 +44,7 @@ enum Output {
 
 /// The findings of a command, which are printed even if the command fails.
 #[derive(Debug, Default)]
-pub(super) struct Findings {
+pub(super) struct MonitorFindings {
     pub(super) text: String,
     pub(super) json: serde_json::Map<String, Value>,
     /// The time of the newest state that can be recovered.
@@ -71,10 +71,10 @@ impl MonitorArgs {
     pub(super) fn print(
         &self,
         command: &str,
-        findings: Findings,
+        findings: MonitorFindings,
         result: Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let Findings { text, mut json, newest } = findings;
+        let MonitorFindings { text, mut json, newest } = findings;
         let text = match self.output {
             Output::Text => text,
             Output::Json | Output::Yaml => {

@@ -22,7 +22,7 @@ use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{Clients, Endpoint, Trust, User};
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, ServerTrust};
 use crate::member::security::without_line_end;
 use crate::util::signals::Signals;
 
@@ -263,22 +263,22 @@ impl Args {
     fn connect(&self) -> Result<Endpoint, ShipError> {
         let files = self.files()?;
         let trust = match &self.cacert {
-            Some(_) => Trust::Authorities(&files, self.server_name.as_deref()),
-            None if self.insecure_skip_tls_verify => Trust::Unverified(&files),
-            None => Trust::Nobody,
+            Some(_) => ServerTrust::Authorities(&files, self.server_name.as_deref()),
+            None if self.insecure_skip_tls_verify => ServerTrust::Unverified(&files),
+            None => ServerTrust::Nobody,
         };
-        Ok(Clients::new(self.pod.token_key.clone(), self.user()?).connect(
+        Ok(ClientFactory::new(self.pod.token_key.clone(), self.user()?).connect(
             &self.endpoint,
             trust,
             /* shares_key */ true,
         )?)
     }
 
-    fn user(&self) -> Result<Option<User>, ShipError> {
+    fn user(&self) -> Result<Option<EtcdUser>, ShipError> {
         let (Some(name), Some(path)) = (&self.user, &self.password_file) else { return Ok(None) };
         let unreadable = |cause| ShipError::Certificate { path: path.clone(), cause };
         let text = Zeroizing::new(std::fs::read_to_string(path).map_err(unreadable)?);
-        Ok(Some(User::with_password(name, without_line_end(&text))))
+        Ok(Some(EtcdUser::with_password(name, without_line_end(&text))))
     }
 
     /// Fails if the flags don't fit the member. A member that doesn't answer may still be starting,

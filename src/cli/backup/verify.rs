@@ -8,7 +8,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::monitor::{Findings, MonitorArgs};
+use super::monitor::{MonitorArgs, MonitorFindings};
 use super::recover::ToolsArgs;
 use super::{
     ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown, shown_origin,
@@ -20,7 +20,7 @@ use crate::backup::history::History;
 use crate::backup::moment::Moment;
 use crate::backup::object::{Full, Note};
 use crate::backup::plan::describe_losses;
-use crate::backup::plan::{Plan, plan};
+use crate::backup::plan::{RecoveryPlan, plan};
 use crate::backup::prepared::Prepared;
 use crate::backup::replay::Recovery;
 use crate::backup::request::V2_WARNING;
@@ -59,14 +59,14 @@ pub(super) struct Args {
 }
 
 pub(super) async fn verify(args: Args) -> Result<(), Failure> {
-    let mut findings = Findings::default();
+    let mut findings = MonitorFindings::default();
     let result = args.verify(&mut findings).await;
     end_progress();
     args.monitor.print("verify", findings, result)
 }
 
 impl Args {
-    async fn verify(&self, findings: &mut Findings) -> Result<(), Failure> {
+    async fn verify(&self, findings: &mut MonitorFindings) -> Result<(), Failure> {
         let tools = self.tools.find().await?;
         let store = self.store.open_existing().await?;
         let scratch = Scratch::create(&self.scratch_dir).map_err(failed)?;
@@ -78,7 +78,7 @@ impl Args {
             // The object may have expired meanwhile. If the object was lost, a new listing or its
             // plan shows the loss.
             catalog = Catalog::read(&store).await.map_err(failed)?;
-            *findings = Findings::default();
+            *findings = MonitorFindings::default();
             result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
         }
 
@@ -98,7 +98,7 @@ impl Args {
         &self,
         (store, tools, scratch): (&Store, &Tools, &Path),
         catalog: &Catalog,
-        findings: &mut Findings,
+        findings: &mut MonitorFindings,
     ) -> Result<Option<String>, RecoveryError> {
         let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let newest = plan(catalog, moment, /* of_druid */ false)?;
@@ -112,12 +112,14 @@ impl Args {
                     .map(|loss| format!("cluster {}: {loss}", history.id)),
             );
             let (is_newest, fulls): (bool, &[Full]) = match &newest {
-                Plan::Wal { history: of, fulls } if of.id == history.id && self.newest => {
+                RecoveryPlan::Wal { history: of, fulls } if of.id == history.id && self.newest => {
                     (true, fulls.get(..1).unwrap_or_default())
                 }
                 _ if self.newest || history.timeline.fulls.is_empty() => continue,
-                Plan::Wal { history: of, .. } => (of.id == history.id, &history.timeline.fulls),
-                Plan::Druid(_) => (false, &history.timeline.fulls),
+                RecoveryPlan::Wal { history: of, .. } => {
+                    (of.id == history.id, &history.timeline.fulls)
+                }
+                RecoveryPlan::Druid(_) => (false, &history.timeline.fulls),
             };
 
             let recovery = Recovery {
@@ -152,7 +154,7 @@ impl Args {
         }
 
         findings.json.insert("warnings".to_owned(), warnings.into());
-        if let Plan::Druid(chain) = newest {
+        if let RecoveryPlan::Druid(chain) = newest {
             let outcome = Prepared::read(store, moment, /* of_druid */ true)
                 .await?
                 .recover(store, tools, scratch, &show_progress)

@@ -9,7 +9,7 @@ use super::text::{HEADING, INDENT, inline, push_wrapped};
 /// What begins each line of a warning.
 const WARNING_PREFIX: &str = "| ";
 
-/// Formats an excerpt. The commands that print the linked pages follow their table row, or the text.
+/// Formats an excerpt. The command that prints a linked page follows its table row, or the text.
 pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     let mut text = String::new();
     let mut lines =
@@ -126,8 +126,8 @@ mod tests {
     fn text_is_wrapped_and_code_is_not() {
         let text = "## Title\n\n<!-- x -->\n1. Do [this](operate.md#scale) and\n   then that, \
                     [too](operate.md#scale):\n\n   ```sh\n   # a comment that is longer than a \
-                    line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | [b](tls.md)<br>\\| c |\n| | d \
-                    |\n";
+                    line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | [b](tls.md)<br>\\| \
+                    c |\n| | d |\n";
         let expected = "Title\n\n1. Do this and then\n   that, too:\n\n# a comment that is longer \
                         than a line\n2. End\n\n\
                         - if: a\n  then: b | c\n    etcd-warden explain docs/tls.md\n\

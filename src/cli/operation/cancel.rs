@@ -7,7 +7,7 @@ use crate::cli::which::EtcdArgs;
 use crate::controller::Etcd;
 use crate::controller::operation::{awaits_effect, check_cancellable};
 use crate::etcd::Operation;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::remote::operations::{with_all_operations, withdraw_request};
 use crate::text::escaped;
 
@@ -24,8 +24,8 @@ pub(super) async fn cancel(
     let (etcd, new) = with_all_operations(&named).await?;
     if !new.is_empty() {
         return Err(Failure::Failed(escaped(&format!(
-            "no controller has taken a request yet: to take it back, run kubectl delete \
-             etcdopstasks {} -n {}",
+            "no controller has taken a request yet: to take it back, run \
+             kubectl delete etcdopstasks {} -n {}",
             new.into_iter().map(|task| task.name).collect::<Vec<_>>().join(" "),
             named.namespace
         ))));
@@ -55,9 +55,9 @@ pub(super) async fn cancel(
     }
 
     match watch(&named, &etcd, |other| other.id == operation.id, None, wait).await? {
-        (State::Cancelled, message) => {
+        (OpState::Cancelled, message) => {
             wait.say(&format!("{title} is cancelled\n"))?;
-            wait.conclude(&named, operation.task.as_deref(), State::Cancelled.name(), &message)
+            wait.conclude(&named, operation.task.as_deref(), OpState::Cancelled.name(), &message)
         }
         (state, message) => {
             Err(too_late(&title, &format!("it has ended first, as {}: {message}", state.name())))

@@ -19,7 +19,7 @@ use super::values::duration;
 use super::which::EtcdArgs;
 use super::{Failure, run_until_done};
 use crate::controller::Etcd;
-use crate::controller::operation::Request;
+use crate::controller::operation::OpRequest;
 use crate::controller::render::claim_name;
 use crate::etcd::{ConditionType, MemberReadiness};
 use crate::member::ClusterId;
@@ -298,7 +298,7 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
 
     run_until_done(async {
         let (named, etcd) = common.connect().await?;
-        submit::submit(&named, &etcd, &common, &Request::new(kind, parameters)).await
+        submit::submit(&named, &etcd, &common, &OpRequest::new(kind, parameters)).await
     })
 }
 
@@ -306,7 +306,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
     let (named, etcd) = flags.common.connect().await?;
     // An earlier CRD drops the second parameter. The operation then waits for a person to delete
     // the PVC.
-    let request = Request::new(
+    let request = OpRequest::new(
         "replaceMember",
         json!({"member": member, "newVolume": true, "deleteVolume": true}),
     );
@@ -337,7 +337,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
     };
 
     let warning = format!(
-        "{}The PVC {}/{claim} is deleted with all that it contains, once {member} is out of the \
+        "{}The PVC {}/{claim} is deleted with all that it contains, once {member} has left the \
          cluster.\n",
         slip.unwrap_or_default(),
         etcd.namespace

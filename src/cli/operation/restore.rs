@@ -11,7 +11,7 @@ use crate::backup::timeline::Target as Wanted;
 use crate::cli::backup::{MomentArgs, describe_plan};
 use crate::cli::{Failure, usage};
 use crate::controller::Etcd;
-use crate::controller::operation::Request;
+use crate::controller::operation::OpRequest;
 use crate::etcd::Minor;
 use crate::remote::Named;
 
@@ -66,8 +66,8 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
 }
 
 impl Args {
-    fn request(&self, moment: Moment) -> Request {
-        Request::new(
+    fn request(&self, moment: Moment) -> OpRequest {
+        OpRequest::new(
             "restore",
             with_member(json!({"moment": moment.to_string()}), self.member.as_deref()),
         )

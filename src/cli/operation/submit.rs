@@ -7,16 +7,16 @@ use super::{Common, Confirmed};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::{Failure, usage};
-use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
+use crate::controller::operation::{NO_MEMBER, OpRequest, annotation_of};
 use crate::controller::{Etcd, find_refusal};
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::etcd::{ConditionStatus, ConditionType};
 use crate::remote::Named;
 use crate::remote::operations::{Earlier, Submitted, annotate, create_task, earlier_request};
 use crate::text::escaped;
 
 /// Checks what the controller would reject at once. Returns what would happen.
-pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
+pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, Failure> {
     if !etcd.has_finalizer() {
         let Etcd { name, namespace, .. } = etcd;
         return Err(Failure::Failed(format!(
@@ -32,13 +32,13 @@ pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
 }
 
 /// A dry run doesn't reach the controller, so the command runs the controller's checks itself.
-async fn check_preflight(named: &Named, etcd: &Etcd, request: &Request) -> Result<(), Failure> {
+async fn check_preflight(named: &Named, etcd: &Etcd, request: &OpRequest) -> Result<(), Failure> {
     match find_refusal(&named.cluster.client, etcd, request).await {
         Ok(None) => Ok(()),
         Ok(Some(fault)) => Err(Failure::Failed(escaped(&fault.message))),
         Err(error) if error.is_forbidden() => {
             crate::telemetry::warn(&format!(
-                "the controller may still refuse this, since not all was checked: {error}"
+                "the controller may still reject this, since not all was checked: {error}"
             ));
             Ok(())
         }
@@ -48,7 +48,7 @@ async fn check_preflight(named: &Named, etcd: &Etcd, request: &Request) -> Resul
 
 async fn store_request(
     named: &Named,
-    request: &Request,
+    request: &OpRequest,
     dry_run: bool,
 ) -> Result<Submitted, Failure> {
     match create_task(named, request, dry_run).await {
@@ -72,7 +72,7 @@ pub(super) async fn submit_confirmed(
     named: &Named,
     etcd: &Etcd,
     flags: &Confirmed,
-    request: &Request,
+    request: &OpRequest,
     warning: &str,
 ) -> Result<(), Failure> {
     admit(etcd, request)?;
@@ -93,7 +93,7 @@ pub(super) async fn submit(
     named: &Named,
     etcd: &Etcd,
     common: &Common,
-    request: &Request,
+    request: &OpRequest,
 ) -> Result<(), Failure> {
     let effect = admit(etcd, request)?;
     let wait = &common.wait;
@@ -129,7 +129,7 @@ pub(super) async fn submit(
     };
 
     if common.dry_run || wait.no_wait {
-        return wait.conclude(named, submitted.task(), State::Pending.name(), &effect);
+        return wait.conclude(named, submitted.task(), OpState::Pending.name(), &effect);
     }
 
     let ended =
@@ -143,17 +143,17 @@ fn conclude_ended(
     wait: &super::WaitArgs,
     title: &str,
     task: Option<&str>,
-    (state, message): (State, String),
+    (state, message): (OpState, String),
 ) -> Result<(), Failure> {
     wait.conclude(named, task, state.name(), &message)?;
-    if state == State::Succeeded {
+    if state == OpState::Succeeded {
         Ok(())
     } else {
         Err(Failure::Failed(format!("{title}: {message}")))
     }
 }
 
-fn describe_dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
+fn describe_dry_run(etcd: &Etcd, request: &OpRequest, effect: &str) -> String {
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     let ahead =
         active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));

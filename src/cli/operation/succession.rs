@@ -12,7 +12,7 @@ use crate::backup::moment::Moment;
 use crate::backup::prepared::Prepared;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
-use crate::controller::operation::Request;
+use crate::controller::operation::OpRequest;
 use crate::controller::render::backup_store;
 use crate::controller::{Etcd, how_to_fence, lost_node};
 use crate::etcd::{FormerCluster, Reason};
@@ -40,7 +40,7 @@ pub(super) async fn request(
     named: &Named,
     etcd: &Etcd,
     flags: &Confirmed,
-    request: &Request,
+    request: &OpRequest,
     warning: &str,
 ) -> Result<(), Failure> {
     // The controller refuses this case, but a dry run doesn't reach the controller.
@@ -82,7 +82,7 @@ pub(super) async fn request(
 
 pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(), Failure> {
     let (named, etcd) = flags.common.connect().await?;
-    let recovery = Request::new("recover", with_member(json!({}), from));
+    let recovery = OpRequest::new("recover", with_member(json!({}), from));
     admit(&etcd, &recovery)?;
 
     let mut lines =
@@ -130,15 +130,15 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     lines.push(format!("  the backup: {}", describe_backup(&named, &etcd).await));
     if !may_have_data {
         lines.push(
-            "No member has data to recover from. For the other ways, run etcd-warden explain \
-             docs/recover.md"
+            "No member has data to recover from. For the other ways, run \
+             etcd-warden explain docs/recover.md"
                 .to_owned(),
         );
         return Err(failure_from_lines(&lines));
     }
 
     lines.push(format!(
-        "It goes on with the data of {}.",
+        "It continues with the data of {}.",
         from.unwrap_or("the member with the newest log")
     ));
     lines.push(
@@ -217,7 +217,7 @@ pub(super) async fn revert(
         named.name,
         escaped(ended_at)
     );
-    let reversal = Request::new("revert", with_member(json!({"cluster": id}), from));
+    let reversal = OpRequest::new("revert", with_member(json!({"cluster": id}), from));
     request(&named, &etcd, flags, &reversal, &warning).await
 }
 
@@ -233,7 +233,7 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
             &named,
             &etcd,
             flags,
-            &Request::new("discard", json!({})),
+            &OpRequest::new("discard", json!({})),
             &warning,
         )
         .await;
@@ -251,7 +251,7 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
         &named,
         &etcd,
         flags,
-        &Request::new("discard", json!({"cluster": id})),
+        &OpRequest::new("discard", json!({"cluster": id})),
         &warning,
     )
     .await

@@ -10,7 +10,7 @@ use super::print::{DRY_RUN, Steps};
 use super::{Common, WaitArgs};
 use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
-use crate::controller::takeover::{Check, State};
+use crate::controller::takeover::{TakeoverCheck, TakeoverState};
 use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
 use crate::etcd::checks::Schedule;
@@ -42,17 +42,19 @@ const HAND_BACK_STEPS: [&str; 4] = [
 pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<(), Failure> {
     let (named, etcd) = common.connect().await?;
     let name = &etcd.name;
-    let (change, steps): (Value, &[&str]) = match State::from_etcd(&etcd) {
-        Some(State::ManagedByDruid | State::ChecksFailed) => {
+    let (change, steps): (Value, &[&str]) = match TakeoverState::from_etcd(&etcd) {
+        Some(TakeoverState::ManagedByDruid | TakeoverState::ChecksFailed) => {
             (check_takeover(common, &named, &etcd, image).await?, &TAKEOVER_STEPS)
         }
-        Some(State::HandingBack) => {
+        Some(TakeoverState::HandingBack) => {
             return Err(Failure::Failed(format!(
                 "{name} is being handed back: wait until that has ended"
             )));
         }
         // An interrupted command continues, and a waiting hand-back is withdrawn.
-        Some(State::InProgress | State::Complete | State::HandBackWaits) => {
+        Some(
+            TakeoverState::InProgress | TakeoverState::Complete | TakeoverState::HandBackWaits,
+        ) => {
             common.wait.say(&format!("the takeover of {name} has begun already\n"))?;
             (json!({"metadata": {"annotations": {HAND_BACK: null}}}), &[])
         }
@@ -72,14 +74,15 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
     }
 
     let is_done = |etcd: &Etcd| {
-        State::from_etcd(etcd) == Some(State::Complete) && etcd.status.ready == Some(true)
+        TakeoverState::from_etcd(etcd) == Some(TakeoverState::Complete)
+            && etcd.status.ready == Some(true)
     };
     let etcd = follow_condition(&named, &common.wait, is_done).await?;
     release_secrets(&named, &etcd).await?;
     common.wait.say(&format!(
         "{name} is taken over. Write the same spec.etcd.image into your manifest\n"
     ))?;
-    common.wait.conclude(&named, None, operation::State::Succeeded.name(), "taken over")
+    common.wait.conclude(&named, None, operation::OpState::Succeeded.name(), "taken over")
 }
 
 /// Prints every check. Returns the patch that requests the takeover.
@@ -162,7 +165,7 @@ fn image_for_druid(etcd: &Etcd) -> Option<String> {
     etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_none())
 }
 
-fn print_checks(common: &Common, checks: &[Check]) -> Result<(), Failure> {
+fn print_checks(common: &Common, checks: &[TakeoverCheck]) -> Result<(), Failure> {
     for (what, fault) in checks {
         let line = fault
             .as_ref()
@@ -196,7 +199,7 @@ async fn store_request(
 
     let waits = !common.dry_run && !common.wait.no_wait;
     if !waits {
-        let state = if common.dry_run { DRY_RUN } else { operation::State::Pending.name() };
+        let state = if common.dry_run { DRY_RUN } else { operation::OpState::Pending.name() };
         common.wait.conclude(named, None, state, &steps.join("; "))?;
     }
     Ok(waits)
@@ -226,22 +229,25 @@ async fn follow_condition(
         let message =
             etcd.status.find(ConditionType::TakenOver).map_or("", |condition| &condition.message);
         let is_requested = etcd.annotations.contains_key(HAND_BACK);
-        match State::from_etcd(&etcd) {
-            Some(State::InProgress | State::HandingBack) => at_work = Instant::now(),
-            Some(State::Complete) if !is_requested => at_work = Instant::now(),
+        match TakeoverState::from_etcd(&etcd) {
+            Some(TakeoverState::InProgress | TakeoverState::HandingBack) => {
+                at_work = Instant::now()
+            }
+            Some(TakeoverState::Complete) if !is_requested => at_work = Instant::now(),
             _ if at_work.elapsed() > REFUSAL_TIMEOUT => {
                 return Err(Failure::Failed(escaped(&format!(
                     "the controller doesn't begin, and the request stays stored: {message}"
                 ))));
             }
-            Some(State::ChecksFailed | State::HandBackWaits) => {}
+            Some(TakeoverState::ChecksFailed | TakeoverState::HandBackWaits) => {}
             _ => continue,
         }
 
         wait.say(&steps.line(message, /* begins_step */ true, Instant::now()))?;
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             return Err(failed(
-                "--timeout is over, and the controller goes on: run the command again to follow it",
+                "--timeout is over, and the controller continues: run the command again to follow \
+                 it",
             ));
         }
     }
@@ -251,8 +257,10 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     let (named, etcd) = common.connect().await?;
     let Etcd { name, namespace, .. } = &etcd;
     if matches!(
-        State::from_etcd(&etcd),
-        None | Some(State::InProgress | State::Complete | State::HandBackWaits)
+        TakeoverState::from_etcd(&etcd),
+        None | Some(
+            TakeoverState::InProgress | TakeoverState::Complete | TakeoverState::HandBackWaits
+        )
     ) {
         let preview = preview_takeover(&named.cluster.client, &etcd).await?;
         let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
@@ -279,7 +287,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     }
 
     let etcd = follow_condition(&named, &common.wait, |etcd| {
-        State::from_etcd(etcd) == Some(State::ManagedByDruid)
+        TakeoverState::from_etcd(etcd) == Some(TakeoverState::ManagedByDruid)
     })
     .await?;
 
@@ -297,5 +305,5 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
          etcd-druid, and run\n  kubectl annotate etcd {name} -n {namespace} \
          druid.gardener.cloud/operation=reconcile\n"
     ))?;
-    common.wait.conclude(&named, None, operation::State::Succeeded.name(), "handed back")
+    common.wait.conclude(&named, None, operation::OpState::Succeeded.name(), "handed back")
 }

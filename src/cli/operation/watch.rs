@@ -9,7 +9,7 @@ use super::print::Steps;
 use crate::cli::Failure;
 use crate::controller::Etcd;
 use crate::etcd::Operation;
-use crate::etcd::operation::{Stage, State};
+use crate::etcd::operation::{OpStage, OpState};
 use crate::remote::operations::{Submitted, end_of_task};
 use crate::remote::{Named, RemoteError};
 use crate::text::escaped;
@@ -28,7 +28,7 @@ pub(super) async fn watch(
     is_watched: impl Fn(&Operation) -> bool,
     submitted: Option<&Submitted>,
     wait: &WaitArgs,
-) -> Result<(State, String), Failure> {
+) -> Result<(OpState, String), Failure> {
     let began = Instant::now();
     let mut seen = Instant::now();
     let mut progress = PrintedProgress::default();
@@ -68,14 +68,14 @@ pub(super) async fn watch(
 
         if seen.elapsed() > UNRECORDED_TIMEOUT {
             return Err(Failure::Failed(format!(
-                "no controller has taken the request, which stays stored: see etcd-warden status \
-                 {commands}"
+                "no controller has taken the request, which stays stored: see \
+                 etcd-warden status {commands}"
             )));
         }
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             return Err(Failure::Failed(format!(
-                "--timeout is over, and the operation goes on: follow it with etcd-warden status \
-                 {commands}, or stop it with etcd-warden cancel {commands}"
+                "--timeout is over, and the operation continues: follow it with \
+                 etcd-warden status {commands}, or stop it with etcd-warden cancel {commands}"
             )));
         }
     }
@@ -85,7 +85,7 @@ pub(super) async fn watch(
 #[derive(Default)]
 struct PrintedProgress {
     results: usize,
-    stage: Option<Stage>,
+    stage: Option<OpStage>,
     member: Option<String>,
     steps: Steps,
 }
@@ -97,7 +97,7 @@ impl PrintedProgress {
         &mut self,
         operation: &Operation,
         wait: &WaitArgs,
-    ) -> Result<Option<(State, String)>, Failure> {
+    ) -> Result<Option<(OpState, String)>, Failure> {
         let results: Vec<String> = operation
             .results
             .iter()
@@ -118,9 +118,9 @@ impl PrintedProgress {
                 .map(|()| None);
         }
 
-        let state = State::read(&operation.state).unwrap_or(State::Failed);
+        let state = OpState::read(&operation.state).unwrap_or(OpState::Failed);
         let message = escaped(&operation.message);
-        if state == State::Succeeded && !results.contains(&operation.message) {
+        if state == OpState::Succeeded && !results.contains(&operation.message) {
             wait.say(&format!("{message}\n"))?;
         }
         Ok(Some((state, message)))

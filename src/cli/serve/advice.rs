@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use super::Args;
 use crate::admission::{ReviewSettings, Stored, check_review};
 use crate::cli::stored;
-use crate::rules::{Finding, Findings, Level, Levels, Setting, WARNINGS, WITHOUT_LEVEL};
+use crate::rules::{Finding, Findings, Levels, RuleLevel, Setting, WARNINGS, WITHOUT_LEVEL};
 use crate::stored_etcds::{Etcds, Metrics};
-use crate::text::phrase::{Action, Suggestion};
+use crate::text::phrase::{FixAction, Suggestion};
 
 /// A fixture whose retention is valid in no mode. The rules can say so only when the mode is valid.
 const HAS_A_HIDDEN_MISTAKE: &str = "enums/rejected-compaction-mode-and-retention-unchecked.json";
@@ -98,12 +98,12 @@ fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &st
     let named = || crate::manifest::read(words).documents[0].root(words).value();
 
     match suggestion.action {
-        Action::Write | Action::Choose => *child(parent, last) = named(),
-        Action::Rename => {
+        FixAction::Write | FixAction::Choose => *child(parent, last) = named(),
+        FixAction::Rename => {
             let value = parent.as_object_mut().unwrap().remove(last).unwrap();
             parent[named().as_str().unwrap()] = value;
         }
-        Action::Remove => drop(parent.as_object_mut().unwrap().remove(last).unwrap()),
+        FixAction::Remove => drop(parent.as_object_mut().unwrap().remove(last).unwrap()),
     }
 
     review
@@ -157,7 +157,7 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
                     )
                 });
 
-                if suggestion.action == Action::Choose {
+                if suggestion.action == FixAction::Choose {
                     choices.push(failure);
                 } else {
                     failures.extend(failure);
@@ -205,7 +205,7 @@ fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
             .all
             .iter()
             .chain(&with_raised_warnings.all)
-            .filter(|finding| finding.level == Level::Reject)
+            .filter(|finding| finding.level == RuleLevel::Reject)
         {
             let fix = error.describe_fix().unwrap_or_default();
             assert!(fix.starts_with(char::is_lowercase), "{name}: {}", error.message());

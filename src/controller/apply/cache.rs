@@ -9,14 +9,14 @@ use kube::core::DynamicObject;
 use kube::runtime::watcher::Event;
 use serde::de::DeserializeOwned;
 
-use crate::etcd::namespaces::Extent;
+use crate::etcd::namespaces::WatchScope;
 
 /// Namespace and name.
 pub(super) type Name = (String, String);
 
 /// What objects are looked up by.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Key {
+pub(super) enum CacheKey {
     /// The object belongs to this Etcd.
     Etcd(Name),
     /// The object reports or records the cluster with this id.
@@ -28,7 +28,7 @@ pub(super) enum Key {
 }
 
 /// Returns the keys of an object.
-pub(super) type KeyFunction = fn(&DynamicObject) -> Vec<Key>;
+pub(super) type KeyFunction = fn(&DynamicObject) -> Vec<CacheKey>;
 
 pub(super) struct Cache {
     content: Mutex<CacheContent>,
@@ -37,7 +37,7 @@ pub(super) struct Cache {
 
 /// What has become of the first list of an extent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Listing {
+pub(super) enum FirstList {
     #[default]
     Pending,
     Failed,
@@ -49,16 +49,16 @@ pub(super) enum Listing {
 
 struct CachedObject {
     json: Arc<str>,
-    keys: Box<[Key]>,
+    keys: Box<[CacheKey]>,
 }
 
 #[derive(Default)]
 struct CacheContent {
     objects: HashMap<Name, CachedObject>,
-    index: HashMap<Key, BTreeSet<Name>>,
+    index: HashMap<CacheKey, BTreeSet<Name>>,
     /// The objects that the lists under way have yet to bring.
     unconfirmed: HashSet<Name>,
-    listings: HashMap<Extent, Listing>,
+    listings: HashMap<WatchScope, FirstList>,
 }
 
 pub(super) fn name_of(object: &DynamicObject) -> Name {
@@ -76,7 +76,7 @@ impl Cache {
     /// without an event.
     pub(super) fn apply(
         &self,
-        extent: &Extent,
+        extent: &WatchScope,
         event: &mut Event<DynamicObject>,
     ) -> Vec<DynamicObject> {
         match event {
@@ -89,26 +89,26 @@ impl Cache {
                 self.content().insert(name_of(object), text.into(), keys);
             }
             Event::Delete(object) => self.content().remove(&name_of(object)),
-            Event::InitDone => return self.content().end_list(extent, Listing::Complete),
+            Event::InitDone => return self.content().end_list(extent, FirstList::Complete),
         }
         Vec::new()
     }
 
     /// Removes and returns the objects of a namespace that the controller has no permission for.
-    pub(super) fn deny(&self, extent: &Extent) -> Vec<DynamicObject> {
+    pub(super) fn deny(&self, extent: &WatchScope) -> Vec<DynamicObject> {
         let mut content = self.content();
         content.begin_list(extent);
-        content.end_list(extent, Listing::Denied)
+        content.end_list(extent, FirstList::Denied)
     }
 
     /// Records a failure other than a missing permission. What was listed stays.
-    pub(super) fn fail(&self, extent: &Extent) {
-        if self.listing(extent) != Listing::Complete {
-            self.content().listings.insert(extent.clone(), Listing::Failed);
+    pub(super) fn fail(&self, extent: &WatchScope) {
+        if self.listing(extent) != FirstList::Complete {
+            self.content().listings.insert(extent.clone(), FirstList::Failed);
         }
     }
 
-    pub(super) fn listing(&self, extent: &Extent) -> Listing {
+    pub(super) fn listing(&self, extent: &WatchScope) -> FirstList {
         self.content().listings.get(extent).copied().unwrap_or_default()
     }
 
@@ -122,15 +122,15 @@ impl Cache {
         self.content().objects.contains_key(name)
     }
 
-    pub(super) fn names(&self, key: &Key) -> BTreeSet<Name> {
+    pub(super) fn names(&self, key: &CacheKey) -> BTreeSet<Name> {
         self.content().index.get(key).cloned().unwrap_or_default()
     }
 
-    pub(super) fn count(&self, key: &Key) -> usize {
+    pub(super) fn count(&self, key: &CacheKey) -> usize {
         self.content().index.get(key).map_or(0, BTreeSet::len)
     }
 
-    pub(super) fn find<T: DeserializeOwned>(&self, key: &Key) -> Vec<T> {
+    pub(super) fn find<T: DeserializeOwned>(&self, key: &CacheKey) -> Vec<T> {
         self.names(key).iter().filter_map(|(namespace, name)| self.get(namespace, name)).collect()
     }
 
@@ -140,12 +140,12 @@ impl Cache {
 }
 
 impl CacheContent {
-    fn begin_list(&mut self, extent: &Extent) {
+    fn begin_list(&mut self, extent: &WatchScope) {
         let known = self.objects.keys().filter(|(namespace, _)| extent.contains(namespace));
         self.unconfirmed.extend(known.cloned());
     }
 
-    fn end_list(&mut self, extent: &Extent, listing: Listing) -> Vec<DynamicObject> {
+    fn end_list(&mut self, extent: &WatchScope, listing: FirstList) -> Vec<DynamicObject> {
         self.listings.insert(extent.clone(), listing);
         let names: Vec<Name> =
             self.unconfirmed.extract_if(|(namespace, _)| extent.contains(namespace)).collect();
@@ -160,7 +160,7 @@ impl CacheContent {
         gone
     }
 
-    fn insert(&mut self, name: Name, text: Arc<str>, keys: Vec<Key>) {
+    fn insert(&mut self, name: Name, text: Arc<str>, keys: Vec<CacheKey>) {
         self.remove(&name);
         for key in &keys {
             self.index.entry(key.clone()).or_default().insert(name.clone());
@@ -194,13 +194,14 @@ mod tests {
 
     #[test]
     fn index_follows_changes_and_a_new_list() {
-        let cache = Cache::new(|object| vec![Key::Cluster(object.data["cluster"].to_string())]);
+        let cache =
+            Cache::new(|object| vec![CacheKey::Cluster(object.data["cluster"].to_string())]);
         let after = |events: Vec<Event<DynamicObject>>| {
             for mut event in events {
-                cache.apply(&Extent::All, &mut event);
+                cache.apply(&WatchScope::All, &mut event);
             }
             [1, 2].map(|id| {
-                let names = cache.names(&Key::Cluster(format!("\"{id}\"")));
+                let names = cache.names(&CacheKey::Cluster(format!("\"{id}\"")));
                 names.into_iter().map(|(_, name)| name).collect::<String>()
             })
         };
@@ -210,7 +211,7 @@ mod tests {
             after(vec![Event::Init, listed("a", "1"), listed("b", "1"), listed("c", "1")]),
             ["abc", ""]
         );
-        assert_eq!(cache.listing(&Extent::All), Listing::Pending);
+        assert_eq!(cache.listing(&WatchScope::All), FirstList::Pending);
 
         let changes =
             vec![Event::InitDone, Event::Apply(object("a", "2")), Event::Delete(object("c", "2"))];
@@ -220,14 +221,14 @@ mod tests {
 
         let kept = json!({"metadata": {"name": "a", "namespace": "shop"}, "cluster": "2"});
         assert_eq!([cache.get::<Value>("shop", "a"), cache.get("shop", "b")], [Some(kept), None]);
-        assert_eq!(cache.listing(&Extent::All), Listing::Complete);
+        assert_eq!(cache.listing(&WatchScope::All), FirstList::Complete);
         assert_eq!(cache.content().index.len(), 1);
     }
 
     #[test]
     fn list_of_one_namespace_leaves_the_others_alone() {
         let cache = Cache::new(|_| Vec::new());
-        let [shop, zoo] = ["shop", "zoo"].map(|name| Extent::Namespace(name.to_owned()));
+        let [shop, zoo] = ["shop", "zoo"].map(|name| WatchScope::Namespace(name.to_owned()));
         cache.apply(&shop, &mut Event::Apply(object("a", "1")));
         cache.apply(&zoo, &mut Event::Apply(object("b", "1").within("zoo")));
         cache.apply(&shop, &mut Event::Init);
@@ -236,7 +237,7 @@ mod tests {
         assert_eq!(gone, [("zoo".to_owned(), "b".to_owned())]);
         assert_eq!(
             [cache.listing(&shop), cache.listing(&zoo)],
-            [Listing::Pending, Listing::Denied]
+            [FirstList::Pending, FirstList::Denied]
         );
         assert_eq!(cache.apply(&shop, &mut Event::InitDone).len(), 1);
     }

@@ -12,7 +12,7 @@ use crate::controller::kind::Resource;
 use crate::controller::ops_task::{TASKS, ops_tasks};
 use crate::controller::plan::VersionedRef;
 use crate::controller::render::MANAGER;
-use crate::etcd::namespaces::Extent;
+use crate::etcd::namespaces::WatchScope;
 use crate::etcd::raw::at;
 use crate::etcd::{DEFINITION, GROUP, KIND, RESOURCE, VERSION};
 use crate::kubernetes::{CallError, Target};
@@ -58,14 +58,14 @@ impl Resource {
     }
 
     /// Returns the client for a list or a watch.
-    pub(super) fn api<K>(self, client: &Client, extent: &Extent) -> Api<K>
+    pub(super) fn api<K>(self, client: &Client, extent: &WatchScope) -> Api<K>
     where
         K: kube::Resource<DynamicType = ApiResource, Scope = DynamicResourceScope>,
     {
         let resource = self.api_resource();
         match extent {
-            Extent::All => Api::all_with(client.clone(), &resource),
-            Extent::Namespace(namespace) => {
+            WatchScope::All => Api::all_with(client.clone(), &resource),
+            WatchScope::Namespace(namespace) => {
                 Api::namespaced_with(client.clone(), namespace, &resource)
             }
         }

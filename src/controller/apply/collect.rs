@@ -9,7 +9,7 @@ use kube::core::DynamicObject;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
-use super::cache::{Key, Name};
+use super::cache::{CacheKey, Name};
 use super::client::Namespaced;
 use super::related_etcds::RelatedObjects;
 use super::secrets::read_secrets;
@@ -87,7 +87,7 @@ impl Collector<'_> {
         if !self.watches.sees_tasks(&etcd.namespace) {
             return None;
         }
-        let tasks = self.watches.ops_tasks.find(&Key::Etcd(etcd.key()));
+        let tasks = self.watches.ops_tasks.find(&CacheKey::Etcd(etcd.key()));
         Some(tasks.iter().map(OpsTask::read).collect())
     }
 
@@ -156,7 +156,7 @@ impl Collector<'_> {
         let all = match &inputs.inventory {
             Some(inventory) => inventory.pods.clone(),
             None if self.is_fresh => self.api.list(Resource::Pod, &selector(&etcd.name)).await?,
-            None => self.watches.pods.find(&Key::Etcd(etcd.key())),
+            None => self.watches.pods.find(&CacheKey::Etcd(etcd.key())),
         };
 
         inputs.pods = all.into_iter().filter_map(|whole| read_member_pod(inputs, whole)).collect();

@@ -8,7 +8,7 @@ use super::client::Namespaced;
 use super::collect::Collector;
 use super::health::{Health, Metrics};
 use super::watches;
-use crate::controller::change::operation::{Fault, Request, preflight};
+use crate::controller::change::operation::{OpFault, OpRequest, preflight};
 use crate::controller::change::shape;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
@@ -19,8 +19,8 @@ use crate::kubernetes::CallError;
 pub(crate) async fn find_refusal(
     client: &Client,
     etcd: &Etcd,
-    request: &Request,
-) -> Result<Option<Fault>, CallError> {
+    request: &OpRequest,
+) -> Result<Option<OpFault>, CallError> {
     // These watches send nothing, since their changes aren't polled.
     let (watches, _) =
         watches::start(client, &Arc::new(Health::new(Metrics::default())), &Namespaces::default());

@@ -12,7 +12,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 use serde::Deserialize;
 
-use super::cache::{Cache, Key, Name};
+use super::cache::{Cache, CacheKey, Name};
 use crate::member::format::decode;
 use crate::member::{BACKUP_REPORT, BackupReport};
 
@@ -110,7 +110,7 @@ struct AnnotatedMetadata {
 
 /// Returns the time of the newest backup that a pod of an Etcd reports, or 0.
 pub(super) fn newest_backup(pods: &Cache, etcd: &Name) -> i64 {
-    pods.find(&Key::Etcd(etcd.clone()))
+    pods.find(&CacheKey::Etcd(etcd.clone()))
         .iter()
         .filter_map(reported_backup_time)
         .max()

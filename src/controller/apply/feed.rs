@@ -9,7 +9,7 @@ use kube::core::DynamicObject;
 use kube::runtime::watcher::Event;
 use tokio::time::timeout;
 
-use super::cache::{Cache, Listing};
+use super::cache::{Cache, FirstList};
 use super::health::Health;
 use super::watcher::Watcher;
 use crate::kubernetes::CallError;
@@ -52,7 +52,7 @@ impl Feed {
             return event;
         }
 
-        if self.cache.listing(&self.watcher.extent) == Listing::Complete {
+        if self.cache.listing(&self.watcher.extent) == FirstList::Complete {
             self.health.clear_fault(self.watcher.resource.name(), &self.watcher.extent);
         }
         self.watcher.next().await

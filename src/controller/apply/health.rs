@@ -8,7 +8,7 @@ use prometheus_client::registry::Registry;
 
 use crate::controller::apply::phase_metrics::PhaseMetrics;
 use crate::controller::ops_task::TASKS;
-use crate::etcd::namespaces::Extent;
+use crate::etcd::namespaces::WatchScope;
 
 /// What the controller counts.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +46,7 @@ impl Metrics {
 pub struct Health {
     pub(super) metrics: Metrics,
     /// Why a resource can't be watched in an extent.
-    faults: Mutex<BTreeMap<(&'static str, Extent), String>>,
+    faults: Mutex<BTreeMap<(&'static str, WatchScope), String>>,
 }
 
 impl Health {
@@ -61,7 +61,7 @@ impl Health {
         // Clusters run without requested snapshots. But a limited controller needs all its
         // permissions in a namespace.
         let faults = self.faults();
-        let faults = faults.iter().filter(|(watch, _)| **watch != (TASKS, Extent::All));
+        let faults = faults.iter().filter(|(watch, _)| **watch != (TASKS, WatchScope::All));
         let mut faults: Vec<String> = faults.map(|(_, fault)| fault.clone()).collect();
 
         // All watches of a namespace without permissions have the same fault.
@@ -70,11 +70,11 @@ impl Health {
         (!faults.is_empty()).then(|| faults.join("; "))
     }
 
-    pub(super) fn clear_fault(&self, resource: &'static str, extent: &Extent) {
+    pub(super) fn clear_fault(&self, resource: &'static str, extent: &WatchScope) {
         self.faults().remove(&(resource, extent.clone()));
     }
 
-    pub(super) fn record_fault(&self, resource: &'static str, extent: &Extent, fault: &str) {
+    pub(super) fn record_fault(&self, resource: &'static str, extent: &WatchScope, fault: &str) {
         let mut faults = self.faults();
         let is_known = faults.values().any(|known| known == fault);
         faults.insert((resource, extent.clone()), fault.to_owned());
@@ -91,7 +91,7 @@ impl Health {
         self.metrics.phases.forget();
     }
 
-    fn faults(&self) -> MutexGuard<'_, BTreeMap<(&'static str, Extent), String>> {
+    fn faults(&self) -> MutexGuard<'_, BTreeMap<(&'static str, WatchScope), String>> {
         self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

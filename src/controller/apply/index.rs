@@ -3,7 +3,7 @@
 use kube::core::DynamicObject;
 use serde_json::Value;
 
-use super::cache::Key;
+use super::cache::CacheKey;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::clusters;
 use crate::etcd::MemberUrl;
@@ -12,33 +12,33 @@ use crate::member::{ClusterRecord, MEMBER_REPORT, Report};
 
 /// Returns a key for each peer URL of the source's members. Once the spec has no source, the record
 /// of the cluster finds the Etcd.
-pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
+pub(super) fn sources(etcd: &DynamicObject) -> Vec<CacheKey> {
     let members = items_of(at(&etcd.data, "spec.etcd.bootstrapWithExistingCluster.members"));
     let urls = members.iter().flat_map(|member| items_of(at(member, "peerUrls")));
     urls.filter_map(Value::as_str).map(source_key).collect()
 }
 
 /// Returns the keys of [`sources`] for a parsed Etcd.
-pub(super) fn own_sources(etcd: &Etcd) -> impl Iterator<Item = Key> {
+pub(super) fn own_sources(etcd: &Etcd) -> impl Iterator<Item = CacheKey> {
     let members = etcd.spec.source().into_iter().flat_map(|source| &source.members);
     members.flat_map(|member| &member.peer_urls).map(|url| source_key(url))
 }
 
-pub(super) fn source_key(url: &str) -> Key {
+pub(super) fn source_key(url: &str) -> CacheKey {
     match MemberUrl::read(url).place() {
-        Some(place) => Key::Source(format!("{place:?}")),
-        None => Key::Source(url.to_owned()),
+        Some(place) => CacheKey::Source(format!("{place:?}")),
+        None => CacheKey::Source(url.to_owned()),
     }
 }
 
-pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<Key> {
+pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<CacheKey> {
     let id = map.data.get("data").and_then(|data| data.get(ClusterRecord::KEY)?.as_str());
-    id.map(|id| Key::Cluster(id.to_owned())).into_iter().collect()
+    id.map(|id| CacheKey::Cluster(id.to_owned())).into_iter().collect()
 }
 
 /// Returns the clusters of a pod's member, unless the member has left.
-pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<Key> {
+pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<CacheKey> {
     let text = crate::util::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
     let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);
-    report.iter().flat_map(clusters).map(|cluster| Key::Cluster(cluster.to_string())).collect()
+    report.iter().flat_map(clusters).map(|cluster| CacheKey::Cluster(cluster.to_string())).collect()
 }

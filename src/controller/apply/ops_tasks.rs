@@ -19,7 +19,7 @@ use crate::controller::kind::Resource;
 use crate::controller::ops_task::{HANDLED_AS, OpsTask, TaskStep, ops_tasks};
 use crate::controller::plan::VersionedRef;
 use crate::controller::status::EtcdEvent;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 
 /// How often the tasks are checked. The tasks come from a watch, so a check costs no request.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -90,7 +90,7 @@ impl Reconciler {
                     json!({"metadata": version, "status": status}),
                 )
                 .await?;
-                if let Some(state) = status.state.as_deref().and_then(State::read)
+                if let Some(state) = status.state.as_deref().and_then(OpState::read)
                     && task.state() != Some(state)
                     && let Some(event) = EtcdEvent::of_operation(state, status.message().to_owned())
                 {

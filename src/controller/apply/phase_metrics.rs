@@ -11,9 +11,9 @@ use prometheus_client::registry::Registry;
 use serde_json::Value;
 use strum::VariantNames as _;
 
-use super::cache::{Cache, Key};
+use super::cache::{Cache, CacheKey};
 use super::etcd_metrics::{EtcdMetrics, EtcdSample, newest_backup};
-use crate::controller::observe::condition::Condition;
+use crate::controller::observe::condition::RawCondition;
 use crate::controller::status::Phase;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
 
@@ -88,11 +88,11 @@ const PROBLEM_METRICS: [ProblemMetric; 8] = [
 ];
 
 /// Returns the sets that an Etcd is counted in.
-pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
+pub(super) fn keys(etcd: &DynamicObject) -> Vec<CacheKey> {
     let counts =
         PROBLEM_METRICS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
     let has_store = etcd.data.pointer("/spec/backup/store").map(|_| HAS_STORE);
-    counts.chain(has_store).chain([phase(etcd)]).map(Key::Set).collect()
+    counts.chain(has_store).chain([phase(etcd)]).map(CacheKey::Set).collect()
 }
 
 /// The numbers of Etcds. All are 0 while another replica leads.
@@ -143,14 +143,14 @@ impl PhaseMetrics {
         self.per_etcd.replace(Vec::new());
     }
 
-    fn count(&self, size_of: impl Fn(&Key) -> usize) {
+    fn count(&self, size_of: impl Fn(&CacheKey) -> usize) {
         for name in Phase::VARIANTS.iter().copied().chain([NO_PHASE]) {
             self.etcds
                 .get_or_create(&PhaseLabels { phase: name })
-                .set(gauge_value(size_of(&Key::Set(name))));
+                .set(gauge_value(size_of(&CacheKey::Set(name))));
         }
         for (ProblemMetric { name, .. }, count) in PROBLEM_METRICS.iter().zip(&self.counts) {
-            count.set(gauge_value(size_of(&Key::Set(name))));
+            count.set(gauge_value(size_of(&CacheKey::Set(name))));
         }
     }
 }
@@ -158,13 +158,13 @@ impl PhaseMetrics {
 /// Describes each Etcd by the sets that contain the Etcd.
 fn sample_etcds(etcds: &Cache, pods: &Cache) -> Vec<EtcdSample> {
     let problems = PROBLEM_METRICS.map(|ProblemMetric { name, .. }| {
-        (name.trim_start_matches("etcd_warden_etcds_"), etcds.names(&Key::Set(name)))
+        (name.trim_start_matches("etcd_warden_etcds_"), etcds.names(&CacheKey::Set(name)))
     });
-    let with_store = etcds.names(&Key::Set(HAS_STORE));
+    let with_store = etcds.names(&CacheKey::Set(HAS_STORE));
 
     let mut samples = Vec::new();
     for phase in Phase::VARIANTS.iter().copied().chain([NO_PHASE]) {
-        samples.extend(etcds.names(&Key::Set(phase)).into_iter().map(|name| EtcdSample {
+        samples.extend(etcds.names(&CacheKey::Set(phase)).into_iter().map(|name| EtcdSample {
             phase,
             problems:
                 problems.iter().map(|(problem, etcds)| (*problem, etcds.contains(&name))).collect(),
@@ -186,7 +186,7 @@ fn phase(etcd: &DynamicObject) -> &'static str {
 }
 
 fn has_deleted_claim(etcd: &DynamicObject) -> bool {
-    Condition::find(&etcd.data, ConditionType::DataVolumesReady.into())
+    RawCondition::find(&etcd.data, ConditionType::DataVolumesReady.into())
         .is_some_and(|volumes| volumes.reason == Some(Reason::ClaimDeleted.into()))
 }
 
@@ -203,7 +203,8 @@ fn is_without_quorum(etcd: &DynamicObject) -> bool {
 }
 
 fn has_condition(etcd: &DynamicObject, kind: ConditionType, status: ConditionStatus) -> bool {
-    Condition::find(&etcd.data, kind.into()).is_some_and(|found| found.status == status.into_str())
+    RawCondition::find(&etcd.data, kind.into())
+        .is_some_and(|found| found.status == status.into_str())
 }
 
 #[cfg(test)]
@@ -212,7 +213,7 @@ mod tests {
 
     use super::*;
     use crate::controller::apply::etcds;
-    use crate::etcd::namespaces::Extent;
+    use crate::etcd::namespaces::WatchScope;
 
     fn etcd(name: &str, status: &Value) -> DynamicObject {
         DynamicObject::new(name, &etcds()).data(json!({"status": status}))
@@ -226,12 +227,12 @@ mod tests {
         let mut registry = Registry::default();
         metrics.register(&mut registry);
         let etcds = Cache::new(keys);
-        let pods = Cache::new(|_| vec![Key::Etcd(("shop".to_owned(), "main".to_owned()))]);
+        let pods = Cache::new(|_| vec![CacheKey::Etcd(("shop".to_owned(), "main".to_owned()))]);
         let status =
             json!({"phase": "Maintaining", "conditions": [{"type": "Ready", "status": "Unknown"}]});
         let mut main = etcd("main", &status).within("shop");
         main.data["spec"] = json!({"backup": {"store": {}}});
-        etcds.apply(&Extent::All, &mut Event::Apply(main.clone()));
+        etcds.apply(&WatchScope::All, &mut Event::Apply(main.clone()));
         for second in [7, 9, 8] {
             let report =
                 json!({"format": 1, "until": format!("1970-01-01T00:00:0{second}Z")}).to_string();
@@ -241,7 +242,7 @@ mod tests {
                     "annotations": {crate::member::BACKUP_REPORT: report}
                 }
             });
-            pods.apply(&Extent::All, &mut Event::Apply(serde_json::from_value(pod).unwrap()));
+            pods.apply(&WatchScope::All, &mut Event::Apply(serde_json::from_value(pod).unwrap()));
         }
         let scrape = || {
             metrics.per_etcd.replace(sample_etcds(&etcds, &pods));
@@ -257,7 +258,7 @@ mod tests {
         ] {
             assert!(scrape().lines().any(|found| found == line), "{line}: {}", scrape());
         }
-        etcds.apply(&Extent::All, &mut Event::Delete(main));
+        etcds.apply(&WatchScope::All, &mut Event::Delete(main));
         assert!(!scrape().contains("shop"));
     }
 

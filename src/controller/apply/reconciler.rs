@@ -13,13 +13,13 @@ use super::cache::{Name, name_of};
 use super::client::Namespaced;
 use super::collect::Collector;
 use super::health::Health;
-use super::locks::{Lock, LockScope, Locks, lock_scope};
+use super::locks::{LockScope, Locks, ScopeLock, lock_scope};
 use super::lookups::POLL_INTERVAL;
 use super::recorder::EventRecorder;
 use super::upgrades::Turns;
 use super::watches::Watches;
-use crate::controller::change::upgrade::Turn;
-use crate::controller::decide::{Outcome, decide};
+use crate::controller::change::upgrade::UpgradeState;
+use crate::controller::decide::{Reconciled, decide};
 use crate::controller::etcd::{Etcd, Unreadable};
 use crate::controller::kind::Resource;
 use crate::controller::observe::Inputs;
@@ -101,7 +101,7 @@ impl Reconciler {
         }
 
         let mut memory = self.with_memory(&name, |_, memory| memory.clone());
-        let mut session = Session::new(self, &name);
+        let mut session = EtcdReconciler::new(self, &name);
         let again = reconcile(&mut session, &mut memory).await;
         let lookups = &self.watches.lookups;
 
@@ -178,7 +178,7 @@ impl Reconciler {
 }
 
 /// The reconciliation of one Etcd.
-pub(super) struct Session<'a> {
+pub(super) struct EtcdReconciler<'a> {
     reconciler: &'a Reconciler,
     api: Namespaced<'a>,
     name: &'a Name,
@@ -188,7 +188,7 @@ pub(super) struct Session<'a> {
     is_released: bool,
 }
 
-impl<'a> Session<'a> {
+impl<'a> EtcdReconciler<'a> {
     pub(super) fn new(reconciler: &'a Reconciler, name: &'a Name) -> Self {
         let (namespace, _) = name;
         let api = Namespaced { client: &reconciler.client, namespace };
@@ -196,9 +196,9 @@ impl<'a> Session<'a> {
     }
 }
 
-impl Environment for Session<'_> {
+impl Environment for EtcdReconciler<'_> {
     type Error = ReconcileError;
-    type Lock = Lock;
+    type Lock = ScopeLock;
 
     async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, ReconcileError> {
         let Reconciler { watches, installation, .. } = self.reconciler;
@@ -222,10 +222,10 @@ impl Environment for Session<'_> {
         Ok(Some(inputs))
     }
 
-    fn decide(&mut self, mut inputs: Inputs) -> Outcome {
+    fn decide(&mut self, mut inputs: Inputs) -> Reconciled {
         let Reconciler { upgrades, watches, installation, .. } = self.reconciler;
-        let is_queued =
-            Turn::from_upgrade(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
+        let is_queued = UpgradeState::from_upgrade(inputs.etcd.status.upgrade.as_ref())
+            == Some(UpgradeState::Waiting);
         if is_queued && let Some(most) = installation.concurrent_upgrades {
             let refusal = upgrades.take(&watches.etcds, self.name.clone(), most).err();
             inputs.upgrade_waits = refusal.map(|refusal| refusal.to_string());
@@ -233,8 +233,10 @@ impl Environment for Session<'_> {
 
         self.scope.extend(lock_scope(&inputs));
         let outcome = decide(inputs);
-        if matches!(Turn::from_upgrade(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting))
-        {
+        if matches!(
+            UpgradeState::from_upgrade(outcome.status.upgrade.as_ref()),
+            None | Some(UpgradeState::Waiting)
+        ) {
             upgrades.give_back(self.name);
         }
         outcome
@@ -244,11 +246,11 @@ impl Environment for Session<'_> {
         self.api.try_pod(pod).await
     }
 
-    async fn lock(&mut self) -> Lock {
+    async fn lock(&mut self) -> ScopeLock {
         self.reconciler.locks.lock(self.scope.clone()).await
     }
 
-    fn covers(&self, lock: &Lock) -> bool {
+    fn covers(&self, lock: &ScopeLock) -> bool {
         self.scope.is_subset(&lock.scope)
     }
 
@@ -389,8 +391,8 @@ mod tests {
         let reconciler = reconciler();
         let first_name = first.etcd.key();
         let second_name = second.etcd.key();
-        let mut one = Session::new(&reconciler, &first_name);
-        let mut two = Session::new(&reconciler, &second_name);
+        let mut one = EtcdReconciler::new(&reconciler, &first_name);
+        let mut two = EtcdReconciler::new(&reconciler, &second_name);
         one.decide(first);
         two.decide(second);
 
@@ -434,7 +436,7 @@ mod tests {
     #[test]
     fn lock_does_not_cover_a_cluster_that_only_the_fresh_read_shows() {
         let (reconciler, name) = (reconciler(), ("shop".to_owned(), "one".to_owned()));
-        let mut session = Session::new(&reconciler, &name);
+        let mut session = EtcdReconciler::new(&reconciler, &name);
         session.decide(inputs("one", None, None));
         let lock = session.lock().now_or_never().unwrap();
         assert!(session.covers(&lock));

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::core::DynamicObject;
 use serde_json::Value;
 
-use super::cache::{Key, Name};
+use super::cache::{CacheKey, Name};
 use super::index::own_sources;
 use super::watches::{Watches, belongs_to};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::observe::absence::{Absence, Cause};
+use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::{Claim, LiveObject, Pod, RelatedEtcd};
 use crate::member::{ClusterId, Config};
 
@@ -26,7 +26,7 @@ impl Watches {
     /// by the record of their cluster, or by the source that they join.
     pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
         let mut names = BTreeSet::new();
-        for key in own.iter().map(|cluster| Key::Cluster(cluster.to_string())) {
+        for key in own.iter().map(|cluster| CacheKey::Cluster(cluster.to_string())) {
             names.extend(self.pods.find(&key).iter().filter_map(belongs_to));
             names.extend(self.find(Kind::ConfigMap, &key).iter().filter_map(belongs_to));
         }
@@ -40,7 +40,7 @@ impl Watches {
         let (namespace, name) = etcd;
         let budget = self.object(Kind::PodDisruptionBudget, namespace, name);
         let set = self.object(Kind::StatefulSet, namespace, name);
-        RelatedObjects { budget, set, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
+        RelatedObjects { budget, set, pods: self.pods.find(&CacheKey::Etcd(etcd.clone())) }
     }
 
     pub(super) fn related_etcd(
@@ -52,7 +52,7 @@ impl Watches {
         let Ok(etcd) = Etcd::read(&self.etcds.get(namespace, name)?) else {
             let etcd = format!("{namespace}/{name}");
             let why = format!("the Etcd {etcd}, of the same cluster, can't be read");
-            let absences = vec![Absence::new(String::new(), Cause::Pod, why)];
+            let absences = vec![Absence::new(String::new(), Indication::Pod, why)];
             return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
         };
 
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
     use crate::controller::apply::watches;
     use crate::controller::render::{self, PART_OF, Target};
-    use crate::etcd::namespaces::Extent;
+    use crate::etcd::namespaces::WatchScope;
     use crate::member::{ClusterRecord, MEMBER_REPORT, MemberId, Report, Role, Volume};
 
     type Change = fn(&mut Value);
@@ -187,7 +187,7 @@ mod tests {
             (&watches.objects[&Kind::StatefulSet], &[stateful_set("one"), stateful_set("two")]),
         ] {
             for object in objects {
-                cache.apply(&Extent::All, &mut Event::Apply(object.clone()));
+                cache.apply(&WatchScope::All, &mut Event::Apply(object.clone()));
             }
         }
 

@@ -7,13 +7,13 @@ use kube::{Api, Client, ResourceExt as _};
 
 use super::client::Namespaced;
 use super::secrets::read_secrets;
-use crate::controller::change::takeover::{Preview, object_names, preview};
+use crate::controller::change::takeover::{TakeoverPreview, object_names, preview};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::observe::{Inputs, Inventory, LiveObject};
 use crate::controller::render::PART_OF;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
-use crate::etcd::namespaces::Extent;
+use crate::etcd::namespaces::WatchScope;
 use crate::kubernetes::{CallError, Target};
 
 /// Label of the pods of etcd-druid's controller.
@@ -24,7 +24,7 @@ impl Namespaced<'_> {
     pub(super) async fn read_inventory(
         self,
         inputs: &mut Inputs,
-        extents: &[Extent],
+        extents: &[WatchScope],
     ) -> Result<(), CallError> {
         for (kind, name) in object_names(&inputs.etcd.name) {
             if let Some(object) = self.get(Resource::Object(kind), &name).await? {
@@ -43,18 +43,24 @@ impl Namespaced<'_> {
 }
 
 /// Checks a takeover, and the way back, for a command.
-pub(crate) async fn preview_takeover(client: &Client, etcd: &Etcd) -> Result<Preview, CallError> {
+pub(crate) async fn preview_takeover(
+    client: &Client,
+    etcd: &Etcd,
+) -> Result<TakeoverPreview, CallError> {
     let api = Namespaced { client, namespace: &etcd.namespace };
     let get = |name: String| async move { api.get(Resource::Secret, &name).await };
     let secrets = Some(read_secrets(etcd, None, get).await?);
     let mut inputs =
         Inputs { etcd: etcd.clone(), secrets, now: Timestamp::now(), ..Inputs::default() };
-    api.read_inventory(&mut inputs, &[Extent::All]).await?;
+    api.read_inventory(&mut inputs, &[WatchScope::All]).await?;
     Ok(preview(inputs))
 }
 
 /// Returns namespace and name of a pod of etcd-druid's controller that hasn't terminated.
-async fn find_druid_pod(client: &Client, extents: &[Extent]) -> Result<Option<String>, CallError> {
+async fn find_druid_pod(
+    client: &Client,
+    extents: &[WatchScope],
+) -> Result<Option<String>, CallError> {
     let params = ListParams::default()
         .labels(DRUID_POD_LABEL)
         .fields("status.phase!=Failed,status.phase!=Succeeded")
@@ -65,7 +71,7 @@ async fn find_druid_pod(client: &Client, extents: &[Extent]) -> Result<Option<St
         let listed =
             match Target::list("pods", extent.namespace()).call(api.list_metadata(&params)).await {
                 // A listed namespace may be missing.
-                Err(error) if error.is_forbidden() && *extent != Extent::All => continue,
+                Err(error) if error.is_forbidden() && *extent != WatchScope::All => continue,
                 listed => listed?,
             };
 

@@ -5,14 +5,14 @@ use serde_json::Value;
 
 use super::client::Namespaced;
 use crate::controller::kind::Resource;
-use crate::controller::observe::quota::{Rejection, Trial, TrialError, Verdict};
-use crate::controller::observe::trial::{Reference, references};
+use crate::controller::observe::quota::{PodVerdict, QuotaRejection, Trial, TrialError};
+use crate::controller::observe::trial::{PodReference, references};
 use crate::etcd::raw::at;
 
 impl Namespaced<'_> {
     /// A check for which the controller has no permission is left out.
     pub(super) async fn try_pod(self, pod: &Value) -> Trial {
-        for Reference { resource, name, keys } in references(at(pod, "spec")) {
+        for PodReference { resource, name, keys } in references(at(pod, "spec")) {
             let title = format!("the {} {name}", resource.api_resource().kind);
             let found = match self.get(resource, name).await {
                 Ok(Some(found)) => found,
@@ -27,16 +27,16 @@ impl Namespaced<'_> {
         }
 
         match self.create_as_dry_run(Resource::Pod, pod).await {
-            Ok(admitted) => Ok(Verdict::Admitted(admitted.data)),
+            Ok(admitted) => Ok(PodVerdict::Admitted(admitted.data)),
             Err(error) if error.is_forbidden() => {
                 tracing::warn!(%error, "pods are replaced without a dry run");
-                Ok(Verdict::Unknown)
+                Ok(PodVerdict::Unknown)
             }
             Err(error) => {
                 let answer =
                     error.answer().ok_or_else(|| TrialError::RequestFailed(error.to_string()))?;
-                match Rejection::read(answer) {
-                    Some(rejection) => Ok(Verdict::OverQuota(rejection)),
+                match QuotaRejection::read(answer) {
+                    Some(rejection) => Ok(PodVerdict::OverQuota(rejection)),
                     None => Err(TrialError::Rejected(answer.to_owned())),
                 }
             }

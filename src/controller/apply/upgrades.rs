@@ -6,24 +6,24 @@ use std::sync::{Mutex, PoisonError};
 
 use kube::core::DynamicObject;
 
-use super::cache::{Cache, Key, Name};
-use crate::controller::change::upgrade::Turn;
+use super::cache::{Cache, CacheKey, Name};
+use crate::controller::change::upgrade::UpgradeState;
 
-const RUNNING_UPGRADES: Key = Key::Set("upgrade under way");
-const STALLED_UPGRADES: Key = Key::Set("upgrade stalled");
+const RUNNING_UPGRADES: CacheKey = CacheKey::Set("upgrade under way");
+const STALLED_UPGRADES: CacheKey = CacheKey::Set("upgrade stalled");
 
-fn upgrade_state(etcd: &DynamicObject) -> Option<Turn> {
+fn upgrade_state(etcd: &DynamicObject) -> Option<UpgradeState> {
     etcd.data.pointer("/status/upgrade/state")?.as_str()?.parse().ok()
 }
 
 pub(super) fn is_stalled(etcd: &DynamicObject) -> bool {
-    upgrade_state(etcd) == Some(Turn::Stalled)
+    upgrade_state(etcd) == Some(UpgradeState::Stalled)
 }
 
-pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
+pub(super) fn keys(etcd: &DynamicObject) -> Vec<CacheKey> {
     match upgrade_state(etcd) {
-        Some(Turn::Running) => vec![RUNNING_UPGRADES],
-        Some(Turn::Stalled) => vec![STALLED_UPGRADES],
+        Some(UpgradeState::Running) => vec![RUNNING_UPGRADES],
+        Some(UpgradeState::Stalled) => vec![STALLED_UPGRADES],
         _ => Vec::new(),
     }
 }
@@ -76,7 +76,7 @@ mod tests {
 
     use super::*;
     use crate::controller::apply::etcds;
-    use crate::etcd::namespaces::Extent;
+    use crate::etcd::namespaces::WatchScope;
 
     #[test]
     fn turns_are_limited_and_end_with_a_stalled_upgrade() {
@@ -84,7 +84,7 @@ mod tests {
         let set = |name: &str, state: &str| {
             let etcd = DynamicObject::new(name, &etcds()).within("shop");
             cache.apply(
-                &Extent::All,
+                &WatchScope::All,
                 &mut Event::Apply(etcd.data(json!({"status": {"upgrade": {"state": state}}}))),
             );
         };

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::tolerant::Tolerant;
 use crate::controller::kind::Resource;
-use crate::etcd::namespaces::Extent;
+use crate::etcd::namespaces::WatchScope;
 use crate::kubernetes::{Backoff, CallError, PAGE_SIZE, WatchStream, watch_failed};
 
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
@@ -19,7 +19,7 @@ const BACKOFF_RESET_TIME: Duration = Duration::from_mins(2);
 
 pub(super) struct Watcher {
     pub(super) resource: Resource,
-    pub(super) extent: Extent,
+    pub(super) extent: WatchScope,
     events: WatchStream<DynamicObject>,
     backoff: Backoff,
 }
@@ -29,21 +29,21 @@ impl Watcher {
     pub(super) fn for_objects(
         client: &Client,
         resource: Resource,
-        extent: Extent,
+        extent: WatchScope,
         config: Config,
     ) -> Self {
         Self::new::<false>(client, resource, extent, config)
     }
 
     /// Watches the metadata of all objects.
-    pub(super) fn for_metadata(client: &Client, resource: Resource, extent: Extent) -> Self {
+    pub(super) fn for_metadata(client: &Client, resource: Resource, extent: WatchScope) -> Self {
         Self::new::<true>(client, resource, extent, Config::default())
     }
 
     fn new<const ONLY_METADATA: bool>(
         client: &Client,
         resource: Resource,
-        extent: Extent,
+        extent: WatchScope,
         config: Config,
     ) -> Self {
         let api = resource.api::<Tolerant<ONLY_METADATA>>(client, &extent);

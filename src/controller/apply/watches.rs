@@ -17,7 +17,7 @@ use kube::runtime::watcher::{Config, Event};
 use tokio::sync::OnceCell;
 use tokio::time::sleep;
 
-use super::cache::{Cache, Key, KeyFunction, Listing, Name, name_of};
+use super::cache::{Cache, CacheKey, FirstList, KeyFunction, Name, name_of};
 use super::client::etcds;
 use super::feed::{CacheChange, Feed};
 use super::lookups::Lookups;
@@ -26,7 +26,7 @@ use super::{index, phase_metrics, upgrades};
 use crate::controller::apply::health::Health;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
-use crate::etcd::namespaces::{Extent, Namespaces};
+use crate::etcd::namespaces::{Namespaces, WatchScope};
 use crate::etcd::raw::{at, items_of};
 use crate::member::{MEMBER_REPORT, Report, SeenStarts};
 
@@ -34,9 +34,9 @@ use crate::member::{MEMBER_REPORT, Report, SeenStarts};
 const LISTING_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Each StatefulSet whose pods mount a directory of their node.
-pub(super) const WITH_HOST_PATH: Key = Key::Set("hostPath");
+pub(super) const WITH_HOST_PATH: CacheKey = CacheKey::Set("hostPath");
 /// Every `EtcdOpsTask`.
-pub(super) const ALL_TASKS: Key = Key::Set("all");
+pub(super) const ALL_TASKS: CacheKey = CacheKey::Set("all");
 
 /// The caches that the watches fill.
 pub(super) struct Watches {
@@ -155,18 +155,18 @@ impl Watches {
 
     /// Whether the `EtcdOpsTasks` of a namespace are known. The CRD of the tasks may be missing.
     pub(super) fn sees_tasks(&self, namespace: &str) -> bool {
-        self.ops_tasks.listing(&self.namespaces.extent_of(namespace)) == Listing::Complete
+        self.ops_tasks.listing(&self.namespaces.extent_of(namespace)) == FirstList::Complete
     }
 
-    fn is_listed(&self, extent: &Extent) -> bool {
-        self.required_caches().all(|cache| cache.listing(extent) == Listing::Complete)
-            && matches!(self.ops_tasks.listing(extent), Listing::Complete | Listing::Failed)
+    fn is_listed(&self, extent: &WatchScope) -> bool {
+        self.required_caches().all(|cache| cache.listing(extent) == FirstList::Complete)
+            && matches!(self.ops_tasks.listing(extent), FirstList::Complete | FirstList::Failed)
     }
 
-    fn is_denied(&self, extent: &Extent) -> bool {
+    fn is_denied(&self, extent: &WatchScope) -> bool {
         self.required_caches()
             .chain([&self.ops_tasks])
-            .any(|cache| cache.listing(extent) == Listing::Denied)
+            .any(|cache| cache.listing(extent) == FirstList::Denied)
     }
 
     fn required_caches(&self) -> impl Iterator<Item = &Arc<Cache>> {
@@ -177,7 +177,7 @@ impl Watches {
         self.objects.get(&kind)?.get(namespace, name)
     }
 
-    pub(super) fn find(&self, kind: Kind, key: &Key) -> Vec<DynamicObject> {
+    pub(super) fn find(&self, kind: Kind, key: &CacheKey) -> Vec<DynamicObject> {
         self.objects.get(&kind).map(|cache| cache.find(key)).unwrap_or_default()
     }
 }
@@ -281,19 +281,19 @@ fn watch_pods(
     })
 }
 
-fn etcd_keys(etcd: &DynamicObject) -> Vec<Key> {
+fn etcd_keys(etcd: &DynamicObject) -> Vec<CacheKey> {
     [phase_metrics::keys(etcd), index::sources(etcd), upgrades::keys(etcd)].concat()
 }
 
-fn pod_keys(pod: &DynamicObject) -> Vec<Key> {
-    belongs_to(pod).map(Key::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
+fn pod_keys(pod: &DynamicObject) -> Vec<CacheKey> {
+    belongs_to(pod).map(CacheKey::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
 }
 
-fn task_keys(task: &DynamicObject) -> Vec<Key> {
-    etcd_of_task(task).map(Key::Etcd).into_iter().chain([ALL_TASKS]).collect()
+fn task_keys(task: &DynamicObject) -> Vec<CacheKey> {
+    etcd_of_task(task).map(CacheKey::Etcd).into_iter().chain([ALL_TASKS]).collect()
 }
 
-fn host_path_keys(set: &DynamicObject) -> Vec<Key> {
+fn host_path_keys(set: &DynamicObject) -> Vec<CacheKey> {
     let volumes = items_of(at(&set.data, "spec.template.spec.volumes"));
     volumes.iter().filter_map(|volume| volume.get("hostPath").map(|_| WITH_HOST_PATH)).collect()
 }

@@ -287,8 +287,8 @@ fn explain_earlier_claims(observed: &Observed) -> Option<String> {
         earlier_claims(observed).map(|(_, claim)| claim.name.as_str()).collect();
     Some(format!(
         "further members' PVCs exist, and may have the data of an earlier Etcd. To keep that data: \
-         kubectl scale etcd {name} -n {namespace} --replicas={}. To start empty instead: kubectl \
-         delete pvc -n {namespace} {}",
+         kubectl scale etcd {name} -n {namespace} --replicas={}. To start empty instead: \
+         kubectl delete pvc -n {namespace} {}",
         last + 1,
         claims.join(" ")
     ))
@@ -320,8 +320,9 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
     let namespace = &etcd.namespace;
     Some(format!(
         "the PVCs of {} were replaced while the cluster started, and it has no quorum without \
-         them. If nothing was stored in it yet, start again: kubectl delete etcd {name} -n \
-         {namespace}, then kubectl delete pvc -n {namespace} -l {}, and create the Etcd again",
+         them. If nothing was stored in it yet, start again: \
+         kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n {namespace} -l {}, \
+         and create the Etcd again",
         missing.join(", "),
         selector(name)
     ))

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
-use crate::controller::observe::condition::Condition;
+use crate::controller::observe::condition::RawCondition;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
 use crate::controller::render::annotation;
@@ -171,6 +171,6 @@ pub(super) fn is_from_issuer(certificate: &Value, issuer: &OwnedIssuerRef) -> bo
 /// Whether cert-manager has followed the present spec of a Certificate.
 fn is_issued(certificate: &Value) -> bool {
     let generation = certificate.pointer("/metadata/generation").and_then(Value::as_i64);
-    Condition::find(certificate, "Ready")
+    RawCondition::find(certificate, "Ready")
         .is_some_and(|ready| ready.is_true() && ready.observed_generation == generation)
 }

@@ -12,7 +12,7 @@ use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Propos
 use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
 /// A member that another member has to remove.
-pub(super) struct Eviction {
+pub(super) struct DueEviction {
     pub(super) request: EvictionRequest,
     /// Whether the member is down, or is a learner. Removing such a member makes the cluster more
     /// robust.
@@ -85,7 +85,11 @@ fn why_pods_stay(observed: &Observed) -> String {
 
 /// Whether the removal of a member is still wanted, or must stay known until the member's pod is
 /// gone.
-pub(super) fn is_evicting(observed: &Observed, evictions: &[Eviction], member: MemberId) -> bool {
+pub(super) fn is_evicting(
+    observed: &Observed,
+    evictions: &[DueEviction],
+    member: MemberId,
+) -> bool {
     let mut leaving = observed.target.members..observed.target.pods;
     evictions.iter().any(|eviction| eviction.request.member == member)
         || leaving.any(|ordinal| observed.member_id(ordinal) == Some(member))
@@ -93,15 +97,15 @@ pub(super) fn is_evicting(observed: &Observed, evictions: &[Eviction], member: M
 
 /// Lists the members that have to leave and can't remove themselves, members that are down first.
 /// `None` if the configuration can't be rendered.
-pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
+pub(super) fn evictions(observed: &Observed) -> Option<Vec<DueEviction>> {
     let config = &observed.next_config()?;
     let own = (observed.target.members..observed.target.pods)
         .filter_map(|ordinal| evict_if_unready(observed, config, ordinal));
-    let mut all: Vec<Eviction> = own.chain(retired_sources(observed)).collect();
+    let mut all: Vec<DueEviction> = own.chain(retired_sources(observed)).collect();
 
     // A StatefulSet stops its last pod first.
     let ordinal =
-        |eviction: &Eviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
+        |eviction: &DueEviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
     all.sort_by_key(|eviction| (!eviction.is_down, Reverse(ordinal(eviction))));
     Some(all)
 }
@@ -111,7 +115,7 @@ pub(super) fn evict_if_unready(
     observed: &Observed,
     config: &Config,
     ordinal: u32,
-) -> Option<Eviction> {
+) -> Option<DueEviction> {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     if pod.is_some_and(|pod| pod.is_ready || observed.membership(pod).is_departed()) {
@@ -120,12 +124,12 @@ pub(super) fn evict_if_unready(
 
     let member = observed.member_id(ordinal).filter(|id| !observed.is_evicted(*id))?;
     let peer_urls = config.peer_urls(ordinal);
-    Some(Eviction { request: EvictionRequest { member, name, peer_urls }, is_down: true })
+    Some(DueEviction { request: EvictionRequest { member, name, peer_urls }, is_down: true })
 }
 
 /// Lists the members of the source cluster that are still in the cluster, that the spec no longer
 /// lists, and that wait for no comparison.
-fn retired_sources(observed: &Observed) -> Vec<Eviction> {
+fn retired_sources(observed: &Observed) -> Vec<DueEviction> {
     let listed = listed(observed).unwrap_or_default();
     let held = observed.held_sources();
     let cleared =
@@ -138,16 +142,16 @@ fn retired_sources(observed: &Observed) -> Vec<Eviction> {
             name: source.name.clone(),
             peer_urls: source.peer_urls.clone(),
         };
-        Some(Eviction { request, is_down: is_down(observed, entry.id) || entry.learner })
+        Some(DueEviction { request, is_down: is_down(observed, entry.id) || entry.learner })
     });
     retired.collect()
 }
 
 /// Asks a remaining member to carry out the first eviction.
-fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Progress {
+fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> Progress {
     let able =
         || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
-    for Eviction { request, .. } in evictions {
+    for DueEviction { request, .. } in evictions {
         let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else {
             continue;
         };
@@ -157,7 +161,7 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
         return wait(format!("{}: {why}", pod.name));
     }
 
-    let Some(Eviction { request, .. }) = evictions.first() else { return Progress::Done };
+    let Some(DueEviction { request, .. }) = evictions.first() else { return Progress::Done };
     let Some(pod) = able().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal)) else {
         return Progress::Waits(format!("no member that remains can remove {}", request.name));
     };

@@ -7,7 +7,7 @@ use super::snapshot_first::{awaited_snapshot, unreadable_log};
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Progress;
 use crate::etcd::Minor;
-use crate::etcd::operation::{Stage, State};
+use crate::etcd::operation::{OpStage, OpState};
 
 /// The kind of operation.
 pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
@@ -50,11 +50,11 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
     if observed.has_members && downgrade_target(observed).is_some() {
         let title = format!("the downgrade to etcd {after}");
         match observed.etcd.status.latest_operation(DOWNGRADE) {
-            Some(last) if last.is_active() && last.is_at(&[Stage::Replace]) => {}
+            Some(last) if last.is_active() && last.is_at(&[OpStage::Replace]) => {}
             Some(last) if last.is_active() => {
                 return stays(Progress::Waits(format!("{title}: {}", last.message)));
             }
-            Some(last) if !last.is(State::Succeeded) => {
+            Some(last) if !last.is(OpState::Succeeded) => {
                 return stays(Progress::Stalled(format!("{title}: {}", last.message)));
             }
             _ => return stays(Progress::Waits(format!("{title} is about to begin"))),

@@ -126,7 +126,7 @@ enum Remainder {
 
 fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> String {
     const NEW_VOLUME: &str = "If its volume stays unusable, give the member a new one";
-    const RECOVER: &str = "If the lost volumes won't return, go on from a surviving member";
+    const RECOVER: &str = "If the lost volumes won't return, recover from a surviving member";
     const SHARED: &str = "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster";
     const NO_COPY: &str = "No other member of this Etcd has the data. If its volume stays \
                            unusable, see docs/recover.md";

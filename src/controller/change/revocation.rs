@@ -1,6 +1,6 @@
 //! Revokes the requests in pods' annotations that are of no use any more.
 
-use super::departure::{Eviction, evictions, is_evicting};
+use super::departure::{DueEviction, evictions, is_evicting};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Need, Plan, Write};
 use crate::etcd::OwnedStatus;
@@ -55,7 +55,11 @@ fn can_evict(observed: &Observed, pod: &Pod, member: MemberId) -> bool {
     !has_failed || pod.has_evicted(member)
 }
 
-fn may_be_evicting(observed: &Observed, evictions: Option<&[Eviction]>, member: MemberId) -> bool {
+fn may_be_evicting(
+    observed: &Observed,
+    evictions: Option<&[DueEviction]>,
+    member: MemberId,
+) -> bool {
     evictions.is_none_or(|evictions| is_evicting(observed, evictions, member))
 }
 

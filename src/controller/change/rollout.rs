@@ -96,7 +96,7 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
     }
 
     let changed = pod.report().is_some_and(|report| report.ca_changed);
-    changed.then_some("its authority has changed, which etcd reads only when it starts")
+    changed.then_some("its CA has changed, which etcd reads only when it starts")
 }
 
 /// Makes a leader wait that is the first member to see a changed CA, until the other members see
@@ -122,7 +122,7 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
     }
 
     Some(format!(
-        "{} leads, and its authority has changed: it is replaced after {}, whose node has not \
+        "{} leads, and its CA has changed: it is replaced after {}, whose node has not \
          brought the changed Secret yet",
         leader.name, other.name
     ))

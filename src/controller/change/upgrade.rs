@@ -18,14 +18,14 @@ use crate::text::sha256;
 
 /// `status.upgrade.state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
-pub(in crate::controller) enum Turn {
+pub(in crate::controller) enum UpgradeState {
     Waiting,
     Running,
     /// A member hasn't returned, and no other Etcd begins.
     Stalled,
 }
 
-impl Turn {
+impl UpgradeState {
     pub(in crate::controller) fn from_upgrade(upgrade: Option<&Upgrade>) -> Option<Self> {
         upgrade?.state.parse().ok()
     }
@@ -61,7 +61,7 @@ fn copy_resources(kept: &mut Value, rendered: &Value) {
 
 /// Whether the members wait for their turn to restart.
 pub(super) fn awaits_turn(upgrade: Option<&Upgrade>) -> bool {
-    Turn::from_upgrade(upgrade) == Some(Turn::Waiting)
+    UpgradeState::from_upgrade(upgrade) == Some(UpgradeState::Waiting)
         && upgrade.is_some_and(is_only_reason_to_restart)
 }
 
@@ -82,15 +82,15 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     // block other upgrades.
     if let Some(why) = stall
         && Safeguard::ReturnTurn.is_on()
-        && Turn::from_upgrade(Some(upgrade)) == Some(Turn::Running)
+        && UpgradeState::from_upgrade(Some(upgrade)) == Some(UpgradeState::Running)
     {
-        upgrade.state = Turn::Waiting.to_string();
+        upgrade.state = UpgradeState::Waiting.to_string();
         upgrade.message = why;
     }
 
-    match Turn::from_upgrade(Some(upgrade)) {
-        Some(Turn::Running) => Progress::Working(upgrade.message.clone()),
-        Some(Turn::Stalled) => Progress::Stalled(upgrade.message.clone()),
+    match UpgradeState::from_upgrade(Some(upgrade)) {
+        Some(UpgradeState::Running) => Progress::Working(upgrade.message.clone()),
+        Some(UpgradeState::Stalled) => Progress::Stalled(upgrade.message.clone()),
         _ => Progress::Waits(format!(
             "the members have yet to restart for this release of etcd-warden: {}",
             upgrade.message
@@ -125,8 +125,11 @@ fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
 
     let revision = next_revision(observed, at(&wanted.object, "spec.template"));
     let is_urgent = !can_wait(observed, &revision);
-    let has_turn =
-        is_urgent || matches!(Turn::from_upgrade(before), Some(Turn::Running | Turn::Stalled));
+    let has_turn = is_urgent
+        || matches!(
+            UpgradeState::from_upgrade(before),
+            Some(UpgradeState::Running | UpgradeState::Stalled)
+        );
     let (turn, message) = next_turn(observed, has_turn);
     let revision = if is_urgent { None } else { Some(revision) };
     Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
@@ -152,13 +155,13 @@ fn restarting_members(observed: &Derived) -> Vec<String> {
 }
 
 /// Returns the next state and message.
-fn next_turn(observed: &Derived, has_turn: bool) -> (Turn, String) {
+fn next_turn(observed: &Derived, has_turn: bool) -> (UpgradeState, String) {
     let restarting = restarting_members(observed);
     let mut absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
     if has_turn && let Some(member) = restarting.iter().find(|member| is_overdue(observed, member))
     {
         return (
-            Turn::Stalled,
+            UpgradeState::Stalled,
             format!("{member} hasn't returned, and no other Etcd begins its upgrade"),
         );
     }
@@ -169,13 +172,13 @@ fn next_turn(observed: &Derived, has_turn: bool) -> (Turn, String) {
         && let Some(obstacle) =
             absences.find(|absence| !has_turn || is_overdue(observed, &absence.member))
     {
-        return (Turn::Waiting, obstacle.why);
+        return (UpgradeState::Waiting, obstacle.why);
     }
     if !has_turn && let Some(wait) = why_no_turn(observed) {
-        return (Turn::Waiting, wait);
+        return (UpgradeState::Waiting, wait);
     }
 
-    (Turn::Running, "the members restart".to_owned())
+    (UpgradeState::Running, "the members restart".to_owned())
 }
 
 fn why_no_turn(observed: &Derived) -> Option<String> {
@@ -224,7 +227,8 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
         Some(before) => {
             // A restart that was urgent stays urgent.
             let Some(recorded) = &before.revision else { return false };
-            let is_correction = Turn::from_upgrade(Some(before)) == Some(Turn::Stalled)
+            let is_correction = UpgradeState::from_upgrade(Some(before))
+                == Some(UpgradeState::Stalled)
                 && has_former_agent(observed);
             before.generation == etcd.generation
                 && !shows_template_change(recorded, revision)

@@ -126,7 +126,7 @@ impl<'a> Facts<'a> {
         self.observed().is_joined()
     }
 
-    /// Counts the members of a combined cluster that came from the source cluster.
+    /// Counts the members of a shared cluster that came from the source cluster.
     pub fn sources(&self) -> usize {
         self.observed().etcd.sources()
     }

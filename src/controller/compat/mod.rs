@@ -6,7 +6,7 @@ mod facts;
 mod observed;
 mod step;
 
-use super::decide::{Outcome, moves_on};
+use super::decide::{Reconciled, moves_on};
 use super::plan::{Risk, Write};
 use super::render::Hold;
 use super::secret::Secret;
@@ -78,7 +78,7 @@ pub fn decide(facts: &Facts<'_>) -> Decision {
 
 /// Decides what is to be done about an Etcd.
 pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
-    let Outcome { status, writes, events, risk, .. } =
+    let Reconciled { status, writes, events, risk, .. } =
         super::decide::decide(facts.with(more.clone()));
     let budget = writes.iter().rev().find_map(|write| match write {
         Write::Apply { kind: Kind::PodDisruptionBudget, object, .. } => Some(object),

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod as KubernetesPod};
 use serde_json::{Value, json};
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::absence::{Absence, Cause};
+use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::{self, HeldPermit, ReportState};
 use crate::controller::plan::VersionedRef;
 use crate::etcd::checks::Quantity;
@@ -276,8 +276,10 @@ impl RelatedEtcd {
     }
 
     pub(super) fn to_own(&self, neighbours: &[Neighbour]) -> observe::RelatedEtcd {
-        let absences =
-            self.unhealthy.iter().map(|why| Absence::new(String::new(), Cause::Pod, why.clone()));
+        let absences = self
+            .unhealthy
+            .iter()
+            .map(|why| Absence::new(String::new(), Indication::Pod, why.clone()));
         let more = match neighbours.iter().find(|neighbour| neighbour.own.etcd == self.etcd) {
             Some(neighbour) => neighbour.own.clone(),
             None => observe::RelatedEtcd { absences: absences.collect(), ..Default::default() },

@@ -13,12 +13,12 @@ pub(in crate::controller) struct Absence {
     pub(in crate::controller) member: String,
     /// Why the member is absent, for a person.
     pub(in crate::controller) why: String,
-    pub(in crate::controller) cause: Cause,
+    pub(in crate::controller) cause: Indication,
 }
 
 /// What shows that a member is absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Cause {
+pub(in crate::controller) enum Indication {
     /// A request of the controller has no result yet.
     Request,
     /// The member's pod, or the member's own report.
@@ -28,7 +28,7 @@ pub(in crate::controller) enum Cause {
 }
 
 impl Absence {
-    pub(in crate::controller) const fn new(member: String, cause: Cause, why: String) -> Self {
+    pub(in crate::controller) const fn new(member: String, cause: Indication, why: String) -> Self {
         Self { member, why, cause }
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn absences_of_other_etcd(
     for pod in pods {
         if pod.is_terminating || kept.is_some_and(|kept| pod.ordinal >= kept) {
             let why = format!("{} of {title}, is terminating", pod.name);
-            all.push(Absence::new(etcd.member(pod.ordinal), Cause::Pod, why));
+            all.push(Absence::new(etcd.member(pod.ordinal), Indication::Pod, why));
         }
     }
 
@@ -67,7 +67,7 @@ pub(super) fn absences_of_other_etcd(
         let votes = pod.is_some_and(|pod| pod.is_ready && pod.is_voter());
         if !votes && !pod.is_some_and(|pod| pod.membership().is_removed()) {
             let why = format!("{} of {title}, is not ready", member.name);
-            all.push(Absence::new(member.name.clone(), Cause::Pod, why));
+            all.push(Absence::new(member.name.clone(), Indication::Pod, why));
         }
     }
 
@@ -83,7 +83,7 @@ fn unreached_by(etcd: &Etcd, pod: &Pod) -> Vec<Absence> {
             let why = format!("{} can't reach {}", pod.name, other.name);
             all.push(Absence::new(
                 other.name.clone(),
-                Cause::SeenBy(etcd.member(pod.ordinal)),
+                Indication::SeenBy(etcd.member(pod.ordinal)),
                 why,
             ));
         }
@@ -104,7 +104,7 @@ pub(super) fn requested_members(
     for pod in pods {
         // An unresponsive member is absent anyway, and its request must not keep the member from
         // being replaced.
-        let cause = if pod.is_unresponsive() { Cause::Pod } else { Cause::Request };
+        let cause = if pod.is_unresponsive() { Indication::Pod } else { Indication::Request };
         let mut note =
             |member: String, why: String| all.push(Absence::new(member, cause.clone(), why));
 
@@ -142,7 +142,7 @@ pub(super) fn evicted_members(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>)
     for pod in pods {
         all.push(Absence::new(
             etcd.member(pod.ordinal),
-            Cause::Pod,
+            Indication::Pod,
             format!("{} is being evicted", pod.name),
         ));
     }

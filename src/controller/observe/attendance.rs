@@ -1,9 +1,9 @@
 //! Lists the absent members of an Etcd's cluster, according to the Etcd's own objects and the
 //! objects of related Etcds.
 
-use super::absence::{Absence, Cause, evicted_members, requested_members};
+use super::absence::{Absence, Indication, evicted_members, requested_members};
 use super::derived::Derived;
-use super::membership::{Voters, listed, other_voters, seen_in_cluster};
+use super::membership::{VoterCount, listed, other_voters, seen_in_cluster};
 use super::object::LiveObject;
 use super::pod::{Membership, Pod};
 use super::resize::is_being_resized;
@@ -24,13 +24,13 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
     all.extend(learners_and_unhealthy(observed));
     for link in observed.broken_links() {
         let why = link.describe();
-        all.push(Absence::new(link.to, Cause::SeenBy(link.from), why));
+        all.push(Absence::new(link.to, Indication::SeenBy(link.from), why));
     }
 
     all.extend(stopping(observed));
     for pod in observed.pods.iter().filter(|pod| is_being_resized(observed, pod)) {
         let why = format!("{} gets its new CPU and memory", pod.name);
-        all.push(Absence::new(etcd.member(pod.ordinal), Cause::Request, why));
+        all.push(Absence::new(etcd.member(pod.ordinal), Indication::Request, why));
     }
     all
 }
@@ -44,7 +44,8 @@ fn has_departed(observed: &Derived, pod: &Pod) -> bool {
 
 /// Lists the required voters that don't vote, and then the required voters that report a wait.
 fn unready_voters(observed: &Derived) -> Vec<Absence> {
-    let absence = |pod: &Pod, why| Absence::new(observed.etcd.member(pod.ordinal), Cause::Pod, why);
+    let absence =
+        |pod: &Pod, why| Absence::new(observed.etcd.member(pod.ordinal), Indication::Pod, why);
     let voters = || observed.pods.iter().filter(|pod| is_required_voter(observed, pod));
     let mut all = Vec::new();
     for pod in voters() {
@@ -73,7 +74,7 @@ pub(in crate::controller) fn absences_elsewhere(
 /// Counts all voters, and the voters of other owners that are known to be present. Each pod of this
 /// Etcd counts as a voter, since a joining member may get its vote at any moment. Returns `None`
 /// unless the cluster has both own and other voters.
-pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Voters> {
+pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<VoterCount> {
     let mut others = other_voters(observed);
     if others.is_empty() && observed.is_joining() {
         others
@@ -88,7 +89,7 @@ pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Vo
     let absences: Vec<Absence> =
         absences(observed).into_iter().chain(absences_elsewhere(observed)).collect();
     let available = others.iter().filter(|name| is_present(observed, &absences, name)).count();
-    Some(Voters { available, all: own + others.len() })
+    Some(VoterCount { available, all: own + others.len() })
 }
 
 /// Whether a report shows a voter of another owner, and nothing contradicts the report.
@@ -132,7 +133,7 @@ fn stopping(observed: &Derived) -> Vec<Absence> {
             && set.has_dropped()
         {
             let why = format!("{} is being stopped", set.member);
-            all.push(Absence::new(set.member.clone(), Cause::Request, why));
+            all.push(Absence::new(set.member.clone(), Indication::Request, why));
         }
     }
 
@@ -144,7 +145,7 @@ fn without_pod(observed: &Derived) -> Vec<Absence> {
     let ordinals = (0..observed.target.pods).filter(|ordinal| lacks_pod(observed, *ordinal));
     let missing = ordinals.map(|ordinal| observed.etcd.member(ordinal));
     missing
-        .map(|name| Absence::new(name.clone(), Cause::Pod, format!("{name} has no pod")))
+        .map(|name| Absence::new(name.clone(), Indication::Pod, format!("{name} has no pod")))
         .collect()
 }
 
@@ -198,7 +199,7 @@ fn learners_and_unhealthy(observed: &Derived) -> Vec<Absence> {
             } else {
                 continue;
             };
-            let cause = Cause::SeenBy(observed.etcd.member(pod.ordinal));
+            let cause = Indication::SeenBy(observed.etcd.member(pod.ordinal));
             all.push(Absence::new(member.name.clone(), cause, why));
         }
     }

@@ -9,7 +9,7 @@ use crate::etcd::raw::{at, items_of};
 /// A condition in the status of any object.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(in crate::controller) struct Condition<'a> {
+pub(in crate::controller) struct RawCondition<'a> {
     pub(in crate::controller) status: &'a str,
     pub(in crate::controller) reason: Option<&'a str>,
     pub(in crate::controller) message: Option<&'a str>,
@@ -17,7 +17,7 @@ pub(in crate::controller) struct Condition<'a> {
     pub(in crate::controller) observed_generation: Option<i64>,
 }
 
-impl<'a> Condition<'a> {
+impl<'a> RawCondition<'a> {
     /// Finds the condition of a type.
     pub(in crate::controller) fn find(object: &'a Value, kind: &str) -> Option<Self> {
         let found =

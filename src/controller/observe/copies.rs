@@ -11,7 +11,7 @@ use crate::member::{Listed, MemberId, quorum};
 
 /// What a step takes away from a cluster.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::controller) enum Loss<'a> {
+pub(in crate::controller) enum LostCopies<'a> {
     /// The pod with this name. The pod's member stays in the cluster, and counts on the volume.
     Pod(&'a str),
     /// All pods of the Etcd. The members stay in the cluster, and count on their volumes.
@@ -32,8 +32,8 @@ pub(in crate::controller) enum DataRisk {
     )]
     RetentionPolicy { set: String },
     #[error(
-        "the PVC {claim} would be deleted with its owner: kubectl patch pvc {claim} -n {namespace} \
-         -p '{REMOVE_OWNERS}'"
+        "the PVC {claim} would be deleted with its owner: \
+         kubectl patch pvc {claim} -n {namespace} -p '{REMOVE_OWNERS}'"
     )]
     OwnedClaim { claim: String, namespace: String },
     /// PVCs of this Etcd are deleted. The text is that of [`Derived::explain_deleted_claims`].
@@ -50,17 +50,17 @@ const REMOVE_OWNERS: &str = r#"{"metadata":{"ownerReferences":null}}"#;
 impl Derived {
     /// Checks that the data outlasts a step. The error names the endangered volumes, and how to
     /// save the data.
-    pub(in crate::controller) fn check_copies(&self, loss: Loss<'_>) -> Result<(), DataRisk> {
-        if matches!(loss, Loss::AllPods | Loss::Cluster) {
+    pub(in crate::controller) fn check_copies(&self, loss: LostCopies<'_>) -> Result<(), DataRisk> {
+        if matches!(loss, LostCopies::AllPods | LostCopies::Cluster) {
             self.check_retention()?;
         }
 
         let is_safe = match loss {
-            Loss::Pod(name) => self.irreplaceable_pods().iter().all(|pod| pod.name != name),
-            Loss::AllPods => self.irreplaceable_pods().is_empty(),
-            Loss::Cluster => self.on_deleted_claims().next().is_none(),
-            Loss::Member(id) => self.can_spare_copy(|member| member.id == id),
-            Loss::Source(name) => self.can_spare_copy(|member| member.name == name),
+            LostCopies::Pod(name) => self.irreplaceable_pods().iter().all(|pod| pod.name != name),
+            LostCopies::AllPods => self.irreplaceable_pods().is_empty(),
+            LostCopies::Cluster => self.on_deleted_claims().next().is_none(),
+            LostCopies::Member(id) => self.can_spare_copy(|member| member.id == id),
+            LostCopies::Source(name) => self.can_spare_copy(|member| member.name == name),
         };
 
         if is_safe {
@@ -185,8 +185,8 @@ impl Derived {
         } else if self.etcd.spec.replicas == 0 {
             let pods = self.target.pods;
             format!(
-                "Set spec.replicas to {pods}, and move it to new volumes: etcd-warden \
-                 rescue-volumes {name}"
+                "Set spec.replicas to {pods}, and move it to new volumes: \
+                 etcd-warden rescue-volumes {name}"
             )
         } else {
             format!("Move it to new volumes: etcd-warden rescue-volumes {name}")

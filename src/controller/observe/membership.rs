@@ -17,7 +17,7 @@ pub(in crate::controller) const LEARNER: &str = "Learner";
 
 /// How many voters a cluster has, and how many of the voters are available.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::controller) struct Voters {
+pub(in crate::controller) struct VoterCount {
     pub(in crate::controller) available: usize,
     pub(in crate::controller) all: usize,
 }
@@ -211,18 +211,18 @@ pub(in crate::controller) fn listed(observed: &Derived) -> Option<&[Listed]> {
 pub(in crate::controller) fn count_voters(
     observed: &Derived,
     without: Option<&str>,
-) -> Option<Voters> {
+) -> Option<VoterCount> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
     let runs = |name: &str| observed.pod_of(name).is_some_and(|pod| pod.is_running);
     let is_there = |voter: &&Listed| {
         if is_own(observed, voter) { runs(&voter.name) } else { !voter.unhealthy }
     };
     let remaining = voters.clone().filter(|voter| Some(voter.name.as_str()) != without);
-    Some(Voters { available: remaining.filter(is_there).count(), all: voters.count() })
+    Some(VoterCount { available: remaining.filter(is_there).count(), all: voters.count() })
 }
 
 /// Counts the voters, if too few voters are available for a quorum.
-pub(in crate::controller) fn missing_quorum(observed: &Derived) -> Option<Voters> {
+pub(in crate::controller) fn missing_quorum(observed: &Derived) -> Option<VoterCount> {
     count_voters(observed, None).filter(|voters| voters.available < quorum(voters.all))
 }
 

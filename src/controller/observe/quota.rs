@@ -10,9 +10,9 @@ use crate::etcd::raw::{at, items_of};
 
 /// Amounts in thousandths, by a quota's name for the resource, such as `requests.cpu`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::controller) struct Demand(pub(super) BTreeMap<String, u64>);
+pub(in crate::controller) struct QuotaDemand(pub(super) BTreeMap<String, u64>);
 
-impl<'a> FromIterator<(&'a str, &'a str)> for Demand {
+impl<'a> FromIterator<(&'a str, &'a str)> for QuotaDemand {
     fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(all: I) -> Self {
         Self(all.into_iter().map(|(key, text)| (resource_name(key), amount(text))).collect())
     }
@@ -38,7 +38,7 @@ fn entries(list: &Value) -> impl Iterator<Item = (&str, &str)> {
         .filter_map(|(name, size)| Some((name.as_str(), size.as_str()?)))
 }
 
-impl Demand {
+impl QuotaDemand {
     /// Returns the demand of a pod, or of a pod template.
     pub(in crate::controller) fn from_pod(pod: &Value) -> Self {
         let mut running = Self::from_iter([("pods", "1")]);
@@ -89,7 +89,7 @@ impl Demand {
 }
 
 /// What a quota leaves of one resource.
-pub(in crate::controller) struct Room<'a> {
+pub(in crate::controller) struct QuotaRoom<'a> {
     pub(in crate::controller) quota: &'a str,
     pub(in crate::controller) resource: String,
     /// In thousandths.
@@ -103,15 +103,15 @@ pub(in crate::controller) fn rooms<'a>(
     quotas: &'a [Value],
     pod: &Value,
     gone: &[&Value],
-) -> Vec<Room<'a>> {
+) -> Vec<QuotaRoom<'a>> {
     let mut all = Vec::new();
     for quota in quotas.iter().filter(|quota| covers(quota, pod)) {
         let counted: Vec<&Value> = gone.iter().copied().filter(|pod| covers(quota, pod)).collect();
-        let used: Demand = entries(at(quota, "status.used")).collect();
+        let used: QuotaDemand = entries(at(quota, "status.used")).collect();
         let used = used.without(&counted);
 
         // A quota may limit one resource under both names.
-        all.extend(entries(at(quota, "status.hard")).map(|(name, hard)| Room {
+        all.extend(entries(at(quota, "status.hard")).map(|(name, hard)| QuotaRoom {
             quota: name_of(quota),
             free: amount(hard).saturating_sub(used.get(&resource_name(name))),
             resource: resource_name(name),
@@ -165,14 +165,14 @@ fn crosses_namespaces(pod: &Value) -> bool {
 
 /// A quota's rejection of a pod, which names only the exceeded resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) struct Rejection {
+pub(in crate::controller) struct QuotaRejection {
     quota: String,
-    pub(super) requested: Demand,
-    used: Demand,
-    limited: Demand,
+    pub(super) requested: QuotaDemand,
+    used: QuotaDemand,
+    limited: QuotaDemand,
 }
 
-impl Rejection {
+impl QuotaRejection {
     /// Parses the API server's message. The API server has no structured form of the rejection.
     pub(in crate::controller) fn read(error: &str) -> Option<Self> {
         let (_, rest) = error.split_once("exceeded quota: ")?;
@@ -186,14 +186,14 @@ impl Rejection {
 
     /// Lists what the quota leaves once the pods in `gone` are deleted. The rejecting quota may be
     /// no object of the namespace.
-    pub(super) fn rooms(&self, quotas: &[Value], gone: &[&Value]) -> Vec<Room<'_>> {
+    pub(super) fn rooms(&self, quotas: &[Value], gone: &[&Value]) -> Vec<QuotaRoom<'_>> {
         let known = quotas.iter().find(|quota| name_of(quota) == self.quota);
         let covered =
             gone.iter().copied().filter(|pod| known.is_none_or(|quota| covers(quota, pod)));
         let counted: Vec<&Value> = covered.filter(|pod| self.may_include(pod)).collect();
         let used = self.used.clone().without(&counted);
 
-        let rooms = self.limited.0.iter().map(|(resource, limit)| Room {
+        let rooms = self.limited.0.iter().map(|(resource, limit)| QuotaRoom {
             quota: &self.quota,
             resource: resource.clone(),
             free: limit.saturating_sub(used.get(resource)),
@@ -204,18 +204,18 @@ impl Rejection {
 
     /// Whether the used amounts are large enough to include a pod.
     fn may_include(&self, pod: &Value) -> bool {
-        let demand = Demand::from_pod(pod);
+        let demand = QuotaDemand::from_pod(pod);
         self.used.0.iter().all(|(name, used)| demand.get(name) <= *used)
     }
 }
 
 /// What the API server has said about a pod that nothing but a quota hinders.
 #[derive(Clone, Debug, PartialEq)]
-pub(in crate::controller) enum Verdict {
+pub(in crate::controller) enum PodVerdict {
     /// The pod would be created in this form.
     Admitted(Value),
     /// A quota rejects the pod, which may change when the replaced pod is gone.
-    OverQuota(Rejection),
+    OverQuota(QuotaRejection),
     /// The controller has no permission to ask.
     Unknown,
 }
@@ -237,7 +237,7 @@ pub(in crate::controller) enum TrialError {
 }
 
 /// The result of trying a pod.
-pub(in crate::controller) type Trial = Result<Verdict, TrialError>;
+pub(in crate::controller) type Trial = Result<PodVerdict, TrialError>;
 
 /// Writes bytes as a quantity, in the largest unit that is exact.
 pub(in crate::controller) fn quantity(bytes: u64) -> String {
@@ -270,7 +270,7 @@ mod tests {
                     "containers": [container("10", "")]
                 }
             });
-            assert_eq!(Demand::from_pod(&pod).get("requests.memory"), expected);
+            assert_eq!(QuotaDemand::from_pod(&pod).get("requests.memory"), expected);
         }
     }
 

@@ -3,7 +3,7 @@
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 
 /// The kind of operation for volumes of another class or size.
 pub(in crate::controller) const REPLACE_VOLUMES: &str = "replaceVolumes";
@@ -28,7 +28,7 @@ pub(in crate::controller) fn needs_spare(etcd: &Etcd, operation: &Operation) -> 
 /// Returns the ordinal of the spare member while that member leaves.
 pub(in crate::controller) fn spare_member(etcd: &Etcd) -> Option<u32> {
     let operation = find_replacement(etcd)?;
-    if !operation.is_at(&[Stage::Retire]) {
+    if !operation.is_at(&[OpStage::Retire]) {
         return None;
     }
     etcd.ordinal(operation.member.as_ref()?)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::condition::Condition;
+use super::condition::RawCondition;
 use crate::controller::diff::contains;
 use crate::controller::observe::{Derived, Pod};
 use crate::controller::problem::ProblemCode;
@@ -151,7 +151,7 @@ fn sizes_of_kind(sizes: &Sizes<'_>, wanted: &str) -> Value {
     sizes.map(|((_, name), size)| ((*name).to_owned(), Value::from(*size))).collect()
 }
 
-fn is_late(condition: &Condition<'_>, now: Timestamp) -> bool {
+fn is_late(condition: &RawCondition<'_>, now: Timestamp) -> bool {
     let since = condition.last_transition_time.and_then(|time| time.parse().ok());
     since.is_some_and(|since| now.duration_since(since) > RESIZE_TIMEOUT)
 }
@@ -159,7 +159,7 @@ fn is_late(condition: &Condition<'_>, now: Timestamp) -> bool {
 /// Returns how far the node is with a resize. `seen` is the pod's generation that the node has
 /// observed.
 fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
-    let find = |kind| Condition::find(live, kind).filter(Condition::is_true);
+    let find = |kind| RawCondition::find(live, kind).filter(RawCondition::is_true);
     let generation = live.pointer("/metadata/generation").and_then(Value::as_i64);
 
     match find("PodResizePending").or_else(|| find("PodResizeInProgress")) {

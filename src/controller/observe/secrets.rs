@@ -18,8 +18,8 @@ use crate::member::security::UnusablePassword;
 use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::member::users::Users;
 use crate::member::{Config, PasswordRef};
-use crate::pki::check::{Flaw, Pair};
-use crate::pki::cluster::Authority;
+use crate::pki::check::{Flaw, KeyMaterial};
+use crate::pki::cluster::ClusterCa;
 use crate::pki::fingerprints;
 use crate::text::{hexadecimal, sha256};
 
@@ -163,9 +163,9 @@ impl<'a> Secrets<'a> {
     }
 
     /// Returns the certificate in a Secret, with the CAs of a port.
-    fn pair(self, name: &str, trusted: &SecretNames) -> Result<Pair<'a>, SecretError> {
+    fn pair(self, name: &str, trusted: &SecretNames) -> Result<KeyMaterial<'a>, SecretError> {
         let authorities = self.value(&trusted.ca, &trusted.ca_key)?;
-        Ok(Pair {
+        Ok(KeyMaterial {
             certificate: self.value(name, CERTIFICATE)?,
             key: self.value(name, KEY)?,
             authorities,
@@ -269,7 +269,7 @@ impl<'a> Secrets<'a> {
         let (known, new): (Vec<_>, Vec<_>) =
             fingerprints(&all).partition(|(hash, _)| read.contains(hash));
         let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
-        let pair = Pair { authorities: known.as_bytes(), ..pair };
+        let pair = KeyMaterial { authorities: known.as_bytes(), ..pair };
         !new.is_empty() && pair.check_client(self.inputs.now) == Err(Flaw::Untrusted)
     }
 
@@ -343,8 +343,8 @@ pub(in crate::controller) fn authority_keys(port: Port) -> [String; 4] {
 }
 
 /// Reads the CA of a port, if the Secret has a usable CA with a private key.
-pub(in crate::controller) fn authority(secret: &Secret, port: Port) -> Option<Authority> {
+pub(in crate::controller) fn authority(secret: &Secret, port: Port) -> Option<ClusterCa> {
     let [certificate, key, links, former] =
         authority_keys(port).map(|key| secret.text(&key).to_owned());
-    Some(Authority { certificate, key: key.into(), links, former }).filter(Authority::is_usable)
+    Some(ClusterCa { certificate, key: key.into(), links, former }).filter(ClusterCa::is_usable)
 }

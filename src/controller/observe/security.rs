@@ -1,7 +1,7 @@
 //! How far the members are with TLS and authentication, and what their pods get next.
 
 use super::secrets::SecretError;
-use crate::controller::render::protection::{Level, Protection, Side};
+use crate::controller::render::protection::{Protection, Side, TlsLevel};
 use crate::etcd::annotations::CLIENT_CA_OVERLAP;
 use crate::etcd::desired::{Certificates, Port};
 use crate::member::Authentication;
@@ -100,9 +100,9 @@ impl Security {
     /// scheme.
     pub(in crate::controller) fn clients_use_tls(&self) -> bool {
         let Side { level, before, .. } = self.next.clients;
-        let is_required = level.max(before) == Level::Tls;
-        let is_offered = level.min(before) == Level::Both;
-        let is_wanted = self.wanted.clients.level > Level::Plain;
+        let is_required = level.max(before) == TlsLevel::Tls;
+        let is_offered = level.min(before) == TlsLevel::Both;
+        let is_wanted = self.wanted.clients.level > TlsLevel::Plain;
         is_required || (is_offered && is_wanted)
     }
 

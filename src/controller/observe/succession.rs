@@ -3,7 +3,7 @@
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
-use crate::etcd::operation::{Stage, State};
+use crate::etcd::operation::{OpStage, OpState};
 use crate::member::ClusterId;
 
 /// A running operation by which a new cluster succeeds the present cluster.
@@ -17,29 +17,29 @@ impl<'a> Succession<'a> {
     /// after an earlier one.
     pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Option<Self> {
         let mut running =
-            etcd.status.operations.iter().filter(|operation| operation.is(State::InProgress));
+            etcd.status.operations.iter().filter(|operation| operation.is(OpState::InProgress));
         let operation = running.rfind(|operation| operation.replicas.is_some())?;
         (!etcd.is_terminating).then_some(Self { operation })
     }
 
     /// Whether no pod is meant to exist.
     pub(in crate::controller) fn is_stopped(self) -> bool {
-        self.operation.is_at(&[Stage::Stop, Stage::Switch])
+        self.operation.is_at(&[OpStage::Stop, OpStage::Switch])
     }
 
     /// Whether no cluster is meant to serve.
     pub(in crate::controller) fn is_between_clusters(self) -> bool {
-        self.is_stopped() || self.operation.is_at(&[Stage::Start])
+        self.is_stopped() || self.operation.is_at(&[OpStage::Start])
     }
 
     /// Whether nothing else may disrupt the cluster.
     pub(in crate::controller) fn is_exclusive(self) -> bool {
-        !self.operation.is_at(&[Stage::Join])
+        !self.operation.is_at(&[OpStage::Join])
     }
 
     /// Returns the new cluster while the record is being replaced.
     pub(in crate::controller) fn cluster_to_record(self) -> Option<ClusterId> {
-        if !self.operation.is_at(&[Stage::Switch]) {
+        if !self.operation.is_at(&[OpStage::Switch]) {
             return None;
         }
         self.operation.cluster_id.as_ref()?.parse().ok()

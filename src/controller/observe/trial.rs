@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::inputs::Inputs;
 use super::object::LiveObject;
-use super::quota::{Demand, Room, Verdict, quantity, rooms};
+use super::quota::{PodVerdict, QuotaDemand, QuotaRoom, quantity, rooms};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{claim_name, claim_template};
@@ -48,15 +48,15 @@ pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: 
 
 /// A Secret or a ConfigMap without which a pod can't start, with the required keys.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::controller) struct Reference<'a> {
+pub(in crate::controller) struct PodReference<'a> {
     pub(in crate::controller) resource: Resource,
     pub(in crate::controller) name: &'a str,
     pub(in crate::controller) keys: Vec<&'a str>,
 }
 
 /// Lists the required Secrets and `ConfigMaps` in the volumes and variables of a pod's spec.
-pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
-    let mut all: Vec<Reference<'_>> = items_of(value).iter().flat_map(references).collect();
+pub(in crate::controller) fn references(value: &Value) -> Vec<PodReference<'_>> {
+    let mut all: Vec<PodReference<'_>> = items_of(value).iter().flat_map(references).collect();
     for (field, source) in value.as_object().into_iter().flatten() {
         let resource = match field.as_str() {
             "secret" | "secretKeyRef" | "secretRef" => Resource::Secret,
@@ -73,7 +73,7 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
         {
             let items = items_of(at(source, "items")).iter().chain([source]);
             let keys = items.filter_map(|item| item.get("key")?.as_str()).collect();
-            all.push(Reference { resource, name, keys });
+            all.push(PodReference { resource, name, keys });
         }
     }
 
@@ -114,7 +114,7 @@ impl Inputs {
         let Some(template) = self.template() else { return Ok(()) };
         let gone: Vec<&Value> =
             self.pods.iter().filter(|other| other.name == pod).map(|gone| &*gone.whole).collect();
-        self.check_pods(template, &gone, 1, &Demand::default())
+        self.check_pods(template, &gone, 1, &QuotaDemand::default())
     }
 
     /// Checks that the StatefulSet isn't being deleted. A terminating StatefulSet creates no pods,
@@ -147,7 +147,7 @@ impl Inputs {
         template: &Value,
         gone: &[&Value],
         count: usize,
-        granted: &Demand,
+        granted: &QuotaDemand,
     ) -> Result<(), PodRefusal> {
         if !Safeguard::TrySuccessor.is_on() {
             return Ok(());
@@ -157,9 +157,11 @@ impl Inputs {
         let Some((_, trial)) = tried else { return Ok(()) };
         let verdict = trial.as_ref().map_err(|why| PodRefusal::FailedTrial(why.clone()))?;
         let (known, rooms) = match verdict {
-            Verdict::Admitted(pod) => (Demand::from_pod(pod), rooms(&self.quotas, pod, gone)),
-            Verdict::Unknown => (Demand::default(), self.expected_rooms(template, gone)),
-            Verdict::OverQuota(rejection) => {
+            PodVerdict::Admitted(pod) => {
+                (QuotaDemand::from_pod(pod), rooms(&self.quotas, pod, gone))
+            }
+            PodVerdict::Unknown => (QuotaDemand::default(), self.expected_rooms(template, gone)),
+            PodVerdict::OverQuota(rejection) => {
                 // The API server names only the first quota that is exceeded.
                 let mut rooms = rejection.rooms(&self.quotas, gone);
                 rooms.extend(self.expected_rooms(template, gone));
@@ -168,7 +170,7 @@ impl Inputs {
         };
 
         let demand = self.estimate(template).merge(&known, |_, known| known);
-        for Room { quota, resource, free, is_new } in rooms {
+        for QuotaRoom { quota, resource, free, is_new } in rooms {
             let needed = demand.get(&resource).saturating_mul(count as u64);
             if needed > free && (is_new || demand.get(&resource) > granted.get(&resource)) {
                 let lack = needed - free;
@@ -190,7 +192,7 @@ impl Inputs {
         &self,
         template: &Value,
         gone: &[&Value],
-    ) -> Vec<Room<'_>> {
+    ) -> Vec<QuotaRoom<'_>> {
         let class = |pod: &Value| {
             Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null())
         };
@@ -207,15 +209,15 @@ impl Inputs {
 
     /// Adds to a template's demand what admission has added to the present pods: defaults and
     /// sidecars.
-    fn estimate(&self, template: &Value) -> Demand {
+    fn estimate(&self, template: &Value) -> QuotaDemand {
         let least = self
             .whole_pods()
             .into_iter()
-            .map(Demand::from_pod)
+            .map(QuotaDemand::from_pod)
             .reduce(|least, one| least.merge(&one, u64::min));
-        let present = self.template().map(Demand::from_pod).unwrap_or_default();
+        let present = self.template().map(QuotaDemand::from_pod).unwrap_or_default();
         let added = least.unwrap_or_default().merge(&present, u64::saturating_sub);
-        added.merge(&Demand::from_pod(template), u64::saturating_add)
+        added.merge(&QuotaDemand::from_pod(template), u64::saturating_add)
     }
 }
 

@@ -28,9 +28,9 @@ use super::progress::Progress;
 use super::proposal::{Cost, Priority, Proposal};
 use super::write::{Need, Write};
 use crate::controller::kind::Kind;
-use crate::controller::observe::absence::{Absence, Cause};
+use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
-use crate::controller::observe::membership::{Voters, count_voters, unhealthy_others};
+use crate::controller::observe::membership::{VoterCount, count_voters, unhealthy_others};
 use crate::controller::observe::setback::Setback;
 use crate::controller::observe::{CORRUPT, Derived, Inputs, Pod};
 use crate::controller::problem::{Problem, ProblemCode};
@@ -71,7 +71,7 @@ pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i
 
 /// Checks that the voters of other owners are a quorum without this Etcd's voters.
 pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
-    let Some(Voters { available: remaining, all }) = count_other_voters(observed) else {
+    let Some(VoterCount { available: remaining, all }) = count_other_voters(observed) else {
         return Ok(());
     };
     if remaining >= quorum(all) || !Safeguard::CountOtherVoters.is_on() {
@@ -116,7 +116,7 @@ pub(super) struct GateDecision {
 impl<'g> Gate<'g> {
     pub(super) fn new(observed: &'g Derived, unmet: &'g Unmet) -> Self {
         let mut absences = absences(observed);
-        let has_request = absences.iter().any(|absence| absence.cause == Cause::Request);
+        let has_request = absences.iter().any(|absence| absence.cause == Indication::Request);
         absences.extend(absences_elsewhere(observed));
         let waiting = observed.pods.iter().filter(|pod| pod.awaits_alarm());
         let own = waiting.map(|pod| observed.etcd.member(pod.ordinal));
@@ -313,12 +313,11 @@ impl<'g> Gate<'g> {
         };
 
         match (proposal.cost, &absence.cause) {
-            (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => {
-                false
-            }
-            (_, Cause::Request) => !awaits_remedy(&absence.member),
-            (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
-            (Cost::Voter, Cause::SeenBy(other)) => {
+            (Cost::Nothing, _)
+            | (Cost::Turn | Cost::AllVoters, Indication::Pod | Indication::SeenBy(_)) => false,
+            (_, Indication::Request) => !awaits_remedy(&absence.member),
+            (Cost::Voter, Indication::Pod) => !is_excused(&absence.member),
+            (Cost::Voter, Indication::SeenBy(other)) => {
                 !is_excused(&absence.member) && !is_excused(other)
             }
         }
@@ -344,7 +343,9 @@ impl<'g> Gate<'g> {
         if !is_exempt {
             return false;
         }
-        let Some(Voters { available, all }) = count_voters(observed, leaving) else { return false };
+        let Some(VoterCount { available, all }) = count_voters(observed, leaving) else {
+            return false;
+        };
         available.saturating_sub(usize::from(leaving.is_none()))
             >= quorum(all - usize::from(removes))
     }
@@ -353,7 +354,7 @@ impl<'g> Gate<'g> {
     /// other voters have agreed on the removal.
     fn check_voters(&self, proposal: &Proposal) -> Result<(), Progress> {
         let Write::StopSource(member, _) = &proposal.write else { return Ok(()) };
-        let Voters { available: remaining, all } =
+        let VoterCount { available: remaining, all } =
             count_voters(self.observed, Some(member)).unwrap_or_default();
         if remaining >= quorum(all) || !Safeguard::CountVoters.is_on() {
             return Ok(());

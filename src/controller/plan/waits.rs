@@ -4,11 +4,11 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use super::{Mechanism, Plan};
-use crate::controller::observe::absence::Cause;
+use crate::controller::observe::absence::Indication;
 use crate::controller::observe::attendance::absences;
 use crate::controller::observe::deadline::{Wait, Waits};
 use crate::controller::observe::{Derived, Membership, Pod};
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
 use crate::member::WaitReason;
 
@@ -64,7 +64,8 @@ impl Plan {
         }
 
         waits.note_attempt(self.progress(Mechanism::Return).is_stalled(), observed.now);
-        let has_request = absences(observed).iter().any(|absence| absence.cause == Cause::Request);
+        let has_request =
+            absences(observed).iter().any(|absence| absence.cause == Indication::Request);
         let since = observed.waits.requested_since.unwrap_or(observed.now);
         waits.requested_since = has_request.then_some(since);
 
@@ -80,7 +81,7 @@ impl Plan {
         changes_client_ca: bool,
     ) -> Vec<OpenWait<'a>> {
         let rotates_cas =
-            self.status.active_operations().any(|operation| operation.is_at(&[Stage::Overlap]));
+            self.status.active_operations().any(|operation| operation.is_at(&[OpStage::Overlap]));
         // Everything else may have to wait for a member that works on its data.
         let least = if observed.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
         let mut open = Vec::new();

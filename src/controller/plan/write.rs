@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
-use crate::controller::observe::copies::Loss;
+use crate::controller::observe::copies::LostCopies;
 use crate::controller::observe::{Claim, Inputs, LiveObject, Pod};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::Rendered;
@@ -252,15 +252,15 @@ impl Write {
     }
 
     /// Returns what the write takes away from the cluster.
-    pub(super) fn loss(&self) -> Option<Loss<'_>> {
+    pub(super) fn loss(&self) -> Option<LostCopies<'_>> {
         match self {
-            Self::ReplacePod { pod, .. } => Some(Loss::Pod(&pod.name)),
-            Self::Hibernate { .. } => Some(Loss::AllPods),
+            Self::ReplacePod { pod, .. } => Some(LostCopies::Pod(&pod.name)),
+            Self::Hibernate { .. } => Some(LostCopies::AllPods),
             Self::RequestRemoval(_, RemovalRequest { member })
             | Self::RequestEviction(_, EvictionRequest { member, .. }) => {
-                Some(Loss::Member(*member))
+                Some(LostCopies::Member(*member))
             }
-            Self::StopSource(name, _) => Some(Loss::Source(name)),
+            Self::StopSource(name, _) => Some(LostCopies::Source(name)),
             // An apply or a deletion terminates a pod only after the member has left, or the
             // mechanism has checked the copies.
             Self::Apply { .. }

@@ -3,9 +3,9 @@
 use k8s_openapi::api::core::v1::{Service, ServiceSpec};
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, pod_selector, service_port};
+use crate::controller::render::{Kind, ObjectPart, Render, pod_selector, service_port};
 
-pub(super) fn build(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> ObjectPart {
     let wanted = &render.etcd.spec.etcd.client_service;
     let endpoints = &render.config.endpoints;
     let spec = ServiceSpec {
@@ -23,9 +23,9 @@ pub(super) fn build(render: Render<'_>) -> Part {
     let service = Service { spec: Some(spec), ..Service::default() };
 
     let name = format!("{}-client", render.etcd.name);
-    Part {
+    ObjectPart {
         labels: wanted.labels.clone(),
         annotations: wanted.annotations.clone(),
-        ..Part::new(Kind::Service, name, "etcd-client-service", json!(service)).owned()
+        ..ObjectPart::new(Kind::Service, name, "etcd-client-service", json!(service)).owned()
     }
 }

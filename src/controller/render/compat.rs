@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::protection::Level;
+use super::protection::TlsLevel;
 use super::target::{Frozen, Others, Target};
 use super::{Installation, RenderError, Rendered, Settings, render_for};
 use crate::controller::etcd::Etcd;
@@ -66,7 +66,7 @@ pub fn render(
     // Registered members need stages to switch their peer URLs.
     let peers = &mut target.protection.peers;
     if let Some(kept) = target.frozen.as_ref().map(|frozen| &frozen.protection.peers)
-        && (kept.level == Level::Plain) != (peers.level == Level::Plain)
+        && (kept.level == TlsLevel::Plain) != (peers.level == TlsLevel::Plain)
     {
         peers.clone_from(kept);
     }

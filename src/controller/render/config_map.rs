@@ -8,8 +8,8 @@ use serde_json::json;
 use super::names::template;
 use super::target::Target;
 use crate::controller::etcd::Etcd;
-use crate::controller::render::protection::{Level, Protection, Side};
-use crate::controller::render::{Clearances, ETCD_IMAGE, Kind, Part, Render, RenderError};
+use crate::controller::render::protection::{Protection, Side, TlsLevel};
+use crate::controller::render::{Clearances, ETCD_IMAGE, Kind, ObjectPart, Render, RenderError};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
@@ -24,7 +24,7 @@ use crate::member::{
 /// source's members.
 const INITIAL_CLUSTER: &str = "initial-cluster";
 
-pub(super) fn build(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> ObjectPart {
     let mut config = render.config.clone();
     let protection = &render.target.protection;
     config.set_peer_scheme(protection.peers.shared_scheme());
@@ -48,9 +48,9 @@ pub(super) fn build(render: Render<'_>) -> Part {
     // An image that is held back must stay if the StatefulSet is deleted.
     let annotations =
         render.target.image.iter().map(|image| (ETCD_IMAGE.to_owned(), image.clone())).collect();
-    Part {
+    ObjectPart {
         annotations,
-        ..Part::new(
+        ..ObjectPart::new(
             Kind::ConfigMap,
             Config::name(&render.etcd.name),
             "etcd-configmap",
@@ -98,7 +98,7 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
 fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
     let etcd = &desired.spec.etcd;
     let protection = &target.protection;
-    let scheme = |side: &Side| Scheme::with_tls(side.level > Level::Plain);
+    let scheme = |side: &Side| Scheme::with_tls(side.level > TlsLevel::Plain);
     let mut endpoints = Endpoints {
         peer_scheme: scheme(&protection.peers),
         peer_port: desired.peer_port(),

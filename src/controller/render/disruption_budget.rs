@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::controller::render::{Kind, Others, Part, Render, Rendered, common_labels};
+use crate::controller::render::{Kind, ObjectPart, Others, Render, Rendered, common_labels};
 use crate::etcd::raw::at;
 use crate::member::quorum;
 
@@ -57,7 +57,7 @@ impl Hold {
     }
 }
 
-pub(super) fn build(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> ObjectPart {
     let least = min_available(render.target.pods, render.target.others, render.etcd.sources());
     // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under
     // `IfHealthyBudget`, a budget of 0 would allow the eviction of a ready pod, and forbid the
@@ -69,7 +69,7 @@ pub(super) fn build(render: Render<'_>) -> Part {
         "unhealthyPodEvictionPolicy": unhealthy,
         "selector": {"matchLabels": common_labels(&render.etcd.name)},
     }});
-    Part::new(Kind::PodDisruptionBudget, &render.etcd.name, "etcd-pdb", content).owned()
+    ObjectPart::new(Kind::PodDisruptionBudget, &render.etcd.name, "etcd-pdb", content).owned()
 }
 
 /// Returns how many of this Etcd's members must stay available. The cluster's other members have a

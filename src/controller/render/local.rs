@@ -10,15 +10,15 @@ use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, RESTORE_PREFIX};
 
 /// A directory below [`NODE_DIRECTORY`], as path components.
-type Directory = Vec<String>;
+type NodeDirectory = Vec<String>;
 
-fn store_directory(container: &str, prefix: &str) -> Directory {
+fn store_directory(container: &str, prefix: &str) -> NodeDirectory {
     let components = container.split('/').chain(prefix.split('/'));
     components.filter(|name| !["", "."].contains(name)).map(str::to_owned).collect()
 }
 
 /// Returns the directories that the pods of a StatefulSet mount. `spec` is the StatefulSet's spec.
-fn mounted_directories(spec: &Value) -> Vec<Directory> {
+fn mounted_directories(spec: &Value) -> Vec<NodeDirectory> {
     let pod = at(spec, "template.spec");
     let containers = items_of(&pod["containers"]);
     let mounts: Vec<&Value> =
@@ -83,10 +83,10 @@ impl LocalStores {
 
     fn check_directory(
         self,
-        wanted: &Directory,
+        wanted: &NodeDirectory,
         container: &str,
         namespace: &str,
-        foreign: &[Directory],
+        foreign: &[NodeDirectory],
     ) -> Option<String> {
         let why = if wanted.is_empty() || wanted.iter().any(|name| name == "..") {
             "isn't a directory of its own: write a container, and a prefix without .."

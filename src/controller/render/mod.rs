@@ -3,7 +3,7 @@
 //! Names, labels and ports are the same as etcd-druid's. The objects that members need to leave a
 //! cluster (`StatefulSet`, `ServiceAccount`, Role, `RoleBinding`, ConfigMap, peer Service) have no
 //! owner reference: foreground deletion would delete these objects before the members have left a
-//! combined cluster.
+//! shared cluster.
 
 mod backup;
 mod clearances;
@@ -152,7 +152,7 @@ pub(super) struct Render<'a> {
 }
 
 /// A part of an Etcd: an object before the metadata that all objects share is added.
-struct Part {
+struct ObjectPart {
     kind: Kind,
     name: String,
     component: &'static str,
@@ -166,7 +166,7 @@ struct Part {
 
 /// Renders each object of an Etcd but the StatefulSet. The controller applies the objects in this
 /// order, and the StatefulSet last.
-const PART_BUILDERS: [fn(Render<'_>) -> Part; 8] = [
+const PART_BUILDERS: [fn(Render<'_>) -> ObjectPart; 8] = [
     service_account::build,
     role::build,
     role_binding::build,
@@ -271,7 +271,7 @@ pub(super) fn with(mut object: Value, name: &str, field: Option<Value>) -> Value
     object
 }
 
-impl Part {
+impl ObjectPart {
     fn new(kind: Kind, name: impl Into<String>, component: &'static str, content: Value) -> Self {
         let labels = BTreeMap::new();
         let annotations = BTreeMap::new();

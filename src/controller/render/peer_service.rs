@@ -4,11 +4,11 @@ use k8s_openapi::api::core::v1::{Service, ServiceSpec};
 use serde_json::json;
 
 use crate::controller::render::{
-    Kind, Part, Render, needed_objects, pod_selector, service_port, string_map,
+    Kind, ObjectPart, Render, needed_objects, pod_selector, service_port, string_map,
 };
 use crate::etcd::METRICS_PORT;
 
-pub(super) fn build(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> ObjectPart {
     let spec = ServiceSpec {
         cluster_ip: Some("None".to_owned()),
         publish_not_ready_addresses: Some(true),
@@ -29,5 +29,8 @@ pub(super) fn build(render: Render<'_>) -> Part {
     }
 
     let name = format!("{}-peer", render.etcd.name);
-    Part { annotations, ..Part::new(Kind::Service, name, "etcd-peer-service", json!(service)) }
+    ObjectPart {
+        annotations,
+        ..ObjectPart::new(Kind::Service, name, "etcd-peer-service", json!(service))
+    }
 }

@@ -22,7 +22,7 @@ pub(in crate::controller) const SECURITY_HASH: &str = "checksum/security";
 pub(crate) struct Protection {
     pub(in crate::controller) peers: Side,
     pub(in crate::controller) clients: Side,
-    pub(in crate::controller) authentication: Option<Credentials>,
+    pub(in crate::controller) authentication: Option<PodCredentials>,
     /// Whether `authSecretRef` stays without effect: the field was set while releases still ignored
     /// it, and clients may have no user.
     #[serde(rename = "dormantAuthSecret", skip_serializing_if = "std::ops::Not::not")]
@@ -33,9 +33,9 @@ pub(crate) struct Protection {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::controller) struct Side {
-    pub(in crate::controller) level: Level,
+    pub(in crate::controller) level: TlsLevel,
     /// The level that pods may still have. The two levels are never more than one step apart.
-    pub(in crate::controller) before: Level,
+    pub(in crate::controller) before: TlsLevel,
     /// `None` at the level `Plain`.
     pub(in crate::controller) certificates: Option<Certificates>,
     /// Changes with the issued CAs, which etcd reads only when it starts.
@@ -59,7 +59,7 @@ pub(in crate::controller) struct Overlap {
 /// How far a port uses TLS. Members whose levels are next to each other can work together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(in crate::controller) enum Level {
+pub(in crate::controller) enum TlsLevel {
     #[default]
     Plain,
     /// The member has certificates and uses TLS to connect to others, but still listens without
@@ -70,7 +70,7 @@ pub(in crate::controller) enum Level {
 
 /// What pods need for authentication.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::controller) struct Credentials {
+pub(in crate::controller) struct PodCredentials {
     pub(in crate::controller) root: PasswordRef,
     /// Changes with the key that signs tokens, which etcd reads only when it starts.
     #[serde(default)]
@@ -121,8 +121,8 @@ pub(in crate::controller) fn binding_host(etcd: &Etcd) -> String {
 
 impl Side {
     /// Returns a port whose pods all have the same level.
-    fn settled(level: Level, certificates: Option<Certificates>) -> Self {
-        let level = if certificates.is_some() { level } else { Level::Plain };
+    fn settled(level: TlsLevel, certificates: Option<Certificates>) -> Self {
+        let level = if certificates.is_some() { level } else { TlsLevel::Plain };
         Self { level, before: level, certificates, ..Self::default() }
     }
 
@@ -136,7 +136,7 @@ impl Side {
     /// Returns the scheme for the ConfigMap that all pods share. Pods at the level `Both` ignore
     /// the scheme, and all other pods need the scheme.
     pub(in crate::controller) fn shared_scheme(&self) -> Scheme {
-        Scheme::with_tls(self.level.max(self.before) == Level::Tls)
+        Scheme::with_tls(self.level.max(self.before) == TlsLevel::Tls)
     }
 
     /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless the CA's volume
@@ -146,7 +146,7 @@ impl Side {
             return Self::default();
         }
         let certificates = mounted_secrets(files, pod, ca_key).map(Certificates::Secrets);
-        Self { level: Level::Tls, before: Level::Tls, certificates, ..Self::default() }
+        Self { level: TlsLevel::Tls, before: TlsLevel::Tls, certificates, ..Self::default() }
     }
 }
 
@@ -189,12 +189,12 @@ impl Protection {
     pub(in crate::controller) fn wanted(etcd: &Etcd) -> Self {
         let desired = etcd.desired();
         let client_level =
-            if desired.spec.security.plain_clients { Level::Both } else { Level::Tls };
+            if desired.spec.security.plain_clients { TlsLevel::Both } else { TlsLevel::Tls };
         Self {
-            peers: Side::settled(Level::Tls, desired.certificates(Port::Peers)),
+            peers: Side::settled(TlsLevel::Tls, desired.certificates(Port::Peers)),
             clients: Side::settled(client_level, desired.certificates(Port::Clients)),
             authentication: wanted_root_password(etcd)
-                .map(|root| Credentials { root, revision: String::new() }),
+                .map(|root| PodCredentials { root, revision: String::new() }),
             is_dormant: false,
         }
     }
@@ -230,7 +230,7 @@ impl Protection {
     pub(in crate::controller) fn hash(&self) -> Option<String> {
         let sides = [&self.peers, &self.clients];
         let is_plain =
-            sides.iter().all(|side| side.level == Level::Plain) && self.authentication.is_none();
+            sides.iter().all(|side| side.level == TlsLevel::Plain) && self.authentication.is_none();
         if is_plain {
             return None;
         }
@@ -251,7 +251,7 @@ impl Protection {
         let mut flags = Vec::new();
         for port in Port::ALL {
             let side = self.side(port);
-            if side.level == Level::Both {
+            if side.level == TlsLevel::Both {
                 flags.push(format!("--plain={}", port.name()));
             }
             if side.certificates == Some(Certificates::Automatic) {
@@ -259,7 +259,7 @@ impl Protection {
             }
         }
 
-        if let Some(Credentials { root, .. }) = &self.authentication {
+        if let Some(PodCredentials { root, .. }) = &self.authentication {
             flags.extend([
                 format!("--password-secret={}", root.secret),
                 format!("--password-key={}", root.key),

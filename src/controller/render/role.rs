@@ -4,10 +4,10 @@
 use k8s_openapi::api::rbac::v1::{PolicyRule, Role};
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, claim_name, role_name};
+use crate::controller::render::{Kind, ObjectPart, Render, claim_name, role_name};
 use crate::member::{ClusterRecord, Config};
 
-pub(super) fn build(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> ObjectPart {
     let name = &render.etcd.name;
     let config_maps = vec![Config::name(name), ClusterRecord::name(name)];
     let mut rules = vec![allow(&["get"], "configmaps", config_maps)];
@@ -29,7 +29,7 @@ pub(super) fn build(render: Render<'_>) -> Part {
     }
 
     let role = Role { rules: Some(rules), ..Role::default() };
-    Part::new(Kind::Role, role_name(name), "etcd-role", json!(role))
+    ObjectPart::new(Kind::Role, role_name(name), "etcd-role", json!(role))
 }
 
 /// Returns a rule that allows verbs on the named objects of a resource in the core API group.

@@ -6,9 +6,9 @@ use k8s_openapi::api::rbac::v1::{RoleBinding, RoleRef, Subject};
 use serde_json::json;
 
 use crate::controller::render::platform::account;
-use crate::controller::render::{Kind, Part, Render, role_name};
+use crate::controller::render::{Kind, ObjectPart, Render, role_name};
 
-pub(super) fn build(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> ObjectPart {
     let former = render.target.former_accounts.iter().map(String::as_str);
     let accounts: BTreeSet<&str> = former.chain([account(render)]).collect();
     let subjects = accounts.into_iter().map(|account| Subject {
@@ -28,5 +28,5 @@ pub(super) fn build(render: Render<'_>) -> Part {
         subjects: Some(subjects.collect()),
         ..RoleBinding::default()
     };
-    Part::new(Kind::RoleBinding, name, "etcd-role-binding", json!(binding))
+    ObjectPart::new(Kind::RoleBinding, name, "etcd-role-binding", json!(binding))
 }

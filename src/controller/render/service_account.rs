@@ -3,14 +3,14 @@
 use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render};
+use crate::controller::render::{Kind, ObjectPart, Render};
 
-pub(super) fn build(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> ObjectPart {
     // The members' pods request a token explicitly. Any other pod that uses this account doesn't
     // get one by default.
     let account = ServiceAccount {
         automount_service_account_token: Some(false),
         ..ServiceAccount::default()
     };
-    Part::new(Kind::ServiceAccount, &render.etcd.name, "etcd-service-account", json!(account))
+    ObjectPart::new(Kind::ServiceAccount, &render.etcd.name, "etcd-service-account", json!(account))
 }

@@ -15,7 +15,7 @@ use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::user_fields::with_pod_spec;
 use crate::controller::render::volumes::claim_template;
 use crate::controller::render::{
-    Kind, Part, Render, RenderError, hash, ownership_labels, pod, string_map,
+    Kind, ObjectPart, Render, RenderError, hash, ownership_labels, pod, string_map,
 };
 use crate::etcd::desired::{MEMBERS, keep_sizes};
 use crate::member::{Config, Endpoints};
@@ -30,7 +30,7 @@ pub(in crate::controller) const POD_HASH: &str = "checksum/pod";
 /// has.
 pub(in crate::controller) const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
 
-pub(super) fn build(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn build(render: Render<'_>) -> Result<ObjectPart, RenderError> {
     let etcd = render.etcd;
     let pod_spec = pod::build_spec(render)?.into_json();
     let spec = StatefulSetSpec {
@@ -65,7 +65,10 @@ pub(super) fn build(render: Render<'_>) -> Result<Part, RenderError> {
     let agent_image = render.installation.settings.agent_image.as_str();
     let annotations =
         string_map([(AGENT_IMAGE, agent_image), (ETCD_IMAGE, pod::etcd_image(render)?)]);
-    Ok(Part { annotations, ..Part::new(Kind::StatefulSet, &etcd.name, MEMBERS, content) })
+    Ok(ObjectPart {
+        annotations,
+        ..ObjectPart::new(Kind::StatefulSet, &etcd.name, MEMBERS, content)
+    })
 }
 
 fn pod_metadata(render: Render<'_>, pod_spec: &Value) -> ObjectMeta {

@@ -7,7 +7,7 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::membership::{LEARNER, has_vote};
 use crate::controller::plan::{Mechanism, Plan, Write};
 use crate::controller::render::claim_name;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::etcd::{
     ALLOW_QUORUM_LOSS, ConditionStatus, ConditionType, Operation, OwnedCondition,
     OwnedMemberStatus, OwnedStatus,
@@ -136,13 +136,13 @@ impl EtcdEvent {
 
     /// Returns the event about an operation that has reached a state. A queued operation is no
     /// news.
-    pub(in crate::controller) fn of_operation(state: State, text: String) -> Option<Self> {
+    pub(in crate::controller) fn of_operation(state: OpState, text: String) -> Option<Self> {
         let reason = match state {
-            State::Pending => return None,
-            State::InProgress => "OperationStarted".to_owned(),
+            OpState::Pending => return None,
+            OpState::InProgress => "OperationStarted".to_owned(),
             ended => format!("Operation{}", ended.name()),
         };
-        let is_warning = matches!(state, State::Failed | State::Rejected);
+        let is_warning = matches!(state, OpState::Failed | OpState::Rejected);
         Some(Self { is_warning, ..Self::new(&reason, "Operate", text) }.cut())
     }
 
@@ -217,7 +217,7 @@ fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<Etcd
         return None;
     }
 
-    let state = State::read(&operation.state)?;
+    let state = OpState::read(&operation.state)?;
     EtcdEvent::of_operation(state, format!("{}: {}", operation.title(), operation.message))
 }
 

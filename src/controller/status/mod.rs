@@ -20,7 +20,7 @@ use super::change::record::former_clusters;
 use super::observe::membership::other_voters;
 use super::observe::{Join, Observed};
 use super::plan::{Mechanism, Plan};
-use super::render::protection::Level;
+use super::render::protection::TlsLevel;
 use super::render::selector;
 use super::safeguard::Safeguard;
 use crate::etcd::desired::OwnSecret;
@@ -55,7 +55,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.recommendations = recommendations::recommend_with_remedies(observed, &status);
 
     let peers = &observed.security.next.peers;
-    status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
+    status.peer_url_tls_enabled = (peers.level.min(peers.before) == TlsLevel::Tls).then_some(true);
     if let Some(secrets) = &observed.secrets {
         let name = OwnSecret::Binding.name(&etcd.name);
         let exists = secrets.iter().any(|secret| secret.name == name && secret.etcd.is_some());

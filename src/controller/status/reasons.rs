@@ -4,29 +4,33 @@
 use strum::IntoEnumIterator as _;
 
 use super::takeover::condition_status;
-use crate::controller::change::takeover::State;
+use crate::controller::change::takeover::TakeoverState;
 use crate::etcd::conditions::explanation::{CERTIFICATE_PAGE, DISK_PAGE, Explanation, MEMBER_PAGE};
 use crate::etcd::{ConditionType, Reason};
 use crate::member::WaitReason;
 
 pub(crate) fn explanations() -> impl Iterator<Item = Explanation> {
     let of_conditions =
-        Reason::iter().map(Reason::explain).chain(State::iter().map(explain_takeover));
+        Reason::iter().map(Reason::explain).chain(TakeoverState::iter().map(explain_takeover));
     of_conditions.chain(WaitReason::ALL.iter().copied().map(explain_wait))
 }
 
-fn explain_takeover(state: State) -> Explanation {
+fn explain_takeover(state: TakeoverState) -> Explanation {
     let summary = match state {
-        State::ManagedByDruid => "The cluster is etcd-druid's, and the controller leaves it alone.",
-        State::ChecksFailed => {
+        TakeoverState::ManagedByDruid => {
+            "The cluster is etcd-druid's, and the controller leaves it alone."
+        }
+        TakeoverState::ChecksFailed => {
             "A takeover is requested, and the check in the message has failed. Nothing was changed."
         }
-        State::InProgress => "The controller replaces the pods of etcd-druid, one at a time.",
-        State::Complete => "The controller has taken the cluster over from etcd-druid.",
-        State::HandBackWaits => {
+        TakeoverState::InProgress => {
+            "The controller replaces the pods of etcd-druid, one at a time."
+        }
+        TakeoverState::Complete => "The controller has taken the cluster over from etcd-druid.",
+        TakeoverState::HandBackWaits => {
             "The cluster can't be handed back yet, and the controller still runs it."
         }
-        State::HandingBack => "The controller hands the cluster back to etcd-druid.",
+        TakeoverState::HandingBack => "The controller hands the cluster back to etcd-druid.",
     };
     Explanation::new(state, summary, "takeover.md")
         .for_conditions(&[ConditionType::TakenOver], condition_status(state))

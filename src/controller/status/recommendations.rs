@@ -238,7 +238,7 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     } else if lost.len() < voters {
         return Some(facts.advise(
             Remedy::Recover,
-            action("go on from a surviving member"),
+            action("recover from a surviving member"),
             evidence,
         ));
     } else if backup_store(facts.etcd).is_ok() {
@@ -344,8 +344,8 @@ fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
 
             format!(
                 "kubectl create secret generic {secret} --from-file=tls.crt --from-file=tls.key \
-                 --dry-run=client -o json -n {0} | kubectl patch secret {secret} -n {0} \
-                 --patch-file=/dev/stdin",
+                 --dry-run=client -o json -n {0} | \
+                 kubectl patch secret {secret} -n {0} --patch-file=/dev/stdin",
                 facts.etcd.namespace
             )
         }

@@ -3,30 +3,30 @@
 use super::conditions::{check_stalled, dated_condition};
 use super::phase::Phase;
 use super::time;
-use crate::controller::change::takeover::State;
+use crate::controller::change::takeover::TakeoverState;
 use crate::controller::observe::Derived;
 use crate::controller::plan::{Mechanism, Plan};
 use crate::etcd::{ConditionStatus, ConditionType, OwnedStatus};
 
 /// Returns the phase in a state, unless the controller runs the cluster.
-pub(in crate::controller) const fn takeover_phase(state: State) -> Option<Phase> {
+pub(in crate::controller) const fn takeover_phase(state: TakeoverState) -> Option<Phase> {
     match state {
-        State::ManagedByDruid | State::ChecksFailed => Some(Phase::Unmanaged),
-        State::InProgress => Some(Phase::TakingOver),
-        State::HandingBack => Some(Phase::HandingBack),
-        State::Complete | State::HandBackWaits => None,
+        TakeoverState::ManagedByDruid | TakeoverState::ChecksFailed => Some(Phase::Unmanaged),
+        TakeoverState::InProgress => Some(Phase::TakingOver),
+        TakeoverState::HandingBack => Some(Phase::HandingBack),
+        TakeoverState::Complete | TakeoverState::HandBackWaits => None,
     }
 }
 
 /// Returns the status of the condition `TakenOver` in a state.
-pub(super) const fn condition_status(state: State) -> ConditionStatus {
+pub(super) const fn condition_status(state: TakeoverState) -> ConditionStatus {
     if takeover_phase(state).is_none() { ConditionStatus::True } else { ConditionStatus::False }
 }
 
 pub(in crate::controller) fn takeover_status(
     observed: &Derived,
     plan: &Plan,
-    state: State,
+    state: TakeoverState,
 ) -> OwnedStatus {
     let before = &observed.etcd.status;
     let mut status = plan.status.clone();
@@ -46,9 +46,9 @@ pub(in crate::controller) fn takeover_status(
         status.phase = Some(phase.to_string());
     }
 
-    if matches!(state, State::InProgress | State::HandingBack) {
+    if matches!(state, TakeoverState::InProgress | TakeoverState::HandingBack) {
         // Nothing updates the other conditions meanwhile.
-        let message = "the cluster changes hands: see the condition TakenOver";
+        let message = "the cluster is being taken over or handed back: see the condition TakenOver";
         status.conditions =
             vec![condition(ConditionType::Ready, ConditionStatus::Unknown, message)];
         let stalled = check_stalled(observed, plan);

@@ -440,7 +440,7 @@ fn allow_quorum_loss(world: &mut World) {
     world.etcd.annotations.insert(crate::etcd::ALLOW_QUORUM_LOSS.to_owned(), "true".to_owned());
 }
 
-fn given_up(decision: &Outcome) -> String {
+fn given_up(decision: &Reconciled) -> String {
     let event = decision.events.iter().find(|event| event.reason == "QuorumGivenUp");
     event.map(|event| event.text.clone()).unwrap_or_default()
 }
@@ -640,7 +640,7 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
     let mut world = joined();
     (world.pods[2].is_ready, world.pods[2].is_running) = (false, false);
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
-    let Outcome { writes, untried, .. } = world.decide();
+    let Reconciled { writes, untried, .. } = world.decide();
     assert!(matches!(&writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]), "{writes:?}");
     assert_eq!(untried.len(), 2, "the next template and the present one");
 

@@ -157,7 +157,7 @@ fn dead_member_is_removed_by_one_that_remains() {
     assert_eq!((pod.name.as_str(), *member, name.as_str()), ("main-0", evicted, "main-1"));
     assert_eq!(peer_urls, &["http://main-1.main-peer.shop.svc:2380"]);
     world.pods[0].eviction_requested = Some(evicted);
-    let waiting = Some("main-1 is to leave; 1 of the 2 other voters are well".to_owned());
+    let waiting = Some("main-1 is to leave; 1 of the 2 other voters are healthy".to_owned());
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting });
 
     assert_eq!(world.settle(), []);

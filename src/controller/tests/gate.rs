@@ -144,7 +144,7 @@ fn restart_waits_only_for_a_rejected_write_that_it_needs() {
         service.object.pointer_mut(field).unwrap().take();
         world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
 
-        let Outcome { status, writes: mut steps, .. } = world.decide();
+        let Reconciled { status, writes: mut steps, .. } = world.decide();
         assert!(
             matches!(steps.remove(0), Write::Apply { kind: Kind::Service, .. }),
             "it is tried again"

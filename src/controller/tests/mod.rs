@@ -33,7 +33,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::decide::{Outcome, decide};
+use super::decide::{Reconciled, decide};
 use super::diff::with_hash;
 use super::etcd::Etcd;
 use super::kind::Kind;
@@ -269,12 +269,12 @@ impl World {
     }
 
     /// Decides as it would after its budget holds evictions back, or doesn't any more.
-    fn decide(&self) -> Outcome {
+    fn decide(&self) -> Reconciled {
         self.clone().reconcile()
     }
 
     /// Does the same, and keeps the budget.
-    fn reconcile(&mut self) -> Outcome {
+    fn reconcile(&mut self) -> Reconciled {
         let decided = self.reconcile_once();
         let Some(Write::Apply { kind: Kind::PodDisruptionBudget, uid: Some(_), object, .. }) =
             decided.writes.iter().find(|write| {
@@ -293,7 +293,7 @@ impl World {
         self.reconcile_once()
     }
 
-    fn reconcile_once(&self) -> Outcome {
+    fn reconcile_once(&self) -> Reconciled {
         decide(self.clone())
     }
 

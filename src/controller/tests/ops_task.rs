@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::controller::ops_task::TaskStep;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::member::{BackupReport, SnapshotRequest, TaskResult};
 
 fn full() -> Value {
@@ -80,7 +80,7 @@ fn finished_restore_never_expires() {
 #[test]
 fn restored_task_is_rejected() {
     let world = at_rest(&three());
-    for (handled_as, state) in [("a", None), ("a former task", Some(State::Rejected))] {
+    for (handled_as, state) in [("a", None), ("a former task", Some(OpState::Rejected))] {
         let mut task = Stored::new("main");
         task.0["metadata"]["annotations"] = json!({"etcd-warden.dev/task-uid": handled_as});
         task.update(&world, true);
@@ -104,7 +104,7 @@ fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
         task.update(&world, true);
         assert_eq!(
             task.read().state(),
-            Some(State::InProgress),
+            Some(OpState::InProgress),
             "that was another task of this name"
         );
         assert_eq!(task.update(&world, true), None);
@@ -112,7 +112,7 @@ fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
         answer(&mut world, 1, &request.occasion, failed);
         assert!(matches!(&world.reconcile().writes[..], [Write::RequestSnapshot(_, None)]));
         task.update(&world, true);
-        let state = if failed { State::Failed } else { State::Succeeded };
+        let state = if failed { OpState::Failed } else { OpState::Succeeded };
         assert_eq!(
             (task.read().state(), task.read().message()),
             (Some(state), "main-1: so it was")
@@ -177,7 +177,7 @@ fn task_without_an_etcd_is_rejected_or_has_failed() {
     for (etcd, why) in [("main", "namespace shop has no Etcd \"main\""), ("", "is missing")] {
         let mut task = Stored::new(etcd);
         task.update(&world, false);
-        assert_eq!(task.read().state(), Some(State::Rejected), "{}", task.0);
+        assert_eq!(task.read().state(), Some(OpState::Rejected), "{}", task.0);
         assert!(task.read().message().contains(why), "{}", task.0);
     }
 
@@ -186,7 +186,7 @@ fn task_without_an_etcd_is_rejected_or_has_failed() {
     ask(&mut world).unwrap();
     task.update(&world, true);
     task.update(&world, false);
-    assert_eq!(task.read().state(), Some(State::Failed));
+    assert_eq!(task.read().state(), Some(OpState::Failed));
 }
 
 #[test]

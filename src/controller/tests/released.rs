@@ -11,11 +11,11 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{Pod, World, Write, live_object, pod, three};
-use crate::controller::operation::{Request, check_cancellable, operation_kinds};
+use crate::controller::operation::{OpRequest, check_cancellable, operation_kinds};
 use crate::controller::render::protection::Protection;
 use crate::controller::{Etcd, Kind, Secret};
 use crate::etcd::Operation;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::member::format::{decode, encode};
 use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
@@ -82,7 +82,7 @@ fn read_operations() -> Vec<Operation> {
 fn each_kind_of_operation_is_stored_in_each_phase() {
     let all = read_operations();
     for kind in operation_kinds() {
-        for state in [State::Pending, State::InProgress, State::Succeeded] {
+        for state in [OpState::Pending, OpState::InProgress, OpState::Succeeded] {
             let is_stored =
                 all.iter().any(|operation| operation.kind == kind && operation.is(state));
             assert!(
@@ -99,7 +99,7 @@ fn operations_keep_their_fields_and_point_of_no_return() {
         let operation: Operation = typed(&stored["operation"]);
         assert_kept(&stored["operation"], &json!(operation));
         assert_eq!(
-            State::read(&operation.state).map(State::is_active),
+            OpState::read(&operation.state).map(OpState::is_active),
             Some(operation.is_active()),
             "{stored}"
         );
@@ -114,7 +114,7 @@ fn operations_keep_their_fields_and_point_of_no_return() {
 fn each_parameter_of_an_operation_is_read() {
     for operation in read_operations() {
         let is_readable = |parameters: Value| {
-            let admitted = Request::new(&operation.kind, parameters).admit(&Etcd::default());
+            let admitted = OpRequest::new(&operation.kind, parameters).admit(&Etcd::default());
             !admitted.is_err_and(|fault| fault.code == "ERR_UNSUPPORTED_TASK")
         };
         let parameters = parse(&operation.parameters);

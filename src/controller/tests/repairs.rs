@@ -577,7 +577,7 @@ fn scaling_is_named_before_an_agents_advice_to_recover() {
         stop_etcd(&mut world, at, WaitReason::RolledBack);
         world.pods[at].stamp.stored_replicas = Some(3);
         report_mut(&mut world.pods[at]).waiting.as_mut().unwrap().message =
-            "go on without it: etcd-warden recover main -n shop".to_owned();
+            "continue without it: etcd-warden recover main -n shop".to_owned();
     }
 
     world.settle();

@@ -1,7 +1,7 @@
 //! Tests rolling changes.
 
 use super::*;
-use crate::controller::observe::absence::{Absence, Cause};
+use crate::controller::observe::absence::{Absence, Indication};
 
 fn replaced(world: &mut World) -> Option<String> {
     match &world.settle()[..] {
@@ -69,7 +69,7 @@ fn rollout_waits_if_quorum_is_at_risk() {
                 etcd: "other/main".to_owned(),
                 absences: vec![Absence::new(
                     String::new(),
-                    Cause::Pod,
+                    Indication::Pod,
                     "main-0 of the Etcd other/main is not ready".to_owned(),
                 )],
                 ..RelatedEtcd::default()
@@ -110,7 +110,7 @@ fn changed_ca_restarts_members_one_by_one() {
 
     let steps = world.settle();
     assert!(
-        matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("authority")),
+        matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("its CA")),
         "{steps:?}"
     );
 }

@@ -558,7 +558,7 @@ fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
     assert!(writes.iter().all(|write| matches!(write, Write::Adopt(..))), "{writes:?}");
 
     world.etcd.spec.volume_claim_template = Some("other".to_owned());
-    let Outcome { writes, status, .. } = world.decide();
+    let Reconciled { writes, status, .. } = world.decide();
     assert_eq!(writes, []);
     let errors: Vec<&str> =
         status.last_errors.iter().map(|error| error.description.as_str()).collect();

@@ -33,7 +33,7 @@ fn only_the_same_etcd_goes_on_with_an_operation() {
     for (uid, operations) in [(UID, 1), ("restored", 0)] {
         let mut world = without_status();
         uid.clone_into(&mut world.etcd.uid);
-        let Outcome { status, writes, .. } = world.decide();
+        let Reconciled { status, writes, .. } = world.decide();
         assert_eq!(writes, []);
         assert!(status.is_true(BOOTSTRAPPED));
         assert_eq!(status.other_voters, ["src-0"]);

@@ -12,7 +12,7 @@ fn upgraded(before: Change) -> World {
 }
 
 fn restarts(world: &mut World) -> bool {
-    let Outcome { status, writes, .. } = world.decide();
+    let Reconciled { status, writes, .. } = world.decide();
     world.etcd.status = status;
     if writes.iter().any(|write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. })) {
         world.make();

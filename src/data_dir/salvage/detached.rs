@@ -11,7 +11,7 @@ use std::ops::Range;
 use foldhash::fast::FixedState;
 
 use super::pages::{Extent, Pages, Run};
-use super::tree::{Buckets, Survey, read_inline};
+use super::tree::{Buckets, TreeSurvey, read_inline};
 use crate::data_dir::leaf::Revision;
 use crate::data_dir::page::{self, BRANCH, BucketRoot, DEPTH_MAX, Entry, LEAF};
 
@@ -64,7 +64,7 @@ struct DetachedSearch<'a> {
     vacated: BTreeSet<u64>,
 }
 
-pub(super) fn search(pages: &Pages, survey: &Survey) -> DetachedChanges {
+pub(super) fn search(pages: &Pages, survey: &TreeSurvey) -> DetachedChanges {
     let mut search = DetachedSearch {
         pages,
         gaps: &survey.gaps,

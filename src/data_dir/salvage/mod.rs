@@ -18,7 +18,7 @@ pub(crate) use self::loss::Loss;
 pub(crate) use self::pages::Suspects;
 use self::pages::{Pages, Run};
 pub(crate) use self::tree::Buckets;
-use self::tree::{BUCKETS, DamagedPage, Survey};
+use self::tree::{BUCKETS, DamagedPage, TreeSurvey};
 pub(crate) use self::write::{Alarms, LEASE_SECONDS, Repairs, mark_as_salvaged, write_empty};
 use super::database::{self, Change, Position, Revisions};
 use super::leaf::{self, Fields, Revision};
@@ -52,7 +52,7 @@ impl Salvage {
         let (_, roots) = open(path, suspects)?;
         for root in roots {
             let (pages, _) = open(path, suspects)?;
-            let survey = Survey::from_pages(&pages, Some(root));
+            let survey = TreeSurvey::from_pages(&pages, Some(root));
             if survey.is_intact() {
                 found.push(Self::complete(pages, survey)?);
             }
@@ -62,7 +62,7 @@ impl Salvage {
     }
 
     /// Searches for what a survey lacks, and notes what stays lost.
-    fn complete(pages: Pages, mut survey: Survey) -> io::Result<Self> {
+    fn complete(pages: Pages, mut survey: TreeSurvey) -> io::Result<Self> {
         let mut loss = Loss {
             buckets: survey.buckets.incomplete.clone(),
             compacted: survey.buckets.number("finishedCompactRev").unwrap_or_default(),
@@ -95,7 +95,7 @@ impl Salvage {
             }
         }
 
-        let Survey { runs, gaps, buckets, mut lost, .. } = survey;
+        let TreeSurvey { runs, gaps, buckets, mut lost, .. } = survey;
         let compacted = buckets.compacted().unwrap_or_default();
         let revisions = Revisions { compacted, last: compacted.max(1) };
         let mut salvage =
@@ -243,13 +243,13 @@ fn guess_page_size(file: &File) -> usize {
 
 /// Follows the newer root. If that root leads nowhere, follows the older root, which lacks only the
 /// last transaction.
-fn survey_best_root(pages: &Pages, roots: &[MetaPage], is_behind_older_root: bool) -> Survey {
-    let mut survey = Survey::from_pages(pages, roots.first().copied());
+fn survey_best_root(pages: &Pages, roots: &[MetaPage], is_behind_older_root: bool) -> TreeSurvey {
+    let mut survey = TreeSurvey::from_pages(pages, roots.first().copied());
     let mut is_newest = roots.len() == 2 && !is_behind_older_root;
     if let [newer, older] = roots
         && survey.is_rootless()
         && older.page != newer.page
-        && let mut earlier = Survey::from_pages(pages, Some(*older))
+        && let mut earlier = TreeSurvey::from_pages(pages, Some(*older))
         && !earlier.is_rootless()
     {
         earlier.lost.append(&mut survey.lost);

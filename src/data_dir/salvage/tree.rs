@@ -72,7 +72,7 @@ impl Buckets {
 
 /// The intact changes and buckets that a root page leads to, and what is missing.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(super) struct TreeSurvey {
     pub(super) runs: Vec<Run>,
     /// The revisions that damaged or outdated pages may hide, in ascending order.
     pub(super) gaps: Vec<Range<Revision>>,
@@ -129,7 +129,7 @@ struct TreeWalker<'a> {
     reached: Vec<bool>,
 }
 
-impl Survey {
+impl TreeSurvey {
     /// Without a root, everything is a gap.
     pub(super) fn from_pages(pages: &Pages, root: Option<MetaPage>) -> Self {
         let (mut walker, directory) = TreeWalker::begin(pages, root);
@@ -385,7 +385,7 @@ struct ChangeSurveyor<'a> {
     complete_after: Option<i64>,
     /// The earliest revision that is neither in a run nor in a gap.
     next: Revision,
-    survey: Survey,
+    survey: TreeSurvey,
 }
 
 impl LeafVisitor for ChangeSurveyor<'_> {

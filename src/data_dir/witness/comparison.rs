@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 
 use super::puts::{PutFingerprint, PutMatcher};
-use super::request::{Compare, DISARM, Operation, Request, RequestKind, Txn};
+use super::request::{Compare, DISARM, LoggedRequest, Operation, RequestKind, Txn};
 use crate::data_dir::database::DatabaseError;
 use crate::data_dir::doubt::Content;
 use crate::data_dir::leaf::Fields;
@@ -34,7 +34,7 @@ pub(crate) enum Agreement {
 }
 
 /// What the requests so far demand of the database.
-pub(super) struct Comparison<'a> {
+pub(super) struct TxnComparison<'a> {
     file: &'a SnapshotFile,
     puts: PutMatcher,
     /// Whether the WAL has the request of the anchor, after which the database has only deletions.
@@ -65,7 +65,7 @@ struct BranchEffect {
     is_missing: bool,
 }
 
-impl<'a> Comparison<'a> {
+impl<'a> TxnComparison<'a> {
     pub(super) fn begin(file: &'a SnapshotFile) -> Result<Self, DatabaseError> {
         let puts = PutMatcher::read(file)?;
         Ok(Self {
@@ -80,7 +80,7 @@ impl<'a> Comparison<'a> {
 
     /// Notes the puts of any request, applied or not, to find out whether the WAL belongs to the
     /// database.
-    pub(super) fn relate(&mut self, request: &Request, is_applied: bool) {
+    pub(super) fn relate(&mut self, request: &LoggedRequest, is_applied: bool) {
         let RequestKind::Txn(txn) = &request.kind else { return };
         for put in txn.puts() {
             // A database without a consistent index may have applied any request.
@@ -94,7 +94,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Adds a request that the database has applied.
-    pub(super) fn expect(&mut self, Request { header, kind }: Request) {
+    pub(super) fn expect(&mut self, LoggedRequest { header, kind }: LoggedRequest) {
         let is_permitted = self.is_permitted(&header);
         match kind {
             RequestKind::Txn(txn) => self.add_transaction(txn, is_permitted),

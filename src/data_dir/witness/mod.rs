@@ -15,9 +15,9 @@ use std::{fs, io};
 use prost::Message as _;
 
 pub(crate) use self::comparison::Agreement;
-use self::comparison::Comparison;
+use self::comparison::TxnComparison;
 pub(crate) use self::reach::Reach;
-use self::request::{RAISE, Request, RequestKind, changed_member};
+use self::request::{LoggedRequest, RAISE, RequestKind, changed_member};
 use super::database::{self, DatabaseError};
 use super::doubt::{CorruptMember, Doubt};
 use super::search::snap_directory_of;
@@ -202,7 +202,7 @@ impl Testimony {
         let is_comparable =
             has_both_terms && file.is_some_and(|file| file.loss().has_all_changes());
 
-        let mut comparison = file.map(Comparison::begin).transpose()?;
+        let mut comparison = file.map(TxnComparison::begin).transpose()?;
         let mut unknown_member =
             reach.member.filter(|member| file.is_some_and(|file| !knows_member(file, *member)));
         let mut corrupt = self.corrupt.clone();
@@ -219,7 +219,7 @@ impl Testimony {
 
             let is_later = entry.index > self.applied;
             unknown_member.take_if(|member| is_later && changed_member(&entry) == Some(member.0));
-            let Some(request) = Request::from_entry(entry) else { continue };
+            let Some(request) = LoggedRequest::from_entry(entry) else { continue };
 
             if let RequestKind::Alarm(alarm) = &request.kind
                 && alarm.alarm == AlarmType::Corrupt as i32
@@ -243,7 +243,7 @@ impl Testimony {
         // An old database doesn't know a member that has joined in the missing part.
         let has_unknown_member = unknown_member.is_some() && reach.highest <= reach.end();
         let is_unrelated =
-            is_elsewhere && comparison.as_ref().is_some_and(Comparison::is_unrelated);
+            is_elsewhere && comparison.as_ref().is_some_and(TxnComparison::is_unrelated);
         if has_unknown_member || is_unrelated || (has_both_terms && stored_term != logged_term) {
             self.agreement = Agreement::Foreign;
             return Ok(());

@@ -11,7 +11,7 @@ pub(super) const RAISE: i32 = 1;
 pub(super) const DISARM: i32 = 2;
 
 /// A client's request that can change the database.
-pub(super) struct Request {
+pub(super) struct LoggedRequest {
     pub(super) header: UserHeader,
     pub(super) kind: RequestKind,
 }
@@ -122,7 +122,7 @@ pub(super) struct Compare {
 #[derive(Message)]
 pub(super) struct Operation {
     #[prost(message, optional, tag = "1")]
-    pub(super) read: Option<RangeRequest>,
+    pub(super) read: Option<LoggedRange>,
     #[prost(message, optional, tag = "2")]
     pub(super) put: Option<Put>,
     #[prost(message, optional, tag = "3")]
@@ -132,12 +132,12 @@ pub(super) struct Operation {
 }
 
 #[derive(Message)]
-pub(super) struct RangeRequest {
+pub(super) struct LoggedRange {
     #[prost(int64, tag = "4")]
     pub(super) revision: i64,
 }
 
-impl Request {
+impl LoggedRequest {
     /// Returns `None` for an entry that only reads, logs in, extends a lease, or is about members.
     pub(super) fn from_entry(entry: Entry) -> Option<Self> {
         if entry.r#type != 0 {

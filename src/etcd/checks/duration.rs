@@ -1,6 +1,6 @@
 //! Durations in the format of the CRD's pattern: `1h2m3s`, `1.5h`, `300ms`.
 
-use super::{Checked, advise_default, invalid};
+use super::{CheckResult, advise_default, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::phrase::{choice, phrase, string};
@@ -95,17 +95,17 @@ fn split_digits(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Checks that a field is a duration above 0.
-pub fn durations(text: &Field<Text<'_>>) -> Checked {
+pub fn durations(text: &Field<Text<'_>>) -> CheckResult {
     check_duration(text, /* allows_zero */ false)
 }
 
 /// Checks that a field is a duration. Zero is allowed, and turns the feature off.
-pub fn durations_or_off(text: &Field<Text<'_>>) -> Checked {
+pub fn durations_or_off(text: &Field<Text<'_>>) -> CheckResult {
     check_duration(text, /* allows_zero */ true)
 }
 
 /// Checks that a field is a duration above 0, which may have days.
-pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
+pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> CheckResult {
     let Some(text) = text.text() else { return Ok(()) };
     let Some(duration) = Duration::read_with_days(text) else {
         let fix = phrase!(
@@ -119,7 +119,7 @@ pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
     check_range(duration, /* allows_zero */ false)
 }
 
-fn check_duration(text: &Field<Text<'_>>, allows_zero: bool) -> Checked {
+fn check_duration(text: &Field<Text<'_>>, allows_zero: bool) -> CheckResult {
     let Some(text) = text.text() else { return Ok(()) };
 
     match Duration::read(text) {
@@ -147,7 +147,7 @@ fn is_negative(text: &str) -> bool {
     text.strip_prefix('-').is_some_and(|rest| Duration::read(rest).is_some())
 }
 
-fn check_range(duration: Duration, allows_zero: bool) -> Checked {
+fn check_range(duration: Duration, allows_zero: bool) -> CheckResult {
     if duration.is_zero() && !allows_zero {
         Err(invalid("durations", "must be above 0", advise_default()))
     } else if duration >= Duration::TOO_LONG {

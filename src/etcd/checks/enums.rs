@@ -1,6 +1,6 @@
 //! Fields that accept one of a few values.
 
-use super::{Checked, reject};
+use super::{CheckResult, reject};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::phrase::{Mistake, Phrase, choice, phrase};
@@ -21,7 +21,7 @@ pub mod words {
     pub const TRAFFIC_DISTRIBUTION: &[&str] = &["PreferSameZone", "PreferSameNode", "PreferClose"];
 }
 
-fn check_one_of(text: &Field<Text<'_>>, words: &[&'static str]) -> Checked {
+fn check_one_of(text: &Field<Text<'_>>, words: &[&'static str]) -> CheckResult {
     match text.text() {
         Some(text) if !words.contains(&text) => Err(unsupported("enums", words)),
         _ => Ok(()),
@@ -37,26 +37,26 @@ pub(super) fn unsupported(
     reject(rule, "FieldValueNotSupported", &Mistake::new("", phrase!("write one of {}", listed)))
 }
 
-pub(in crate::etcd) fn metrics(text: &Field<Text<'_>>) -> Checked {
+pub(in crate::etcd) fn metrics(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::METRICS)
 }
 
-pub(in crate::etcd) fn auto_compaction_mode(text: &Field<Text<'_>>) -> Checked {
+pub(in crate::etcd) fn auto_compaction_mode(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::AUTO_COMPACTION_MODE)
 }
 
-pub(in crate::etcd) fn garbage_collection_policy(text: &Field<Text<'_>>) -> Checked {
+pub(in crate::etcd) fn garbage_collection_policy(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::GARBAGE_COLLECTION_POLICY)
 }
 
-pub(in crate::etcd) fn compression_policy(text: &Field<Text<'_>>) -> Checked {
+pub(in crate::etcd) fn compression_policy(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::COMPRESSION_POLICY)
 }
 
-pub(in crate::etcd) fn freelist_type(text: &Field<Text<'_>>) -> Checked {
+pub(in crate::etcd) fn freelist_type(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::FREELIST_TYPE)
 }
 
-pub(in crate::etcd) fn traffic_distribution(text: &Field<Text<'_>>) -> Checked {
+pub(in crate::etcd) fn traffic_distribution(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::TRAFFIC_DISTRIBUTION)
 }

@@ -42,7 +42,7 @@ pub const CAUSE: &str = "cause";
 const MISTAKE: &str = "mistake";
 
 /// The result of a check.
-type Checked = Result<(), ValidationError>;
+type CheckResult = Result<(), ValidationError>;
 
 /// Creates the error for a value that violates a rule. The mistake doesn't repeat the value.
 fn reject(rule: &'static str, cause: &'static str, mistake: &Mistake) -> ValidationError {
@@ -71,7 +71,7 @@ fn advise_default() -> Phrase {
 }
 
 /// Checks that a port is 1 to 65535.
-pub(super) fn ports(port: &Field<Int32>) -> Checked {
+pub(super) fn ports(port: &Field<Int32>) -> CheckResult {
     match port.number() {
         Some(number) if !(1..=65535).contains(&number) => Err(invalid(
             "ports",
@@ -83,7 +83,7 @@ pub(super) fn ports(port: &Field<Int32>) -> Checked {
 }
 
 /// Checks that a count is above 0.
-pub(super) fn numbers<const BITS: u32>(count: &Field<Int<BITS>>) -> Checked {
+pub(super) fn numbers<const BITS: u32>(count: &Field<Int<BITS>>) -> CheckResult {
     match count.number() {
         Some(number) if number < 1 => Err(invalid(
             "numbers",

@@ -1,6 +1,6 @@
 //! Quantities in the format of Kubernetes: `8Gi`, `500m`, `1e9`, `8589934592`.
 
-use super::{Checked, advise_default, invalid};
+use super::{CheckResult, advise_default, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
 use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
@@ -168,11 +168,11 @@ fn shift_decimal(value: i128, tens: i32) -> i128 {
 }
 
 /// Checks that a field is a quantity above 0.
-pub fn quantities(quantity: &Field<IntOrText<'_>>) -> Checked {
+pub fn quantities(quantity: &Field<IntOrText<'_>>) -> CheckResult {
     check_quantity(quantity, "512Mi")
 }
 
-fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Checked {
+fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> CheckResult {
     let Some(quantity) = quantity.get() else { return Ok(()) };
     match Quantity::read(&quantity.as_text()) {
         None if let Some(meant) = with_binary_unit(&quantity.as_text()) => {
@@ -213,11 +213,11 @@ fn with_unit(example: &'static str) -> Phrase {
 }
 
 /// Checks that a field is the size of a volume. The example has room for the default quota.
-pub(in crate::etcd) fn storage_capacity(size: &Field<IntOrText<'_>>) -> Checked {
+pub(in crate::etcd) fn storage_capacity(size: &Field<IntOrText<'_>>) -> CheckResult {
     check_size(size, "16Gi")
 }
 
-fn check_size(size: &Field<IntOrText<'_>>, example: &'static str) -> Checked {
+fn check_size(size: &Field<IntOrText<'_>>, example: &'static str) -> CheckResult {
     check_quantity(size, example)?;
     if parse_size(size).is_some_and(|size| size < Quantity::units(1_000_000)) {
         let problem = "is less than a megabyte, too little for etcd";
@@ -235,7 +235,7 @@ pub(crate) fn above_quota_max() -> Mistake {
 }
 
 /// Checks that a field is a quota with which etcd starts.
-pub(in crate::etcd) fn quota(size: &Field<IntOrText<'_>>) -> Checked {
+pub(in crate::etcd) fn quota(size: &Field<IntOrText<'_>>) -> CheckResult {
     check_size(size, "8Gi")?;
     if parse_size(size).is_some_and(|size| size > QUOTA_MAX) {
         let Mistake { problem, fix } = above_quota_max();

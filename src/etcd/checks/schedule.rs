@@ -2,7 +2,7 @@
 //! accepts.
 
 use super::druid_schedule::{check_druid_schedule, split_fields};
-use super::{Checked, invalid};
+use super::{CheckResult, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
@@ -314,7 +314,7 @@ impl CronDateTime for CronerTime {
 }
 
 /// Checks that a field is a five-field cron expression.
-pub fn schedules(text: &Field<Text<'_>>) -> Checked {
+pub fn schedules(text: &Field<Text<'_>>) -> CheckResult {
     let Some(text) = text.text() else { return Ok(()) };
     Schedule::parse(text).map(drop).map_err(|problem| {
         let fix = phrase!(

@@ -105,11 +105,11 @@ reasons! {
     Stalled: Unknown, [Reconciling], CHANGE_PAGE,
         "A change makes no progress. The condition `Stalled` quotes the cause.";
     NotStalled: False, [Stalled], "",
-        "Nothing hinders the controller.";
+        "Nothing blocks the controller.";
     Hindered: Unknown, [Stalled], CHANGE_PAGE,
-        "Something has hindered the controller for less than two minutes.";
+        "Something has blocked the controller for less than two minutes.";
     NoProgress: True, [Stalled], CHANGE_PAGE,
-        "Something has hindered the controller for two minutes. Correct the cause in the message; \
+        "Something has blocked the controller for two minutes. Correct the cause in the message; \
          the controller keeps trying.";
     DeadlineExceeded: True, [Stalled], CHANGE_PAGE,
         "A wait that normally ends by itself has passed its deadline. The message says what the \
@@ -210,8 +210,8 @@ reasons! {
         "The comparison that the annotation `etcd-warden.dev/compare` requests has found the same \
          keys on all voters.";
     SourceMembersRemoved: True, [SourcesLeft], "",
-        "The source's members have left, and the cluster belongs to this Etcd alone. Until then the \
-         condition is absent, and `etcd-warden status` says what the migration waits for.";
+        "The source's members have left, and the cluster belongs to this Etcd alone. Until then \
+         the condition is absent, and `etcd-warden status` says what the migration waits for.";
     LeaveInProgress: False, [Left], "migrate.md#cancel-a-move",
         "The Etcd is being deleted, and its members first leave the cluster that they share with \
          others.";

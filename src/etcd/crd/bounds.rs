@@ -3,7 +3,7 @@
 use super::node::{self, NoSuchField};
 use super::{In, Strength};
 use crate::etcd::checks::words;
-use crate::etcd::json::declaration::Check;
+use crate::etcd::json::declaration::ValueCheck;
 use crate::etcd::resource::declared::declared;
 use serde_json::{Value, json};
 
@@ -89,8 +89,8 @@ pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuch
     Ok(())
 }
 
-const fn is_period_check(check: Check) -> bool {
-    use Check::{durations, durations_or_off, durations_with_days, own_schedules, schedules};
+const fn is_period_check(check: ValueCheck) -> bool {
+    use ValueCheck::{durations, durations_or_off, durations_with_days, own_schedules, schedules};
     matches!(check, durations | durations_or_off | durations_with_days | schedules | own_schedules)
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::edit::{Cluster, Edit};
+use super::edit::{ClusterFacts, Edit};
 use super::result::Effects;
 use crate::etcd::desired::{Desired, Issuer, Port, PortTls, TlsSource};
 use crate::etcd::json::declaration::Effect::{ClientAccess, PeerTrust, ProtectionLowered, Restart};
@@ -44,7 +44,7 @@ impl<'a> TlsChange<'a> {
     }
 }
 
-pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
+pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {
     if let Some([old, new]) = edit.change(Desired::client_port) {
         let sentence = phrase!(
             "clients that use port {} are locked out: they need port {}",
@@ -210,7 +210,7 @@ fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
     }
 }
 
-fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
+fn find_for_peers(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {
     let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Peers);
     let [was_encrypted, has_tls] = tls.map(|tls| tls.is_some());
     if cluster.has_members && cluster.is_shared && was_encrypted != has_tls {

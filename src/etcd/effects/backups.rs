@@ -1,7 +1,7 @@
 //! What a change does to the backups: where backups go, and which backups are kept.
 
-use super::edit::{Cluster, Edit};
-use super::result::{Backups, Effects};
+use super::edit::{ClusterFacts, Edit};
+use super::result::{BackupEffect, Effects};
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
@@ -11,7 +11,7 @@ use crate::text::phrase::{phrase, plain};
 /// A store to which backups are taken.
 type UsedStore<'a> = (StoreType, &'a OwnedStore);
 
-pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
+pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {
     let [old, new] = edit.both(|desired| desired.store(cluster.operator));
     if old.map(container_arguments) != new.map(container_arguments) {
         effects.add_restart("spec.backup.store");
@@ -19,7 +19,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
 
     let Some(old) = old else { return };
     let Some(new) = new else {
-        effects.backups = Backups::Stop;
+        effects.backups = BackupEffect::Stop;
         return;
     };
 
@@ -27,7 +27,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     if moved.is_empty() {
         find_deletions(edit, cluster.operator, effects);
     } else {
-        effects.backups = Backups::Move(moved);
+        effects.backups = BackupEffect::Move(moved);
     }
 
     if cluster.operator == Operator::Warden && edit.both(is_verified) == [true, false] {

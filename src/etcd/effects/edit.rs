@@ -6,7 +6,7 @@ use crate::etcd::{Operator, OwnedSpec, Spec};
 
 /// What is known of the cluster before a change.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Cluster<'a> {
+pub(crate) struct ClusterFacts<'a> {
     /// Whether members are registered, with their peer URLs and volumes.
     pub(crate) has_members: bool,
     /// The members that a complete join has recorded, unless all have left.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use super::edit::{Cluster, Edit};
+use super::edit::{ClusterFacts, Edit};
 use super::result::Effects;
 use crate::etcd::desired::Desired;
 
@@ -12,7 +12,7 @@ pub(super) const SERVER_PORT: &str = "spec.etcd.serverPort";
 /// member leaves.
 pub(super) fn find_leaving_sources(
     edit: &Edit<'_>,
-    cluster: &Cluster<'_>,
+    cluster: &ClusterFacts<'_>,
     effects: &mut Effects,
 ) -> bool {
     let Some([old, new]) = edit.change(|desired| unlisted_sources(desired, cluster)) else {
@@ -25,7 +25,7 @@ pub(super) fn find_leaving_sources(
     new.len() == cluster.sources.len()
 }
 
-fn unlisted_sources<'c>(desired: Desired<'_>, cluster: &Cluster<'c>) -> Vec<&'c str> {
+fn unlisted_sources<'c>(desired: Desired<'_>, cluster: &ClusterFacts<'c>) -> Vec<&'c str> {
     let listed = desired.spec.source().into_iter().flat_map(|source| &source.members);
     leaving_sources(cluster.sources.iter().copied(), listed.map(|member| member.name.as_str()))
 }

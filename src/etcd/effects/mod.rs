@@ -18,13 +18,13 @@ mod volumes;
 use super::json::declaration::Effect;
 use super::operator::Operator;
 
-pub(crate) use edit::{Cluster, Edit};
+pub(crate) use edit::{ClusterFacts, Edit};
 pub(crate) use ignored::{ignored_fields, why_ignored};
 pub(crate) use members::leaving_sources;
-pub(crate) use result::{Backups, Effects};
+pub(crate) use result::{BackupEffect, Effects};
 
 /// Returns the effects of a change.
-pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
+pub(crate) fn effects(edit: &Edit<'_>, cluster: &ClusterFacts<'_>) -> Effects {
     let mut effects = Effects::default();
     let [before, after] = edit.replicas();
     if cluster.has_members && 0 < after && after < before {
@@ -32,7 +32,8 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
     }
 
     let ends_sharing = members::find_leaving_sources(edit, cluster, &mut effects);
-    let cluster = &Cluster { is_shared: cluster.is_shared && !ends_sharing, ..cluster.clone() };
+    let cluster =
+        &ClusterFacts { is_shared: cluster.is_shared && !ends_sharing, ..cluster.clone() };
     if cluster.operator == Operator::Warden {
         if ends_sharing {
             access::find_after_sources(edit, &mut effects);

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::edit::{Cluster, Edit};
+use super::edit::{ClusterFacts, Edit};
 use super::members::SERVER_PORT;
 use super::result::Effects;
 use crate::etcd::desired::{Container, Desired, keep_sizes};
@@ -13,7 +13,7 @@ use crate::etcd::{Minor, OwnedSpec};
 use crate::text::phrase::{phrase, plain};
 
 /// Finds the fields for which pods restart, and the fields for which pods are resized.
-pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
+pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {
     let has_backups =
         edit.both(|desired| desired.store(cluster.operator)).iter().all(Option::is_some);
     let mut changed = Vec::new();

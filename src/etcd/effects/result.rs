@@ -16,7 +16,7 @@ pub(crate) struct Effects {
     pub(crate) restart: Vec<String>,
     /// The fields for which the members get other CPU or memory.
     pub(crate) resize: Vec<String>,
-    pub(crate) backups: Backups,
+    pub(crate) backups: BackupEffect,
     /// All other effects.
     pub(crate) consequences: Vec<Consequence>,
 }
@@ -63,7 +63,7 @@ impl Effects {
 
 /// What becomes of the backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Backups {
+pub(crate) enum BackupEffect {
     /// Backups continue at the same place, begin, or stay off.
     #[default]
     AsBefore,

@@ -89,7 +89,7 @@ pub(crate) fn describe(effects: &[Effect]) -> String {
     non_camel_case_types,
     reason = "one name in a declaration selects both the function and the variant"
 )]
-pub(crate) enum Check {
+pub(crate) enum ValueCheck {
     ports,
     numbers,
     quantities,
@@ -120,7 +120,7 @@ pub struct Declared {
     pub(crate) names: Vec<&'static str>,
     pub(crate) rust_name: &'static str,
     pub(crate) effects: &'static [Effect],
-    pub(crate) check: Option<Check>,
+    pub(crate) check: Option<ValueCheck>,
     /// Whether the field is an object with declared fields of its own.
     pub(crate) is_block: bool,
 }

@@ -120,7 +120,7 @@ macro_rules! read {
                 mut object: A,
             ) -> Result<$crate::etcd::json::field::Field<Self>, A::Error> {
                 let mut read = Self::default();
-                while let Some($crate::etcd::json::scalar::Key(key)) = object.next_key()? {
+                while let Some($crate::etcd::json::scalar::JsonKey(key)) = object.next_key()? {
                     match &*key {
                         $( $key => read.$field = object.next_value()?, )*
                         _ => {
@@ -379,7 +379,7 @@ pub(crate) use optional;
 /// Expands to the check that `#[validate(…)]` names, if any.
 macro_rules! check {
     ((custom(function = checks::$name:ident))) => {
-        Some($crate::etcd::json::declaration::Check::$name)
+        Some($crate::etcd::json::declaration::ValueCheck::$name)
     };
     ($((nested))?) => {
         None

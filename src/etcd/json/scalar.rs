@@ -187,7 +187,7 @@ impl<'de> Decode<'de> for StringMap<'de> {
     fn object<A: MapAccess<'de>>(mut object: A) -> Result<Field<Self>, A::Error> {
         let mut entries: Vec<(Cow<'de, str>, Field<Text<'de>>)> = Vec::new();
         let mut places: HashMap<Cow<'de, str>, usize, RandomState> = HashMap::default();
-        while let Some(Key(key)) = object.next_key()? {
+        while let Some(JsonKey(key)) = object.next_key()? {
             let value = object.next_value()?;
             match places.entry(key.clone()) {
                 Occupied(place) => {
@@ -207,22 +207,22 @@ impl<'de> Decode<'de> for StringMap<'de> {
 }
 
 /// A key of a JSON object. Without escapes, the key is borrowed from the JSON text.
-pub(crate) struct Key<'a>(pub(crate) Cow<'a, str>);
+pub(crate) struct JsonKey<'a>(pub(crate) Cow<'a, str>);
 
-impl<'de> Deserialize<'de> for Key<'de> {
+impl<'de> Deserialize<'de> for JsonKey<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct KeyVisitor;
 
         impl<'de> serde::de::Visitor<'de> for KeyVisitor {
-            type Value = Key<'de>;
+            type Value = JsonKey<'de>;
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 formatter.write_str("a key")
             }
             fn visit_borrowed_str<E>(self, key: &'de str) -> Result<Self::Value, E> {
-                Ok(Key(Cow::Borrowed(key)))
+                Ok(JsonKey(Cow::Borrowed(key)))
             }
             fn visit_str<E>(self, key: &str) -> Result<Self::Value, E> {
-                Ok(Key(Cow::Owned(key.to_owned())))
+                Ok(JsonKey(Cow::Owned(key.to_owned())))
             }
         }
         deserializer.deserialize_str(KeyVisitor)

@@ -3,7 +3,7 @@
 //! This module defines names, types, defaults and descriptions only. [`crate::etcd::crd`] adds the
 //! constraints on values.
 
-use super::declaration::{Changed, Check, Declared, Effect};
+use super::declaration::{Changed, Declared, Effect, ValueCheck};
 use super::path::Path;
 use super::scalar::{Int, IntOrText, StringMap, Text};
 use crate::etcd::json::audit::{Content, Layout, content, kubernetes};
@@ -95,9 +95,9 @@ impl Schema for Int<64> {
 pub struct Unsigned<N, const BITS: u32>(PhantomData<N>);
 
 /// A port.
-pub(crate) type Port = Unsigned<u16, 32>;
+pub(crate) type PortNumber = Unsigned<u16, 32>;
 /// A small number of things.
-pub(crate) type Count = Unsigned<u32, 32>;
+pub(crate) type SmallCount = Unsigned<u32, 32>;
 /// A large number of things.
 pub(crate) type LongCount = Unsigned<u64, 64>;
 
@@ -224,7 +224,7 @@ pub(crate) fn property<T: Schema>(
 pub(crate) fn declare<T: Schema>(
     [rust_name, name]: [&'static str; 2],
     effects: &'static [Effect],
-    check: Option<Check>,
+    check: Option<ValueCheck>,
 ) -> Vec<Declared> {
     let fields = T::fields();
     let is_block = !fields.is_empty() && !T::IS_LIST;

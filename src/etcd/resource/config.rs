@@ -9,7 +9,7 @@ use crate::etcd::json::fields::resource;
 use crate::etcd::json::own::Own;
 use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use crate::etcd::json::schema::{LongCount, Named, Port, Schema, declare, with_property};
+use crate::etcd::json::schema::{LongCount, Named, PortNumber, Schema, declare, with_property};
 use crate::etcd::settings::Settings;
 use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements, VolumeMount};
 use serde::{Deserialize, Serialize};
@@ -46,15 +46,15 @@ resource! {
         /// Port for the other members. The default is 2380.
         #[effect(Ineffective)]
         #[validate(custom(function = checks::ports))]
-        "serverPort" => server_port: Int32? as Port,
+        "serverPort" => server_port: Int32? as PortNumber,
         /// Port for clients. The default is 2379.
         #[effect(Restart, ClientAccess)]
         #[validate(custom(function = checks::ports))]
-        "clientPort" => client_port: Int32? as Port,
+        "clientPort" => client_port: Int32? as PortNumber,
         /// Port for readiness probes. The default is 9095.
         #[effect(Restart)]
         #[validate(custom(function = checks::ports))]
-        "wrapperPort" => wrapper_port: Int32? as Port,
+        "wrapperPort" => wrapper_port: Int32? as PortNumber,
         /// Image with etcd. The default is set at the controller. The minor version of etcd can
         /// rise by one at a time, and go back only with allowDowngrade.
         #[effect(Restart, Downgrade)]

@@ -12,7 +12,7 @@ use crate::etcd::json::fields::{Visit, Walk, read, resource};
 use crate::etcd::json::path::Path;
 use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use crate::etcd::json::schema::{Count, Named};
+use crate::etcd::json::schema::{Named, SmallCount};
 use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint, Volume};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
@@ -102,7 +102,7 @@ resource! {
         /// Number of members: 0 to 99, usually 1, 3 or 5. 0 hibernates the cluster: it deletes the
         /// pods and keeps the data.
         #[effect(MembersLeave)]
-        "replicas" => replicas: Int32 as Count,
+        "replicas" => replicas: Int32 as SmallCount,
         /// Storage class of the members' volumes. The default is that of the Kubernetes cluster. It
         /// can only change with replaceVolumes.
         #[effect(VolumesDeleted, Ineffective)]

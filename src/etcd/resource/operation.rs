@@ -2,7 +2,7 @@
 
 use crate::etcd::json::fields::owned;
 use crate::etcd::json::scalar::Text;
-use crate::etcd::json::schema::{Count, Time};
+use crate::etcd::json::schema::{SmallCount, Time};
 use crate::text::{escaped, shortened};
 
 /// Longest message of an operation, in characters.
@@ -43,7 +43,7 @@ owned! {
         #[audit(OBJECT_NAME)]
         "clusterID" => cluster_id: Text<'a>?,
         /// How many members run for that.
-        "replicas" => replicas: Count?,
+        "replicas" => replicas: SmallCount?,
         /// What it does or waits for, or its result.
         "message" => message: Text<'a>,
         /// Why it hasn't succeeded, for programs.
@@ -51,7 +51,7 @@ owned! {
         /// What the members have done.
         "results" => results: [OperationResult],
         /// How long it may wait without progress.
-        "timeoutSeconds" => timeout_seconds: Count,
+        "timeoutSeconds" => timeout_seconds: SmallCount,
         /// When it was requested.
         "requestedAt" => requested_at: Time,
         /// When it began.
@@ -86,7 +86,7 @@ owned! {
         #[audit(OBJECT_NAME)]
         "id" => id: Text<'a>,
         /// How many members it had.
-        "members" => members: Count,
+        "members" => members: SmallCount,
         /// When another cluster succeeded it.
         "endedAt" => ended_at: Time,
         /// Whether its data was discarded. Otherwise it is still in the members' volumes.
@@ -96,7 +96,7 @@ owned! {
 
 /// How far an operation is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub(crate) enum OpState {
     Pending,
     InProgress,
     Succeeded,
@@ -106,7 +106,7 @@ pub(crate) enum State {
     Cancelled,
 }
 
-impl State {
+impl OpState {
     const ALL: [Self; 6] = [
         Self::Pending,
         Self::InProgress,
@@ -139,7 +139,7 @@ impl State {
 /// A stage of an operation. The status stores a stage by name. The file of each kind of operation
 /// explains its stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
-pub(crate) enum Stage {
+pub(crate) enum OpStage {
     Cancel,
     ClearAlarm,
     Compact,
@@ -168,7 +168,7 @@ pub(crate) enum Stage {
 
 /// What has requested an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum OpSource {
     Task,
     Annotation,
     Schedule,
@@ -177,7 +177,7 @@ pub(crate) enum Source {
     Spec,
 }
 
-impl Source {
+impl OpSource {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Task => "Task",
@@ -195,11 +195,11 @@ impl Operation {
         self.ended_at.is_none()
     }
 
-    pub(crate) fn is(&self, state: State) -> bool {
+    pub(crate) fn is(&self, state: OpState) -> bool {
         self.state == state.name()
     }
 
-    pub(crate) fn is_from(&self, source: Source) -> bool {
+    pub(crate) fn is_from(&self, source: OpSource) -> bool {
         self.source == source.name()
     }
 
@@ -215,11 +215,11 @@ impl Operation {
         parameters.get(name)?.as_str().map(str::to_owned)
     }
 
-    pub(crate) fn stage(&self) -> Option<Stage> {
+    pub(crate) fn stage(&self) -> Option<OpStage> {
         self.stage.as_ref()?.parse().ok()
     }
 
-    pub(crate) fn is_at(&self, stages: &[Stage]) -> bool {
+    pub(crate) fn is_at(&self, stages: &[OpStage]) -> bool {
         self.stage().is_some_and(|stage| stages.contains(&stage))
     }
 
@@ -244,7 +244,7 @@ impl Operation {
     }
 
     /// Returns what members have done in a stage.
-    pub(crate) fn results_of(&self, stage: Stage) -> impl Iterator<Item = &OperationResult> {
+    pub(crate) fn results_of(&self, stage: OpStage) -> impl Iterator<Item = &OperationResult> {
         self.results.iter().filter(move |result| result.stage.parse() == Ok(stage))
     }
 }

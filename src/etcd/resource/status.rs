@@ -6,7 +6,7 @@ use super::source_member::SourceMember;
 use super::tuning::{Autoscaled, Recommendation, Upgrade};
 use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::{Int32, Int64, Text};
-use crate::etcd::json::schema::{Count, Time};
+use crate::etcd::json::schema::{SmallCount, Time};
 use crate::etcd::{
     BOOTSTRAPPED, ConditionStatus, ConditionType, Reason, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
 };
@@ -63,7 +63,7 @@ resource! {
         /// Progress of the join, such as 2/3 joined.
         "join" => join: Text<'a>?,
         /// Number of attempts to create the cluster.
-        "bootstrapAttempt" => bootstrap_attempt: Int32? as Count,
+        "bootstrapAttempt" => bootstrap_attempt: Int32? as SmallCount,
         /// UIDs of the PVCs for the last attempt to create the cluster. A permit is only valid for
         /// these volumes.
         #[audit(OBJECT_NAME)]
@@ -233,7 +233,7 @@ impl Status<'_> {
         self.is_true(BOOTSTRAPPED)
     }
 
-    /// Whether the source members have left the combined cluster.
+    /// Whether the source members have left the shared cluster.
     pub fn sources_left(&self) -> bool {
         self.is_true(SOURCES_LEFT)
     }

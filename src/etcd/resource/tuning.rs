@@ -3,7 +3,7 @@
 
 use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};
-use crate::etcd::json::schema::{Count, Time};
+use crate::etcd::json::schema::{SmallCount, Time};
 
 resource! {
     impl 'a;
@@ -11,13 +11,13 @@ resource! {
     pub struct HealthCheck, OwnedHealthCheck = "an object" {
         /// Time between two checks: 1 to 60.
         #[effect(Restart)]
-        "periodSeconds" => period_seconds: Int32 as Count = 5,
+        "periodSeconds" => period_seconds: Int32 as SmallCount = 5,
         /// Time limit of a check: 1 to 60.
         #[effect(Restart)]
-        "timeoutSeconds" => timeout_seconds: Int32 as Count = 5,
+        "timeoutSeconds" => timeout_seconds: Int32 as SmallCount = 5,
         /// Number of failed checks in a row after which a member isn't ready: 1 to 10.
         #[effect(Restart)]
-        "failureThreshold" => failure_threshold: Int32 as Count = 2,
+        "failureThreshold" => failure_threshold: Int32 as SmallCount = 2,
         /// Also checks that a write is committed. That changes no key.
         #[effect(Restart)]
         "writeCheck" => write_check: bool,

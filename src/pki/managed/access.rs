@@ -12,7 +12,7 @@ use kube::{Api, Client};
 
 use super::Settings;
 use super::hooks::{ConfigurationKind, FIELD_MANAGER, KINDS, WebhookConfiguration};
-use super::secret::{Authorities, CaSecret, NotOurs, wipe};
+use super::secret::{CaSecret, NotOurs, StoredCas, wipe};
 use crate::kubernetes::{CallError, Target, causes};
 
 /// Access to the API server, and the names of the objects to manage.
@@ -75,7 +75,7 @@ impl Access {
     /// `metadata` is `None`.
     pub(super) async fn write_secret(
         &self,
-        authorities: &Authorities,
+        authorities: &StoredCas,
         metadata: Option<ObjectMeta>,
     ) -> Result<(), CallError> {
         let Settings { namespace, secret: name, .. } = &self.settings;

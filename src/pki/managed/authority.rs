@@ -20,7 +20,7 @@ pub(super) struct Certificate {
 
 /// A CA with the key to sign.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Authority {
+pub(super) struct WebhookCa {
     pub(super) certificate: Certificate,
     pub(super) pem: String,
     pub(super) key: Zeroizing<String>,
@@ -79,7 +79,7 @@ impl Certificate {
     }
 }
 
-impl Authority {
+impl WebhookCa {
     pub(super) fn make(now: SystemTime, life: Duration) -> Result<Self, rcgen::Error> {
         let key = Zeroizing::new(issue::generate_key()?);
         let pem = issue::ca_certificate(MANAGED_CA_NAME, &key, now, life)?;
@@ -89,15 +89,15 @@ impl Authority {
 
     /// Reads a CA made by etcd-warden. The error explains what is wrong with the certificate or
     /// with the key.
-    pub(super) fn read(pem: &str, key: Zeroizing<String>) -> Result<Self, Fault> {
-        let certificate = Certificate::read(pem).ok_or(Fault::NoCertificate)?;
+    pub(super) fn read(pem: &str, key: Zeroizing<String>) -> Result<Self, CaFault> {
+        let certificate = Certificate::read(pem).ok_or(CaFault::NoCertificate)?;
         if !certificate.is_ca_named(MANAGED_CA_NAME) {
-            return Err(Fault::Foreign);
+            return Err(CaFault::Foreign);
         }
 
-        let pair = Zeroizing::new(KeyPair::from_pem(&key).map_err(|_| Fault::NoKey)?);
+        let pair = Zeroizing::new(KeyPair::from_pem(&key).map_err(|_| CaFault::NoKey)?);
         if !inspect::has_key(&certificate.der, &pair) {
-            return Err(Fault::OtherKey);
+            return Err(CaFault::OtherKey);
         }
         Ok(Self { pem: certificate.pem(), certificate, key })
     }
@@ -129,7 +129,7 @@ impl Authority {
 
 /// Why a certificate and a key aren't a CA made by etcd-warden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Fault {
+pub(super) enum CaFault {
     #[error("holds no readable certificate")]
     NoCertificate,
     #[error("holds a certificate that etcd-warden did not make")]
@@ -140,7 +140,7 @@ pub(super) enum Fault {
     OtherKey,
 }
 
-impl Fault {
+impl CaFault {
     /// Whether the problem is the key, not the certificate.
     pub(super) fn is_of_key(self) -> bool {
         matches!(self, Self::NoKey | Self::OtherKey)
@@ -169,7 +169,7 @@ impl fmt::Debug for Certificate {
     }
 }
 
-impl fmt::Debug for Authority {
+impl fmt::Debug for WebhookCa {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
             .debug_struct("Authority")
@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn leaf_has_one_name_and_never_outlives_its_ca() {
         let now = SystemTime::now();
-        let ca = Authority::make(now, DAY).unwrap();
+        let ca = WebhookCa::make(now, DAY).unwrap();
         for (life, expected) in [(DAY / 2, DAY / 2), (DAY * 9, DAY)] {
             let leaf = ca.sign("warden.shop.svc", now, life).unwrap();
             let end = from_unix_seconds(leaf.validity.not_after);
@@ -201,36 +201,36 @@ mod tests {
     #[test]
     fn two_thirds_counts_from_creation() {
         let now = from_unix_seconds(1_000_000);
-        let ca = Authority::make(now, Duration::from_secs(90)).unwrap();
+        let ca = WebhookCa::make(now, Duration::from_secs(90)).unwrap();
         assert_eq!(two_thirds(ca.certificate.validity), now + Duration::from_mins(1));
     }
 
     #[test]
     fn read_of_invalid_or_foreign_ca_fails() {
         let (ca, other) = (
-            Authority::make(SystemTime::now(), DAY).unwrap(),
-            Authority::make(SystemTime::now(), DAY).unwrap(),
+            WebhookCa::make(SystemTime::now(), DAY).unwrap(),
+            WebhookCa::make(SystemTime::now(), DAY).unwrap(),
         );
         let foreign = rcgen::generate_simple_self_signed(["elsewhere".to_owned()]).unwrap();
 
         let (foreign, foreign_key) = (foreign.cert.pem(), foreign.signing_key.serialize_pem());
         for (pem, key, fault) in [
-            ("", ca.key.as_str(), Fault::NoCertificate),
-            ("mine", &ca.key, Fault::NoCertificate),
-            (&foreign, &foreign_key, Fault::Foreign),
-            (&ca.pem, "mine", Fault::NoKey),
-            (&ca.pem, &other.key, Fault::OtherKey),
+            ("", ca.key.as_str(), CaFault::NoCertificate),
+            ("mine", &ca.key, CaFault::NoCertificate),
+            (&foreign, &foreign_key, CaFault::Foreign),
+            (&ca.pem, "mine", CaFault::NoKey),
+            (&ca.pem, &other.key, CaFault::OtherKey),
         ] {
-            let read = Authority::read(pem, Zeroizing::new(key.to_owned()));
+            let read = WebhookCa::read(pem, Zeroizing::new(key.to_owned()));
             assert_eq!(read.unwrap_err(), fault);
         }
 
-        assert!(Authority::read(&ca.pem, ca.key.clone()).is_ok());
+        assert!(WebhookCa::read(&ca.pem, ca.key.clone()).is_ok());
     }
 
     #[test]
     fn debug_output_contains_no_key() {
-        let ca = Authority::make(SystemTime::now(), DAY).unwrap();
+        let ca = WebhookCa::make(SystemTime::now(), DAY).unwrap();
         let leaf = ca.sign("warden.shop.svc", SystemTime::now(), DAY).unwrap();
         let printed = format!("{ca:?} {leaf:?}");
         assert!(!printed.contains("PRIVATE"), "{printed}");

@@ -11,12 +11,12 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::access::{Access, CaError};
-use super::authority::Authority;
+use super::authority::WebhookCa;
 use super::hooks::{ConfigurationKind, KINDS, WebhookConfiguration};
-use super::plan::{Observation, RotationStep};
-use super::repair::Repairs;
-use super::secret::{Authorities, CaSecret};
-use super::status::{Status, Task};
+use super::plan::{CaObservation, RotationStep};
+use super::repair::RecentRepairs;
+use super::secret::{CaSecret, StoredCas};
+use super::status::{CaTask, Status};
 use crate::kubernetes::Backoff;
 
 /// How often the leader checks everything, even without a change.
@@ -34,7 +34,7 @@ pub struct Keeper {
 struct LeaderTerm {
     /// Since when both configurations have been seen to trust the next CA.
     trusted_since: Option<Instant>,
-    repairs: [Repairs; 2],
+    repairs: [RecentRepairs; 2],
     /// The fingerprints of the last applied bundles.
     applied: [Option<Vec<u8>>; 2],
     /// When a delayed repair is due.
@@ -61,7 +61,7 @@ impl Keeper {
                 () = over.cancelled() => break,
                 Some(change) = changes.next() => {
                     self.status.set_fault(
-                        Task::Watch,
+                        CaTask::Watch,
                         change.as_ref().err().map(ToString::to_string)
                     );
                     if change.is_err() {
@@ -77,12 +77,12 @@ impl Keeper {
                 round = self.round(&mut term) => round,
             };
             wait = self.wait_after(&round, &term, &mut backoff);
-            self.status.set_fault(Task::Keeper, round.err().map(|problem| problem.to_string()));
+            self.status.set_fault(CaTask::Keeper, round.err().map(|problem| problem.to_string()));
         }
 
         // Another replica is responsible now.
-        self.status.set_fault(Task::Keeper, None);
-        self.status.set_fault(Task::Watch, None);
+        self.status.set_fault(CaTask::Keeper, None);
+        self.status.set_fault(CaTask::Watch, None);
     }
 
     fn wait_after(
@@ -135,7 +135,7 @@ impl Keeper {
 
     fn plan_step(
         &self,
-        authorities: &Authorities,
+        authorities: &StoredCas,
         hooks: &[Option<WebhookConfiguration>; 2],
         term: &LeaderTerm,
     ) -> RotationStep {
@@ -143,14 +143,14 @@ impl Keeper {
             hooks.iter().flatten().flat_map(WebhookConfiguration::trusted).collect();
         let settled =
             term.trusted_since.is_some_and(|since| since.elapsed() >= self.access.settings.settle);
-        Observation { authorities, trusted: &trusted, settled, now: SystemTime::now() }.step()
+        CaObservation { authorities, trusted: &trusted, settled, now: SystemTime::now() }.step()
     }
 
     /// Writes the result of a step to the Secret. Returns whether the Secret has changed.
     async fn take_step(
         &self,
         step: RotationStep,
-        authorities: &Authorities,
+        authorities: &StoredCas,
         metadata: Option<ObjectMeta>,
     ) -> Result<bool, CaError> {
         let life = self.access.settings.ca_life;
@@ -166,7 +166,7 @@ impl Keeper {
 
         let promotes = step == RotationStep::Promote;
         let Some(written) =
-            step.applied(authorities, || Authority::make(SystemTime::now(), life))?
+            step.applied(authorities, || WebhookCa::make(SystemTime::now(), life))?
         else {
             return Ok(false);
         };
@@ -260,7 +260,7 @@ impl Keeper {
 
 /// Names the client that has overwritten a CA bundle.
 fn describe_writer(hooks: &WebhookConfiguration) -> String {
-    hooks.writer().unwrap_or_else(|| "somebody who removed it".to_owned())
+    hooks.writer().unwrap_or_else(|| "a client that removed it".to_owned())
 }
 
 impl LeaderTerm {
@@ -271,7 +271,7 @@ impl LeaderTerm {
     }
 
     /// Updates since when the next CA has been trusted. Ignores configurations that don't exist.
-    fn update(&mut self, next: Option<&Authority>, hooks: &[Option<WebhookConfiguration>; 2]) {
+    fn update(&mut self, next: Option<&WebhookCa>, hooks: &[Option<WebhookConfiguration>; 2]) {
         let trusted = next.is_some_and(|next| {
             hooks.iter().flatten().all(|hooks| hooks.all_trust(&next.certificate))
         });

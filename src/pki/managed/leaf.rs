@@ -9,9 +9,9 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::access::{Access, CaError};
-use super::authority::{Authority, Certificate, Leaf, two_thirds};
+use super::authority::{Certificate, Leaf, WebhookCa, two_thirds};
 use super::hooks::{KINDS, WebhookConfiguration};
-use super::status::{Status, Task};
+use super::status::{CaTask, Status};
 use crate::kubernetes::Backoff;
 use crate::pki::Validity;
 
@@ -53,7 +53,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
                 _ => self.pause(),
             };
             let fault = result.unwrap_or_else(|problem| Some(problem.to_string()));
-            self.status.set_fault(Task::Leaf, fault);
+            self.status.set_fault(CaTask::Leaf, fault);
             stop.run_until_cancelled(sleep(wait)).await;
         }
 
@@ -96,7 +96,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
 
     fn sign(
         &mut self,
-        current: &Authority,
+        current: &WebhookCa,
         action: LeafAction,
         hooks: Option<&[Option<WebhookConfiguration>; 2]>,
         now: SystemTime,
@@ -177,8 +177,8 @@ mod tests {
     fn leaf_is_due_at_two_thirds_or_with_new_ca() {
         let life = Duration::from_mins(150);
         let made = from_unix_seconds(1_000_000);
-        let ca = Authority::make(made, life * 9).unwrap();
-        let other = Authority::make(made, life * 9).unwrap().certificate;
+        let ca = WebhookCa::make(made, life * 9).unwrap();
+        let other = WebhookCa::make(made, life * 9).unwrap().certificate;
         let leaf = ca.sign("warden.shop.svc", made, life).unwrap();
         let served = (leaf.validity, ca.certificate.clone());
 

@@ -2,14 +2,14 @@
 
 use std::time::SystemTime;
 
-use super::authority::{Authority, Certificate, two_thirds};
-use super::secret::Authorities;
+use super::authority::{Certificate, WebhookCa, two_thirds};
+use super::secret::StoredCas;
 
 /// What the leader observed.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Observation<'a> {
+pub(super) struct CaObservation<'a> {
     /// What the Secret contains; empty if there is no Secret.
-    pub(super) authorities: &'a Authorities,
+    pub(super) authorities: &'a StoredCas,
     /// Every CA that a webhook configuration trusts.
     pub(super) trusted: &'a [Certificate],
     /// Whether both configurations have contained the next CA for the settle time.
@@ -34,10 +34,10 @@ pub(super) enum RotationStep {
     Forget(Vec<Certificate>),
 }
 
-impl Observation<'_> {
+impl CaObservation<'_> {
     /// Returns the next step.
     pub(super) fn step(&self) -> RotationStep {
-        let Authorities { current, next, previous, .. } = self.authorities;
+        let StoredCas { current, next, previous, .. } = self.authorities;
         let current =
             current.as_ref().filter(|authority| self.is_unexpired(&authority.certificate));
         let next = next.as_ref().filter(|authority| self.is_unexpired(&authority.certificate));
@@ -70,7 +70,7 @@ impl Observation<'_> {
         if trusted.is_empty() { RotationStep::Begin } else { RotationStep::Announce(trusted) }
     }
 
-    fn is_due(&self, current: &Authority) -> bool {
+    fn is_due(&self, current: &WebhookCa) -> bool {
         self.now >= two_thirds(current.certificate.validity)
     }
 
@@ -87,18 +87,18 @@ impl RotationStep {
     /// Returns the Secret's new content, or `None` if nothing changes. `make` creates a CA.
     pub(super) fn applied(
         self,
-        authorities: &Authorities,
-        make: impl FnOnce() -> Result<Authority, rcgen::Error>,
-    ) -> Result<Option<Authorities>, rcgen::Error> {
+        authorities: &StoredCas,
+        make: impl FnOnce() -> Result<WebhookCa, rcgen::Error>,
+    ) -> Result<Option<StoredCas>, rcgen::Error> {
         let stored = authorities.clone();
         Ok(Some(match self {
             Self::Keep => return Ok(None),
-            Self::Begin => Authorities { current: Some(make()?), ..Authorities::default() },
+            Self::Begin => StoredCas { current: Some(make()?), ..StoredCas::default() },
             Self::Announce(previous) => {
                 // A CA in `previous` is only trusted from now on, and no longer signs.
                 let current =
                     stored.current.filter(|current| !previous.contains(&current.certificate));
-                Authorities {
+                StoredCas {
                     current,
                     next: Some(make()?),
                     previous,
@@ -108,14 +108,14 @@ impl RotationStep {
             Self::Promote => {
                 let mut previous = stored.previous;
                 previous.extend(stored.current.map(|current| current.certificate));
-                Authorities {
+                StoredCas {
                     current: stored.next,
                     next: None,
                     previous,
                     unknown_keys: stored.unknown_keys,
                 }
             }
-            Self::Forget(previous) => Authorities { previous, ..stored },
+            Self::Forget(previous) => StoredCas { previous, ..stored },
         }))
     }
 }
@@ -129,30 +129,30 @@ mod tests {
 
     const LIFE: Duration = Duration::from_mins(15);
 
-    fn made(second: u64) -> Authority {
-        Authority::make(from_unix_seconds(0) + Duration::from_secs(10_000 + second), LIFE).unwrap()
+    fn made(second: u64) -> WebhookCa {
+        WebhookCa::make(from_unix_seconds(0) + Duration::from_secs(10_000 + second), LIFE).unwrap()
     }
 
     fn step(
-        authorities: &Authorities,
+        authorities: &StoredCas,
         trusted: &[Certificate],
         settled: bool,
         second: u64,
     ) -> RotationStep {
         let now = from_unix_seconds(0) + Duration::from_secs(10_000 + second);
-        Observation { authorities, trusted, settled, now }.step()
+        CaObservation { authorities, trusted, settled, now }.step()
     }
 
-    fn only(current: &Authority) -> Authorities {
-        Authorities { current: Some(current.clone()), ..Authorities::default() }
+    fn only(current: &WebhookCa) -> StoredCas {
+        StoredCas { current: Some(current.clone()), ..StoredCas::default() }
     }
 
     #[test]
     fn new_ca_signs_at_once_if_none_is_trusted() {
         let old = made(0).certificate;
-        assert_eq!(step(&Authorities::default(), &[], false, 0), RotationStep::Begin);
+        assert_eq!(step(&StoredCas::default(), &[], false, 0), RotationStep::Begin);
         assert_eq!(
-            step(&Authorities::default(), std::slice::from_ref(&old), false, 901),
+            step(&StoredCas::default(), std::slice::from_ref(&old), false, 901),
             RotationStep::Begin
         );
         // Our own CA, expired.
@@ -164,7 +164,7 @@ mod tests {
         let old = made(0).certificate;
         let trusted = [old.clone(), old.clone()];
         assert_eq!(
-            step(&Authorities::default(), &trusted, false, 10),
+            step(&StoredCas::default(), &trusted, false, 10),
             RotationStep::Announce(vec![old])
         );
     }
@@ -184,13 +184,13 @@ mod tests {
 
     #[test]
     fn ca_that_is_not_valid_yet_is_kept() {
-        let ca = Authority::make(from_unix_seconds(1_000_000), LIFE).unwrap();
+        let ca = WebhookCa::make(from_unix_seconds(1_000_000), LIFE).unwrap();
         assert_eq!(step(&only(&ca), &[], false, 0), RotationStep::Keep);
     }
 
     #[test]
     fn next_ca_is_promoted_once_settled() {
-        let authorities = Authorities { next: Some(made(600)), ..only(&made(0)) };
+        let authorities = StoredCas { next: Some(made(600)), ..only(&made(0)) };
         assert_eq!(step(&authorities, &[], false, 610), RotationStep::Keep);
         assert_eq!(step(&authorities, &[], true, 610), RotationStep::Promote);
         // Even if the current CA has expired by then.
@@ -199,9 +199,9 @@ mod tests {
 
     #[test]
     fn expired_next_ca_is_replaced() {
-        let authorities = Authorities { next: Some(made(0)), ..only(&made(900)) };
+        let authorities = StoredCas { next: Some(made(0)), ..only(&made(900)) };
         assert_eq!(step(&authorities, &[], false, 1000), RotationStep::Keep);
-        let authorities = Authorities { next: Some(made(0)), ..only(&made(600)) };
+        let authorities = StoredCas { next: Some(made(0)), ..only(&made(600)) };
         assert_eq!(step(&authorities, &[], true, 1300), RotationStep::Announce(vec![]));
     }
 

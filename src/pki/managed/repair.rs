@@ -20,9 +20,9 @@ const DELAY_MAX: Duration = Duration::from_mins(2);
 
 /// The recent repairs of one configuration.
 #[derive(Debug, Default)]
-pub(super) struct Repairs(Vec<Instant>);
+pub(super) struct RecentRepairs(Vec<Instant>);
 
-impl Repairs {
+impl RecentRepairs {
     /// Returns when the next repair is due.
     pub(super) fn due(&self, now: Instant) -> Instant {
         let recent = self
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn repairs_are_delayed_after_the_third() {
-        let (mut repairs, mut now) = (Repairs::default(), Instant::now());
+        let (mut repairs, mut now) = (RecentRepairs::default(), Instant::now());
         for wait in [0, 0, 0, 5, 10, 20, 40, 80, 120, 120] {
             let due = repairs.due(now);
             assert_eq!(

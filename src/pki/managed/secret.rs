@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use zeroize::{Zeroize, Zeroizing};
 
-use super::authority::{Authority, Certificate, Fault};
+use super::authority::{CaFault, Certificate, WebhookCa};
 
 /// The keys of the Secret for one CA.
 #[derive(Clone, Copy)]
@@ -23,11 +23,11 @@ const PREVIOUS: &str = "previous.crt";
 
 /// The CAs of a Secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Authorities {
+pub(super) struct StoredCas {
     /// Signs leaf certificates.
-    pub(super) current: Option<Authority>,
+    pub(super) current: Option<WebhookCa>,
     /// Signs leaf certificates later, once the configurations trust this CA.
-    pub(super) next: Option<Authority>,
+    pub(super) next: Option<WebhookCa>,
     /// Still trusted, because leaf certificates that these CAs signed may still be served.
     pub(super) previous: Vec<Certificate>,
     /// Keys that a later release has added.
@@ -49,7 +49,7 @@ impl fmt::Debug for UnknownKeys {
 /// The content and the metadata of the Secret.
 #[derive(Debug, Default)]
 pub(super) struct CaSecret {
-    pub(super) authorities: Authorities,
+    pub(super) authorities: StoredCas,
     /// Metadata to keep when the content is replaced: the resource version, and other writers'
     /// labels and annotations. `None` if there is no Secret.
     pub(super) metadata: Option<ObjectMeta>,
@@ -78,7 +78,7 @@ enum FieldFault {
     #[error("is missing")]
     Missing,
     #[error(transparent)]
-    InvalidCa(Fault),
+    InvalidCa(CaFault),
 }
 
 /// The key of the Secret that can't be used, and why.
@@ -114,9 +114,9 @@ impl CaSecret {
     }
 }
 
-type Data = BTreeMap<String, ByteString>;
+type CaSecretData = BTreeMap<String, ByteString>;
 
-fn read_authorities(data: &Data) -> Result<Authorities, InvalidField> {
+fn read_authorities(data: &CaSecretData) -> Result<StoredCas, InvalidField> {
     let known = [CURRENT.certificate, CURRENT.key, NEXT.certificate, NEXT.key, PREVIOUS];
     let mut others = data.iter().filter(|(field, _)| !known.contains(&field.as_str())).peekable();
     if !data.contains_key(CURRENT.certificate)
@@ -127,7 +127,7 @@ fn read_authorities(data: &Data) -> Result<Authorities, InvalidField> {
 
     let unknown_keys =
         others.map(|(field, value)| (field.clone(), Zeroizing::new(value.0.clone()))).collect();
-    Ok(Authorities {
+    Ok(StoredCas {
         unknown_keys: UnknownKeys(unknown_keys),
         current: read_authority(data, CURRENT)?,
         next: read_authority(data, NEXT)?,
@@ -136,25 +136,25 @@ fn read_authorities(data: &Data) -> Result<Authorities, InvalidField> {
 }
 
 fn read_authority(
-    data: &Data,
+    data: &CaSecretData,
     CaKeys { certificate, key }: CaKeys,
-) -> Result<Option<Authority>, InvalidField> {
+) -> Result<Option<WebhookCa>, InvalidField> {
     match (read_text(data, certificate), read_text(data, key)) {
         (None, None) => Ok(None),
         (Some(_), None) => Err(InvalidField::new(key, FieldFault::Missing)),
         (None, Some(_)) => Err(InvalidField::new(certificate, FieldFault::Missing)),
-        (Some(pem), Some(text)) => Authority::read(&pem, text).map(Some).map_err(|fault| {
+        (Some(pem), Some(text)) => WebhookCa::read(&pem, text).map(Some).map_err(|fault| {
             let field = if fault.is_of_key() { key } else { certificate };
             InvalidField::new(field, FieldFault::InvalidCa(fault))
         }),
     }
 }
 
-fn read_text(data: &Data, field: &str) -> Option<Zeroizing<String>> {
+fn read_text(data: &CaSecretData, field: &str) -> Option<Zeroizing<String>> {
     data.get(field).map(|value| Zeroizing::new(String::from_utf8_lossy(&value.0).into_owned()))
 }
 
-impl Authorities {
+impl StoredCas {
     /// Returns the CA bundle for clients, as PEM.
     pub(super) fn bundle(&self) -> String {
         let signing = self.current.iter().chain(&self.next).map(|authority| &authority.certificate);
@@ -173,7 +173,7 @@ impl Authorities {
         name: &str,
         metadata: Option<ObjectMeta>,
     ) -> Secret {
-        let mut data = Data::new();
+        let mut data = CaSecretData::new();
         for (CaKeys { certificate, key }, authority) in
             [(CURRENT, &self.current), (NEXT, &self.next)]
         {
@@ -220,12 +220,12 @@ mod tests {
 
     use super::*;
 
-    fn made() -> Authority {
-        Authority::make(SystemTime::now(), Duration::from_hours(1)).unwrap()
+    fn made() -> WebhookCa {
+        WebhookCa::make(SystemTime::now(), Duration::from_hours(1)).unwrap()
     }
 
-    fn full() -> Authorities {
-        Authorities {
+    fn full() -> StoredCas {
+        StoredCas {
             current: Some(made()),
             next: Some(made()),
             previous: vec![made().certificate, made().certificate],
@@ -275,7 +275,7 @@ mod tests {
 
         for file in files {
             let secret: Secret = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
-            let Authorities { current, next, previous, unknown_keys } =
+            let StoredCas { current, next, previous, unknown_keys } =
                 CaSecret::from_secret(secret).unwrap().authorities;
             let found = (current.is_some(), next.is_some(), previous.len(), unknown_keys.0.len());
             assert_eq!(found, (true, true, 2, 1), "{}", file.display());
@@ -286,7 +286,7 @@ mod tests {
     fn empty_secret_has_no_cas() {
         assert_eq!(
             CaSecret::from_secret(Secret::default()).unwrap().authorities,
-            Authorities::default()
+            StoredCas::default()
         );
     }
 
@@ -296,7 +296,7 @@ mod tests {
         let held = Certificate::all(authorities.bundle().as_bytes());
         assert_eq!(held.len(), 4);
 
-        let promoted = Authorities {
+        let promoted = StoredCas {
             current: authorities.next.clone(),
             next: authorities.current.clone(),
             ..authorities.clone()
@@ -306,7 +306,7 @@ mod tests {
 
     #[test]
     fn invalid_secret_error_names_field_and_fix() {
-        type Spoil = fn(&mut Data);
+        type Spoil = fn(&mut CaSecretData);
         let spoils: [(&str, Spoil); 5] = [
             ("ca.crt holds no readable certificate", |data| {
                 data.insert("ca.crt".into(), ByteString(b"\xff\xfe".to_vec()));

@@ -61,7 +61,7 @@ pub enum State {
 
 /// The task that reports a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Task {
+pub(super) enum CaTask {
     Leaf,
     Keeper,
     Watch,
@@ -71,14 +71,14 @@ pub(super) enum Task {
 #[derive(Debug, Default)]
 pub struct Status {
     pub(super) metrics: Metrics,
-    health: Mutex<Health>,
+    health: Mutex<CaHealth>,
 }
 
 #[derive(Debug, Default)]
-struct Health {
+struct CaHealth {
     /// Whether the configurations have been seen to trust this replica's leaf certificate.
     trusted: bool,
-    faults: Vec<(Task, String)>,
+    faults: Vec<(CaTask, String)>,
 }
 
 impl Status {
@@ -108,7 +108,7 @@ impl Status {
     }
 
     /// Sets or clears the problem of a task, and logs a change.
-    pub(super) fn set_fault(&self, part: Task, fault: Option<String>) {
+    pub(super) fn set_fault(&self, part: CaTask, fault: Option<String>) {
         let mut health = self.lock();
         let position = health.faults.iter().position(|(reporter, _)| *reporter == part);
         let known = position.map(|index| health.faults.remove(index)).map(|(_, fault)| fault);
@@ -119,7 +119,7 @@ impl Status {
                 tracing::warn!(?part, %fault, "certificates need attention");
             }
             Some(_) => drop(self.metrics.errors.inc()),
-            None if known.is_some() => tracing::info!(?part, "certificates are well again"),
+            None if known.is_some() => tracing::info!(?part, "certificates are valid again"),
             None => {}
         }
 
@@ -127,7 +127,7 @@ impl Status {
     }
 
     // A poisoned lock is safe to use: no code that can panic runs while the lock is held.
-    fn lock(&self) -> MutexGuard<'_, Health> {
+    fn lock(&self) -> MutexGuard<'_, CaHealth> {
         self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -140,15 +140,15 @@ mod tests {
     fn state_waits_until_trusted_then_degrades() {
         let status = Status::default();
         assert!(matches!(status.state(), State::Waiting(_)));
-        status.set_fault(Task::Leaf, Some("no CA".to_owned()));
+        status.set_fault(CaTask::Leaf, Some("no CA".to_owned()));
         assert_eq!(status.state(), State::Waiting("no CA".to_owned()));
 
-        status.set_fault(Task::Leaf, None);
+        status.set_fault(CaTask::Leaf, None);
         status.mark_trusted();
         assert_eq!(status.state(), State::Good);
 
-        status.set_fault(Task::Keeper, Some("no permission".to_owned()));
-        status.set_fault(Task::Keeper, Some("no answer".to_owned()));
+        status.set_fault(CaTask::Keeper, Some("no permission".to_owned()));
+        status.set_fault(CaTask::Keeper, Some("no answer".to_owned()));
         assert_eq!(status.state(), State::Degraded("no answer".to_owned()));
         assert_eq!(status.metrics.errors.get(), 3);
     }

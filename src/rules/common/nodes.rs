@@ -6,19 +6,19 @@ use super::names::check_object_name;
 use crate::etcd::checks::Quantity;
 use crate::etcd::is_key;
 use crate::rules::finding::{
-    Draft, Finding, forbidden, invalid, invalid_number, required, unsupported,
+    Finding, FindingDraft, forbidden, invalid, invalid_number, required, unsupported,
 };
 use crate::rules::input::node::JsonNode;
 use crate::text::phrase::{Phrase, choices, phrase, string, value};
 
 impl JsonNode<'_, '_> {
     /// Begins a finding about the node's text.
-    pub(in crate::rules) fn invalid(&self) -> Draft {
+    pub(in crate::rules) fn invalid(&self) -> FindingDraft {
         invalid(self.path, self.text())
     }
 
     /// Begins a finding about the node as a whole.
-    pub(in crate::rules) fn forbidden(&self) -> Draft {
+    pub(in crate::rules) fn forbidden(&self) -> FindingDraft {
         forbidden(self.path)
     }
 
@@ -28,7 +28,7 @@ impl JsonNode<'_, '_> {
     }
 
     /// Begins a finding if the node is an object in which a field is absent or empty.
-    pub(in crate::rules) fn lacks(&self, name: &'static str) -> Option<Draft> {
+    pub(in crate::rules) fn lacks(&self, name: &'static str) -> Option<FindingDraft> {
         let field = self.given(name);
         let is_missing = !field.is_set() || field.is_empty_list();
         (self.value.is_object() && is_missing).then(|| required(field.path))
@@ -48,7 +48,7 @@ impl JsonNode<'_, '_> {
     }
 
     /// Begins a finding if the node is a number outside of a range.
-    pub(in crate::rules) fn outside(&self, valid: &RangeInclusive<i64>) -> Option<Draft> {
+    pub(in crate::rules) fn outside(&self, valid: &RangeInclusive<i64>) -> Option<FindingDraft> {
         let number = self.value.as_i64()?;
         (!valid.contains(&number)).then(|| invalid_number(self.path, number))
     }
@@ -97,7 +97,7 @@ impl JsonNode<'_, '_> {
 }
 
 /// Completes a finding about a missing field of one of Kubernetes' own types.
-pub(in crate::rules) fn required_by_kubernetes(draft: Draft) -> Finding {
+pub(in crate::rules) fn required_by_kubernetes(draft: FindingDraft) -> Finding {
     draft.because("Kubernetes requires this field").fix("write it")
 }
 

@@ -1,7 +1,7 @@
 //! Checks labels and their selectors within Kubernetes' own types.
 
 use crate::etcd::{is_label_value, is_qualified_name};
-use crate::rules::finding::{Draft, Finding, Report, invalid};
+use crate::rules::finding::{Finding, FindingDraft, Report, invalid};
 use crate::rules::input::node::JsonNode;
 use crate::text::phrase::{Phrase, key, phrase, removal, string};
 
@@ -85,7 +85,7 @@ pub(in crate::rules) fn check_label_key(node: &JsonNode<'_, '_>) -> Option<Findi
         .then(|| explain_invalid_label_key(node.invalid(), string("kubernetes.io/hostname")))
 }
 
-fn explain_invalid_label_key(draft: Draft, example: Phrase) -> Finding {
+fn explain_invalid_label_key(draft: FindingDraft, example: Phrase) -> Finding {
     draft.because("is no key of a label").fix(phrase!("write one such as {}", example))
 }
 

@@ -4,7 +4,7 @@ use super::nodes::required_by_kubernetes;
 use crate::etcd::checks::Quantity;
 use crate::etcd::shape::{Misfit, QUANTITY, Shape};
 use crate::etcd::{Decode as _, Int32, Int64, IntOrText, Operator, Path, Text, Wrong};
-use crate::rules::finding::{Cause, Draft, Finding, Report, forbidden, required};
+use crate::rules::finding::{Cause, Finding, FindingDraft, Report, forbidden, required};
 use crate::rules::input::Settings;
 use crate::rules::input::node::JsonNode;
 use crate::text::phrase::{Phrase, bare, key, phrase, plain, quote, removal, value};
@@ -22,9 +22,9 @@ pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
     }
 }
 
-fn type_draft(path: &Path<'_>, wrong: &Wrong) -> Draft {
+fn type_draft(path: &Path<'_>, wrong: &Wrong) -> FindingDraft {
     let shown = if wrong.is_scalar() { bare(&wrong.shown) } else { plain(&wrong.shown) };
-    Draft::new(Cause::TypeInvalid, path, shown, &wrong.shown)
+    FindingDraft::new(Cause::TypeInvalid, path, shown, &wrong.shown)
 }
 
 fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {

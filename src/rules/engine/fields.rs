@@ -7,7 +7,7 @@ use validator::{Validate, ValidationError, ValidationErrors, ValidationErrorsKin
 
 use crate::etcd::checks::{CAUSE, mistake_of};
 use crate::etcd::{Etcd, json_name};
-use crate::rules::finding::{Cause, Draft, Report};
+use crate::rules::finding::{Cause, FindingDraft, Report};
 use crate::text::phrase::{bare, quote};
 
 /// Runs the checks that need only one field.
@@ -50,7 +50,7 @@ fn report_error(path: &str, error: &ValidationError, report: &mut Report) {
         other => bare(other),
     };
     report.begin(rule);
-    report.add(Draft::new(cause(error), path, shown, value).explain(mistake_of(error)));
+    report.add(FindingDraft::new(cause(error), path, shown, value).explain(mistake_of(error)));
 }
 
 fn cause(error: &ValidationError) -> Cause {

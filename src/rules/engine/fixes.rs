@@ -7,7 +7,7 @@ use crate::etcd::Operator;
 use crate::etcd::desired::Port;
 use crate::etcd::fields::Walk;
 use crate::etcd::json::path::is_within;
-use crate::rules::finding::{Cause, Finding, Findings, Origin};
+use crate::rules::finding::{Cause, Finding, FindingOrigin, Findings};
 use crate::rules::input::ports::etcd_ports;
 use crate::rules::input::{
     ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME,
@@ -22,7 +22,7 @@ const STORAGE_CLASS: &str = "spec.storageClass";
 
 pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
     for finding in &mut found.all {
-        let fix = if finding.origin == Origin::Ratcheted {
+        let fix = if finding.origin == FindingOrigin::Ratcheted {
             fix_for_ratcheted(finding, change).map(Phrase::from)
         } else if finding.prefers_stored_value {
             advise_stored_value(&finding.field, change)

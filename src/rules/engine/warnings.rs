@@ -1,7 +1,9 @@
 //! Runs the warnings that apply to each kind of request, and applies the administrator's levels.
 
 use crate::rules::catalogue::{WARNINGS, WarningCheck};
-use crate::rules::finding::{EffectiveLevels, Finding, Findings, Level, Origin, WarningCollector};
+use crate::rules::finding::{
+    EffectiveLevels, Finding, FindingOrigin, Findings, RuleLevel, WarningCollector,
+};
 use crate::rules::input::hash::HashSet;
 use crate::rules::input::replicas::{REPLICAS, wakes_with_same_size};
 use crate::rules::input::{Change, Settings, View};
@@ -103,11 +105,11 @@ pub(super) fn apply_levels(
     preexisting: &PreexistingWarnings,
 ) {
     found.all.retain(|finding| {
-        finding.origin != Origin::Warning || levels.of_warning(finding.id) != Level::Off
+        finding.origin != FindingOrigin::Warning || levels.of_warning(finding.id) != RuleLevel::Off
     });
 
-    for warning in found.all.iter_mut().filter(|finding| finding.origin == Origin::Warning) {
-        if levels.of_warning(warning.id) == Level::Reject && !preexisting.contains(warning) {
+    for warning in found.all.iter_mut().filter(|finding| finding.origin == FindingOrigin::Warning) {
+        if levels.of_warning(warning.id) == RuleLevel::Reject && !preexisting.contains(warning) {
             let is_about_deletion =
                 matches!(find_check(warning.id), Some(WarningCheck::Deleted(_)));
             warning.raise(if is_about_deletion { KEEP_ETCD_FIX } else { UNDO_CHANGE_FIX });

@@ -2,16 +2,16 @@
 
 use std::fmt::{Debug, Display};
 
-use super::identity::Identity;
+use super::identity::ViolationKey;
 use super::{
-    Cause, Draft, Finding, Report, duplicate, fingerprint, forbidden, invalid, invalid_number,
-    required, unsupported,
+    Cause, Finding, FindingDraft, Report, duplicate, fingerprint, forbidden, invalid,
+    invalid_number, required, unsupported,
 };
 use crate::text::phrase::{bare, plain};
 
 #[deprecated = "only the rules of the catalogue write to a report"]
 impl Report {
-    fn add_text(&mut self, draft: Draft, detail: impl Display) -> &mut Self {
+    fn add_text(&mut self, draft: FindingDraft, detail: impl Display) -> &mut Self {
         self.add(draft.fix(plain(detail)));
         self
     }
@@ -41,7 +41,7 @@ impl Report {
     /// Gives the last violation the same identity at whichever field of a relation it is reported.
     /// `value` combines the values of all these fields.
     pub fn same_at(&mut self, place: &'static str, value: String) -> &mut Self {
-        self.change_last(|last| last.identity = Identity::at_place(place, value))
+        self.change_last(|last| last.identity = ViolationKey::at_place(place, value))
     }
 
     /// Reports an invalid value.
@@ -81,7 +81,7 @@ impl Report {
         number: &str,
         detail: impl Display,
     ) -> &mut Self {
-        self.add_text(Draft::new(Cause::Duplicate, field, bare(number), number), detail)
+        self.add_text(FindingDraft::new(Cause::Duplicate, field, bare(number), number), detail)
     }
 
     /// Reports a value that isn't supported.
@@ -108,7 +108,7 @@ impl Report {
         value: &dyn Debug,
     ) -> &mut Self {
         let excess = have.saturating_sub(most);
-        let draft = Draft::new(Cause::TooMany, field, plain(have), fingerprint(value));
+        let draft = FindingDraft::new(Cause::TooMany, field, plain(have), fingerprint(value));
         self.add_text(
             draft,
             format_args!("must have at most {most} entries; remove {excess} of them"),
@@ -122,6 +122,6 @@ impl Report {
         shown: &str,
         detail: impl Display,
     ) -> &mut Self {
-        self.add_text(Draft::new(Cause::TypeInvalid, field, bare(shown), shown), detail)
+        self.add_text(FindingDraft::new(Cause::TypeInvalid, field, bare(shown), shown), detail)
     }
 }

@@ -2,16 +2,16 @@
 
 use std::fmt::{Debug, Display};
 
-use super::identity::{Identity, fingerprint};
+use super::identity::{ViolationKey, fingerprint};
 use super::message::printable;
-use super::{Cause, Finding, Level, Origin};
+use super::{Cause, Finding, FindingOrigin, RuleLevel};
 use crate::text::phrase::{Mistake, Phrase, bare, plain, quote};
 
 /// A finding that still lacks its fix. A report doesn't accept a draft.
 #[must_use]
-pub(crate) struct Draft(Finding);
+pub(crate) struct FindingDraft(Finding);
 
-impl Draft {
+impl FindingDraft {
     /// Begins a violation. Messages show the value as `shown`, and ratcheting compares `compared`.
     pub(in crate::rules) fn new(
         cause: Cause,
@@ -21,8 +21,8 @@ impl Draft {
     ) -> Self {
         Self(Finding {
             id: "",
-            origin: Origin::Rule,
-            level: Level::Reject,
+            origin: FindingOrigin::Rule,
+            level: RuleLevel::Reject,
             field: printable(field.to_string()),
             cause,
             value: shown,
@@ -37,7 +37,7 @@ impl Draft {
             found_at: None,
             names_field: false,
             is_announcement: false,
-            identity: Identity::from_value(compared),
+            identity: ViolationKey::from_value(compared),
         })
     }
 
@@ -63,59 +63,62 @@ impl Draft {
 
     /// Completes a warning that only says what the server has done, and so has no level.
     pub(crate) fn without_fix(self) -> Finding {
-        Finding { origin: Origin::Warning, level: Level::Warn, ..self.0 }
+        Finding { origin: FindingOrigin::Warning, level: RuleLevel::Warn, ..self.0 }
     }
 }
 
 /// Begins a finding about an invalid value.
-pub(in crate::rules) fn invalid(field: impl Display, value: &str) -> Draft {
-    Draft::new(Cause::Invalid, field, quote(value), value)
+pub(in crate::rules) fn invalid(field: impl Display, value: &str) -> FindingDraft {
+    FindingDraft::new(Cause::Invalid, field, quote(value), value)
 }
 
 /// Begins a finding about an invalid number.
-pub(in crate::rules) fn invalid_number(field: impl Display, value: i64) -> Draft {
-    Draft::new(Cause::Invalid, field, bare(value), value)
+pub(in crate::rules) fn invalid_number(field: impl Display, value: i64) -> FindingDraft {
+    FindingDraft::new(Cause::Invalid, field, bare(value), value)
 }
 
 /// Begins a finding about a missing value.
-pub(in crate::rules) fn required(field: impl Display) -> Draft {
-    Draft::new(Cause::Required, field, Phrase::default(), "")
+pub(in crate::rules) fn required(field: impl Display) -> FindingDraft {
+    FindingDraft::new(Cause::Required, field, Phrase::default(), "")
 }
 
 /// Begins a finding about a duplicate value.
-pub(in crate::rules) fn duplicate(field: impl Display, value: &str) -> Draft {
-    Draft::new(Cause::Duplicate, field, quote(value), value)
+pub(in crate::rules) fn duplicate(field: impl Display, value: &str) -> FindingDraft {
+    FindingDraft::new(Cause::Duplicate, field, quote(value), value)
 }
 
 /// Begins a finding about a duplicate number.
-pub(in crate::rules) fn duplicate_number(field: impl Display, value: i64) -> Draft {
-    Draft::new(Cause::Duplicate, field, bare(value), value)
+pub(in crate::rules) fn duplicate_number(field: impl Display, value: i64) -> FindingDraft {
+    FindingDraft::new(Cause::Duplicate, field, bare(value), value)
 }
 
 /// Begins a finding about a value that isn't one of the supported ones.
-pub(in crate::rules) fn unsupported(field: impl Display, value: &str) -> Draft {
-    Draft::new(Cause::NotSupported, field, quote(value), value)
+pub(in crate::rules) fn unsupported(field: impl Display, value: &str) -> FindingDraft {
+    FindingDraft::new(Cause::NotSupported, field, quote(value), value)
 }
 
 /// Begins a finding about a field, a change or a deletion that isn't allowed.
-pub(in crate::rules) fn forbidden(field: impl Display) -> Draft {
-    Draft::new(Cause::Forbidden, field, Phrase::default(), "")
+pub(in crate::rules) fn forbidden(field: impl Display) -> FindingDraft {
+    FindingDraft::new(Cause::Forbidden, field, Phrase::default(), "")
 }
 
 /// Begins a finding about a list that is too long.
-pub(in crate::rules) fn too_many(field: impl Display, list: &[impl Debug]) -> Draft {
-    Draft::new(Cause::TooMany, field, plain(list.len()), fingerprint(&list))
+pub(in crate::rules) fn too_many(field: impl Display, list: &[impl Debug]) -> FindingDraft {
+    FindingDraft::new(Cause::TooMany, field, plain(list.len()), fingerprint(&list))
 }
 
 /// Begins a warning about a field. `problem` is a whole sentence, since kubectl shows a warning
 /// without the field.
-pub(crate) fn warning(field: impl Display, problem: impl Into<Phrase>) -> Draft {
-    let Draft(finding) = forbidden(field).because(problem);
-    Draft(Finding { origin: Origin::Warning, level: Level::Warn, ..finding })
+pub(crate) fn warning(field: impl Display, problem: impl Into<Phrase>) -> FindingDraft {
+    let FindingDraft(finding) = forbidden(field).because(problem);
+    FindingDraft(Finding { origin: FindingOrigin::Warning, level: RuleLevel::Warn, ..finding })
 }
 
 /// Begins a warning whose message has the field path before the problem.
-pub(in crate::rules) fn field_warning(field: impl Display, problem: impl Into<Phrase>) -> Draft {
-    let Draft(finding) = warning(field, problem);
-    Draft(Finding { names_field: true, ..finding })
+pub(in crate::rules) fn field_warning(
+    field: impl Display,
+    problem: impl Into<Phrase>,
+) -> FindingDraft {
+    let FindingDraft(finding) = warning(field, problem);
+    FindingDraft(Finding { names_field: true, ..finding })
 }

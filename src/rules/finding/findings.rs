@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Finding, Level, Origin};
+use super::{Finding, FindingOrigin, RuleLevel};
 
 /// All that the rules and warnings have found in a request.
 #[derive(Clone, Debug, Default)]
@@ -24,10 +24,10 @@ pub(super) enum FindingClass {
 impl Finding {
     pub(super) fn class(&self) -> FindingClass {
         match self.origin {
-            _ if self.level == Level::Reject => FindingClass::Rejecting,
-            Origin::Rule => FindingClass::Tolerated,
-            Origin::Warning => FindingClass::Warning,
-            Origin::Ratcheted => FindingClass::Ratcheted,
+            _ if self.level == RuleLevel::Reject => FindingClass::Rejecting,
+            FindingOrigin::Rule => FindingClass::Tolerated,
+            FindingOrigin::Warning => FindingClass::Warning,
+            FindingOrigin::Ratcheted => FindingClass::Ratcheted,
         }
     }
 
@@ -65,13 +65,13 @@ impl Findings {
 
     /// Whether ratcheting tolerates a violation.
     pub(crate) fn has_ratcheted(&self) -> bool {
-        self.all.iter().any(|finding| finding.origin == Origin::Ratcheted)
+        self.all.iter().any(|finding| finding.origin == FindingOrigin::Ratcheted)
     }
 
     /// Removes the violations that ratcheting tolerates. Such a violation is worth a warning only
     /// if a request changes `spec`.
     pub(crate) fn remove_ratcheted(&mut self) {
-        self.all.retain(|finding| finding.origin != Origin::Ratcheted);
+        self.all.retain(|finding| finding.origin != FindingOrigin::Ratcheted);
     }
 
     pub(in crate::rules) fn append(&mut self, other: Self) {

@@ -5,14 +5,14 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The part of a violation's identity that its rule decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Identity {
+pub(super) struct ViolationKey {
     /// Replaces the field if the violation can be reported at one of several fields.
     place: Option<&'static str>,
     /// A hash of the values that violate the rule, so that a large value isn't copied.
     values: u64,
 }
 
-impl Identity {
+impl ViolationKey {
     pub(super) fn from_value(value: impl Display) -> Self {
         Self { place: None, values: hash_text(0, value) }
     }

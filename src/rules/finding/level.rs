@@ -9,7 +9,7 @@ const OFF_BY_DEFAULT: [&str; 3] = ["require-tls", "require-authentication", "req
 /// What a finding does to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Level {
+pub(crate) enum RuleLevel {
     /// Nothing.
     Off,
     /// The user gets a warning.
@@ -18,7 +18,7 @@ pub(crate) enum Level {
     Reject,
 }
 
-impl Level {
+impl RuleLevel {
     /// Returns the level in the spelling of flags, records and metrics.
     pub(crate) const fn word(self) -> &'static str {
         match self {
@@ -36,11 +36,11 @@ impl Level {
 /// The levels in one namespace. Only levels that differ from the defaults are stored, so the usual
 /// case costs no lookup.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct EffectiveLevels(Option<Arc<BTreeMap<&'static str, Level>>>);
+pub(crate) struct EffectiveLevels(Option<Arc<BTreeMap<&'static str, RuleLevel>>>);
 
 impl EffectiveLevels {
     /// Stores the levels that differ from the defaults.
-    pub(in crate::rules) fn new(changed: BTreeMap<&'static str, Level>) -> Self {
+    pub(in crate::rules) fn new(changed: BTreeMap<&'static str, RuleLevel>) -> Self {
         Self((!changed.is_empty()).then(|| Arc::new(changed)))
     }
 
@@ -50,22 +50,22 @@ impl EffectiveLevels {
     }
 
     /// Returns the level of an id, or `None` if the id has its default level.
-    pub(crate) fn changed(&self, id: &str) -> Option<Level> {
+    pub(crate) fn changed(&self, id: &str) -> Option<RuleLevel> {
         self.0.as_ref()?.get(id).copied()
     }
 
     /// Lists the levels that aren't the defaults.
-    pub(crate) fn all_changed(&self) -> impl Iterator<Item = (&'static str, Level)> {
+    pub(crate) fn all_changed(&self) -> impl Iterator<Item = (&'static str, RuleLevel)> {
         self.0.iter().flat_map(|changed| changed.iter()).map(|(id, level)| (*id, *level))
     }
 
     /// Returns the level of a rule.
-    pub(crate) fn of_rule(&self, id: &str) -> Level {
-        self.changed(id).unwrap_or_else(|| Level::default_of_rule(id))
+    pub(crate) fn of_rule(&self, id: &str) -> RuleLevel {
+        self.changed(id).unwrap_or_else(|| RuleLevel::default_of_rule(id))
     }
 
     /// Returns the level of a warning.
-    pub(crate) fn of_warning(&self, id: &str) -> Level {
-        self.changed(id).unwrap_or(Level::Warn)
+    pub(crate) fn of_warning(&self, id: &str) -> RuleLevel {
+        self.changed(id).unwrap_or(RuleLevel::Warn)
     }
 }

@@ -1,6 +1,6 @@
 //! Prints a finding. Responses, the audit log and `lint` all get their words from here.
 
-use super::{Finding, Level, Origin};
+use super::{Finding, FindingOrigin, RuleLevel};
 use crate::text::{escaped, is_plain, shortened};
 
 /// Maximum length of a violation's message without its id, in characters.
@@ -43,13 +43,13 @@ impl Finding {
     }
 
     fn is_plain_warning(&self) -> bool {
-        self.origin == Origin::Warning && self.level == Level::Warn
+        self.origin == FindingOrigin::Warning && self.level == RuleLevel::Warn
     }
 
     /// Prints problem and fix after `start`, within `max` characters, and then the id in brackets.
     fn print(&self, start: String, max: usize) -> String {
-        let start_bytes =
-            start.len() + if self.origin == Origin::Ratcheted { RATCHETED_PREFIX.len() } else { 0 };
+        let start_bytes = start.len()
+            + if self.origin == FindingOrigin::Ratcheted { RATCHETED_PREFIX.len() } else { 0 };
         let mut text = self.append_problem(start);
         let problem_bytes = text.len();
         if !self.fix.is_empty() {
@@ -88,7 +88,7 @@ impl Finding {
             return text + self.problem.as_str();
         }
 
-        if self.origin == Origin::Ratcheted {
+        if self.origin == FindingOrigin::Ratcheted {
             text.push_str(RATCHETED_PREFIX);
         }
         if let Some(field) = &self.found_at {
@@ -98,13 +98,13 @@ impl Finding {
         text.push_str(self.cause.prefix());
         // The message of a raised warning has Kubernetes' form of `Forbidden`, which shows no
         // value.
-        if self.origin != Origin::Warning && !self.value.is_empty() {
+        if self.origin != FindingOrigin::Warning && !self.value.is_empty() {
             text.extend([": ", self.value.as_str()]);
         }
         if !self.problem.is_empty() {
             text.extend([": ", self.problem.as_str()]);
         }
-        if self.origin == Origin::Warning {
+        if self.origin == FindingOrigin::Warning {
             text.push_str(RAISED_SUFFIX);
         }
 

@@ -19,18 +19,18 @@ mod report;
 pub use cause::Cause;
 pub(crate) use draft::warning;
 pub(super) use draft::{
-    Draft, duplicate, duplicate_number, field_warning, forbidden, invalid, invalid_number,
+    FindingDraft, duplicate, duplicate_number, field_warning, forbidden, invalid, invalid_number,
     required, too_many, unsupported,
 };
 pub(crate) use findings::Findings;
 pub(super) use identity::fingerprint;
-pub(crate) use level::{EffectiveLevels, Level};
+pub(crate) use level::{EffectiveLevels, RuleLevel};
 pub use report::{Report, WarningCollector};
 
 use std::fmt::Display;
 
 use crate::text::phrase::Phrase;
-use identity::Identity;
+use identity::ViolationKey;
 
 /// What a rule or a warning has found at a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,9 +38,9 @@ use identity::Identity;
 pub(crate) struct Finding {
     /// The id of the rule or the warning.
     pub(crate) id: &'static str,
-    pub(crate) origin: Origin,
+    pub(crate) origin: FindingOrigin,
     /// Whether the finding rejects the request, or only warns.
-    pub(crate) level: Level,
+    pub(crate) level: RuleLevel,
     /// Kubernetes field path.
     pub(crate) field: String,
     pub(crate) cause: Cause,
@@ -76,7 +76,7 @@ pub(crate) struct Finding {
     /// Whether the finding is a warning about the effect of a request. The fix then prepares for
     /// the effect instead of preventing the effect.
     is_announcement: bool,
-    identity: Identity,
+    identity: ViolationKey,
 }
 
 /// The parts that make two warnings the same. The fix doesn't count, since a fix may depend on
@@ -92,7 +92,7 @@ pub(super) struct WarningKey<'f> {
 
 /// What has led to a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub(crate) enum FindingOrigin {
     /// The violation of a rule.
     Rule,
     /// A warning.
@@ -149,7 +149,7 @@ impl Finding {
     /// Makes the finding the same for ratcheting, at whichever field of a relation the finding is
     /// reported. `value` combines the values of all these fields.
     pub(super) fn same_at(mut self, place: &'static str, value: impl Display) -> Self {
-        self.identity = Identity::at_place(place, value);
+        self.identity = ViolationKey::at_place(place, value);
         self
     }
 
@@ -166,7 +166,7 @@ impl Finding {
     /// Turns a warning into an error. `way_out` replaces the fix of a warning that only announces
     /// an effect.
     pub(super) fn raise(&mut self, way_out: &'static str) {
-        self.level = Level::Reject;
+        self.level = RuleLevel::Reject;
         if self.is_announcement {
             self.fix = way_out.into();
         }

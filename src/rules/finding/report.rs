@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::findings::FindingClass;
-use super::{Draft, EffectiveLevels, Finding, Findings, Level, Origin};
+use super::{EffectiveLevels, Finding, FindingDraft, FindingOrigin, Findings, RuleLevel};
 use crate::etcd::Operator;
 
 /// Maximum number of violations of one class that a report keeps. The limit is many times what a
@@ -42,12 +42,12 @@ impl Report {
 
     /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
     pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
-        self.levels.of_rule(rule) == Level::Reject
+        self.levels.of_rule(rule) == RuleLevel::Reject
     }
 
     /// Whether the current rule is off, and so needn't run.
     pub(in crate::rules) fn is_off(&self) -> bool {
-        self.levels.of_rule(self.rule) == Level::Off
+        self.levels.of_rule(self.rule) == RuleLevel::Off
     }
 
     /// Whether no rule is violated.
@@ -71,7 +71,7 @@ impl Report {
     fn push(&mut self, mut finding: Finding) {
         finding.id = self.rule;
         finding.level = self.levels.of_rule(self.rule);
-        if finding.level == Level::Off {
+        if finding.level == RuleLevel::Off {
             return;
         }
 
@@ -79,15 +79,15 @@ impl Report {
         self.identities.push(identity);
         if let Some(remaining @ 1..) = self.tolerated.get_mut(&identity) {
             *remaining -= 1;
-            finding.origin = Origin::Ratcheted;
-            finding.level = Level::Warn;
+            finding.origin = FindingOrigin::Ratcheted;
+            finding.level = RuleLevel::Warn;
         }
 
         let count = self.counts.entry(finding.class()).or_default();
         *count += 1;
         if *count <= KEPT_VIOLATIONS_MAX {
             self.found.all.push(finding);
-        } else if finding.level == Level::Reject {
+        } else if finding.level == RuleLevel::Reject {
             self.found.left_out += 1;
         }
     }
@@ -109,7 +109,7 @@ impl WarningCollector {
     }
 
     /// Adds a warning about the effect of a request.
-    pub(in crate::rules) fn announce(&mut self, effect: Draft) {
+    pub(in crate::rules) fn announce(&mut self, effect: FindingDraft) {
         self.announce_with_advice(effect.without_fix());
     }
 

@@ -2,10 +2,10 @@
 
 use super::settings::Settings;
 use super::view::{View, items};
-use crate::etcd::effects::{Cluster, Edit, Effects, effects};
+use crate::etcd::effects::{ClusterFacts, Edit, Effects, effects};
 use crate::etcd::json::path::is_within;
 use crate::etcd::{Operator, Status};
-use crate::rules::finding::{EffectiveLevels, Level, Report};
+use crate::rules::finding::{EffectiveLevels, Report, RuleLevel};
 use std::cell::OnceCell;
 
 /// Runs the rules about an object, regardless of its earlier state.
@@ -63,7 +63,7 @@ impl<'a> Change<'a> {
 
     /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
     pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
-        self.levels.of_rule(rule) == Level::Reject
+        self.levels.of_rule(rule) == RuleLevel::Reject
     }
 
     /// Whether the old value of a field, or of a nested field, violated a rule.
@@ -110,7 +110,7 @@ impl<'a> Change<'a> {
         let edit = Edit::between(self.new.name(), self.old.spec()?, self.new.spec()?, operator)?;
 
         let other_voters = self.old.status().and_then(|status| status.other_voters.get());
-        let cluster = Cluster {
+        let cluster = ClusterFacts {
             has_members: self.has_members(),
             sources: self.recorded_sources(),
             is_shared: other_voters.is_some_and(|voters| !voters.is_empty()),

@@ -1,4 +1,4 @@
-//! The combined cluster that an Etcd is part of, and how a deletion affects that cluster.
+//! The shared cluster that an Etcd is part of, and how a deletion affects that cluster.
 
 use super::settings::Settings;
 use super::view::{View, items};
@@ -8,7 +8,7 @@ use crate::etcd::{
     Text,
 };
 
-/// The numbers of voters in a combined cluster.
+/// The numbers of voters in a shared cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::rules) struct CombinedCluster {
     /// Number of members that don't belong to this Etcd.
@@ -32,13 +32,13 @@ pub(in crate::rules) enum OtherVoters {
 }
 
 impl CombinedCluster {
-    /// Returns the combined cluster that an Etcd is part of, or may be part of while its join isn't
+    /// Returns the shared cluster that an Etcd is part of, or may be part of while its join isn't
     /// complete.
     pub(in crate::rules) fn from_view(view: &View<'_>) -> Option<Self> {
         Self::from_status(view).or_else(|| Self::while_joining(view))
     }
 
-    /// Returns the combined cluster of an Etcd that has joined a source, or that other Etcds have
+    /// Returns the shared cluster of an Etcd that has joined a source, or that other Etcds have
     /// joined. The other members are the voters that the controller sees (`status.otherVoters`).
     /// Without a controller, the record of the join counts until the source members have left, even
     /// if the condition of a complete join is missing.
@@ -86,7 +86,7 @@ impl CombinedCluster {
         usize::midpoint(self.sources, self.targets) + 1
     }
 
-    /// Whether the other members alone would be fewer than the quorum of the combined cluster.
+    /// Whether the other members alone would be fewer than the quorum of the shared cluster.
     pub(in crate::rules) fn loses_quorum(self) -> bool {
         self.targets > 0 && self.sources < self.quorum()
     }
@@ -106,7 +106,7 @@ pub(in crate::rules) fn allows_quorum_loss(view: &View<'_>) -> bool {
     view.annotation(ALLOW_QUORUM_LOSS) == Some("true")
 }
 
-/// Returns the combined cluster that would lose its quorum if the Etcd were deleted. Returns `None`
+/// Returns the shared cluster that would lose its quorum if the Etcd were deleted. Returns `None`
 /// if an annotation allows the loss, or if the Etcd is terminating already.
 pub(in crate::rules) fn quorum_lost_by_deletion(
     view: &View<'_>,
@@ -118,7 +118,7 @@ pub(in crate::rules) fn quorum_lost_by_deletion(
     left_behind(view, settings).filter(|combined| combined.loses_quorum())
 }
 
-/// Returns the combined cluster whose member list would keep the Etcd's members after its deletion.
+/// Returns the shared cluster whose member list would keep the Etcd's members after its deletion.
 pub(in crate::rules) fn left_behind(
     view: &View<'_>,
     settings: &Settings,

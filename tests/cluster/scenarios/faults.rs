@@ -45,7 +45,11 @@ fn a_spec_that_differs_foreign_data_a_stale_learner_and_a_dead_voter_are_named_a
     let late = waits_for_a_stale_learner(&source, &create);
     source.stop(2);
     remove_as_advised(&source, &late);
-    late.until_held_up(&["2 of 3 voters are well, and an add needs 3", "src-2 (", "[Unhealthy]"]);
+    late.until_held_up(&[
+        "2 of 3 voters are healthy, and adding a member needs 3",
+        "src-2 (",
+        "[Unhealthy]",
+    ]);
     assert_eq!(source.members(), before);
     source.run(2, IMAGE_3_6);
     late.until_joined();

@@ -157,7 +157,7 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
     let (_, before) = main.members(0);
     let error =
         refused(&main, &["replace-member", "main", "main-1", "--new-volume", "--timeout", "1s"]);
-    assert!(error.contains("the operation goes on"), "{error}");
+    assert!(error.contains("the operation continues"), "{error}");
     let advice = eventually(SOON, "status says what to delete", || {
         let shown = main.shown();
         let advice = shown

@@ -16,11 +16,11 @@ use self::removal::EvictionStep;
 pub(crate) use self::withdrawal::Withdrawal;
 use super::Blocked;
 use super::facts::{Live, Unseen};
-use super::origin::Checked;
+use super::origin::CheckedLists;
 use crate::member::{ClusterId, Config, EvictionRequest, MemberId};
 
 /// The member list of the agent's own cluster, or why there is none.
-pub(crate) type MemberList<'a> = Result<Checked<&'a Live>, &'a Unseen>;
+pub(crate) type MemberList<'a> = Result<CheckedLists<&'a Live>, &'a Unseen>;
 
 /// What an agent knows while its etcd runs.
 pub(crate) struct RunningFacts<'a> {
@@ -31,7 +31,7 @@ pub(crate) struct RunningFacts<'a> {
     /// Whether a task, such as a defragmentation, is in progress.
     pub(crate) has_task: bool,
     /// `None` if the API server hasn't answered.
-    pub(crate) requests: Option<&'a Requests>,
+    pub(crate) requests: Option<&'a PodRequests>,
     pub(crate) withdrawal: Option<Withdrawal>,
     pub(crate) now: Instant,
     /// `None` until a row asks for it.
@@ -42,7 +42,7 @@ pub(crate) struct RunningFacts<'a> {
 
 /// What the controller has requested of the agent's pod.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Requests {
+pub(crate) struct PodRequests {
     /// The member that is to leave for good.
     pub(crate) removal: Option<MemberId>,
     pub(crate) eviction: Option<EvictionRequest>,

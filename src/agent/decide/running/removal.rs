@@ -86,8 +86,8 @@ pub fn evicted<'a>(
     }
 
     Err(format!(
-        "{} isn't removed, since it should be {} at {}: if it can go, remove it: etcdctl member \
-         remove {}",
+        "{} isn't removed, since it should be {} at {}: if it can go, remove it: \
+         etcdctl member remove {}",
         member.title(),
         request.name,
         request.peer_urls.join(" "),
@@ -112,8 +112,8 @@ pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
     }
 
     let message = format!(
-        "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for \
-         {}",
+        "is to leave; {healthy} of the {} other voters are healthy, and {needed} must be: waits \
+         for {}",
         rest.len(),
         describe_awaited(&rest, Duration::ZERO)
     );

@@ -1,6 +1,6 @@
 use super::*;
 use crate::agent::decide::facts::Member;
-use crate::agent::decide::origin::{Answer, Evidence};
+use crate::agent::decide::origin::{ListAnswer, OwnCluster};
 use crate::agent::testing::{CLUSTER, config, live, others, voter};
 use crate::member::WaitReason;
 
@@ -12,7 +12,7 @@ struct Case {
     replicas: u32,
     members: Vec<Member>,
     is_listed: bool,
-    requests: Requests,
+    requests: PodRequests,
     withdrawal: Option<Withdrawal>,
     join: Option<JoinFacts>,
     has_leader: bool,
@@ -30,7 +30,7 @@ fn cluster(replicas: u32, voters: u64, down: usize) -> Case {
         replicas,
         members,
         is_listed: true,
-        requests: Requests { drain_time: DRAIN_TIME, ..Requests::default() },
+        requests: PodRequests { drain_time: DRAIN_TIME, ..PodRequests::default() },
         withdrawal: None,
         join: None,
         has_leader: true,
@@ -54,9 +54,10 @@ fn learner(blocker: Option<Blocked>, is_stalled: bool) -> Case {
 impl Case {
     /// Returns the step, and whether it has needed the member list.
     fn decide(&self) -> (RunningStep, bool) {
-        let answer = Answer { url: String::new(), live: live(self.members.clone()), endpoint: () };
+        let answer =
+            ListAnswer { url: String::new(), live: live(self.members.clone()), endpoint: () };
         let cluster = if self.is_listed { CLUSTER } else { ClusterId(0xf0) };
-        let checked = Evidence::Member(OWN, cluster).select(vec![answer]).unwrap();
+        let checked = OwnCluster::Member(OWN, cluster).select(vec![answer]).unwrap();
         let config = config(self.replicas, &[]);
         let mut facts = RunningFacts {
             config: &config,

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Defragmentation, Requests, RunningFacts, RunningStep};
+use super::{Defragmentation, PodRequests, RunningFacts, RunningStep};
 use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::Live;
 use crate::member::{MemberId, quorum};
@@ -26,7 +26,7 @@ pub(crate) enum Withdrawal {
     Closed,
 }
 
-impl Requests {
+impl PodRequests {
     fn removes(&self, own: MemberId) -> bool {
         self.removal == Some(own)
             || self.eviction.as_ref().is_some_and(|request| request.member == own)
@@ -39,7 +39,7 @@ impl Requests {
 }
 
 /// Returns the requests, if the withdrawal may change now.
-fn requests_of_idle_voter<'a>(facts: &RunningFacts<'a>) -> Option<&'a Requests> {
+fn requests_of_idle_voter<'a>(facts: &RunningFacts<'a>) -> Option<&'a PodRequests> {
     if facts.has_task || facts.is_learner { None } else { facts.requests }
 }
 

@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use futures_util::future::join_all;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Options, compare};
+use super::{ComparisonOptions, compare};
 use crate::agent::etcd::contact::{AtClientPort, Contact};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd_client::{Endpoint, Fault};
@@ -162,8 +162,11 @@ impl ComparedMembers {
         self.proved.retain(|id| self.members.contains(id));
         let progress =
             |done: u64, all: u64| percent.store(100 * done / all.max(1), Ordering::Relaxed);
-        let options =
-            Options { allows_pause: self.allows_pause, proved: &self.proved, progress: &progress };
+        let options = ComparisonOptions {
+            allows_pause: self.allows_pause,
+            proved: &self.proved,
+            progress: &progress,
+        };
 
         let began = Instant::now();
         let mut comparison = match self.find_contacts().await {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::etcd_client::kv::prefix_range;
-use crate::etcd_client::scan::{Span, Summary};
+use crate::etcd_client::scan::{PageRange, PageSummary};
 
 /// The most keys in a page. With values of etcd's default maximum, a member needs 384 MiB for such
 /// a page.
@@ -15,7 +15,7 @@ const PAGE_TIME: Duration = Duration::from_millis(200);
 /// for the index meanwhile.
 const COUNTED_MAX: i64 = 10_000;
 
-pub(super) struct Cursor {
+pub(super) struct KeyCursor {
     from: Vec<u8>,
     /// The next range has only keys that share so many bytes with `from`.
     depth: usize,
@@ -23,15 +23,15 @@ pub(super) struct Cursor {
     quickest: Duration,
 }
 
-impl Cursor {
+impl KeyCursor {
     pub(super) const fn new() -> Self {
         Self { from: Vec::new(), depth: 0, limit: 4, quickest: Duration::MAX }
     }
 
-    pub(super) fn span(&self) -> Span {
+    pub(super) fn span(&self) -> PageRange {
         let (key, range_end) =
             prefix_range(&self.from, self.from.get(..self.depth).unwrap_or(&self.from));
-        Span { key, range_end, limit: self.limit }
+        PageRange { key, range_end, limit: self.limit }
     }
 
     pub(super) fn shrink(&mut self) {
@@ -39,7 +39,7 @@ impl Cursor {
     }
 
     /// Moves past the pages that the members have sent. Returns whether keys may be left.
-    pub(super) fn advance(&mut self, pages: &[Summary], slowest: Duration) -> bool {
+    pub(super) fn advance(&mut self, pages: &[PageSummary], slowest: Duration) -> bool {
         self.quickest = self.quickest.min(slowest);
         // Pages end at different keys only if members differ. A damaged key must not lead back.
         let unfinished = pages.iter().filter(|page| page.has_more && page.last >= self.from);
@@ -76,7 +76,7 @@ mod tests {
     fn scan(mut keys: Vec<Vec<u8>>) -> usize {
         keys.sort();
         keys.dedup();
-        let mut cursor = Cursor::new();
+        let mut cursor = KeyCursor::new();
         let mut read = Vec::new();
 
         let mut counted = 0;
@@ -88,12 +88,12 @@ mod tests {
             read.extend_from_slice(page);
             counted += end - begin;
 
-            let summary = Summary {
+            let summary = PageSummary {
                 first: page.first().cloned().unwrap_or_default(),
                 last: page.last().cloned().unwrap_or_default(),
                 has_more: page.len() < end - begin,
                 in_range: i64::try_from(end - begin).unwrap(),
-                ..Summary::default()
+                ..PageSummary::default()
             };
 
             if !cursor.advance(&[summary], Duration::ZERO) {

@@ -22,7 +22,7 @@ use crate::member::MemberId;
 use crate::member::comparison::{Comparison, Scope, Verdict};
 pub(in crate::agent) use comparer::{ComparedMembers, Comparer};
 pub(crate) use ranges::find_differing_key;
-use verdict::Sample;
+use verdict::MemberSample;
 
 /// Time before a bad hash is checked again. etcd commits a compaction to the database in batches,
 /// every 100 ms.
@@ -36,7 +36,7 @@ const HARMLESS_BYTES: u64 = 8 << 20;
 
 /// How members are compared.
 #[derive(Clone, Copy)]
-pub(crate) struct Options<'a> {
+pub(crate) struct ComparisonOptions<'a> {
     /// Whether a person accepts that each member pauses to compute a hash.
     pub(crate) allows_pause: bool,
     /// Members that are known to be equal. Only the first of these members is read.
@@ -46,25 +46,25 @@ pub(crate) struct Options<'a> {
 }
 
 /// Compares these members.
-pub(crate) async fn compare(members: &[Contact], options: Options<'_>) -> Comparison {
+pub(crate) async fn compare(members: &[Contact], options: ComparisonOptions<'_>) -> Comparison {
     let comparison = Round::new(members, options).compare().await;
     if comparison.verdict != Verdict::Different || options.proved.len() < 2 {
         return comparison;
     }
 
     // The member that was read in place of the other proved members may have changed.
-    Round::new(members, Options { proved: &[], ..options }).compare().await
+    Round::new(members, ComparisonOptions { proved: &[], ..options }).compare().await
 }
 
 struct Round<'a> {
     read: Vec<Contact>,
     /// The members that aren't read, and count as equal to the first proved member.
     spared: Vec<Contact>,
-    options: Options<'a>,
+    options: ComparisonOptions<'a>,
 }
 
 impl<'a> Round<'a> {
-    fn new(members: &[Contact], options: Options<'a>) -> Self {
+    fn new(members: &[Contact], options: ComparisonOptions<'a>) -> Self {
         let is_spared =
             |contact: &Contact| options.proved.iter().skip(1).any(|id| *id == contact.id());
         let (spared, read) = members.iter().cloned().partition(is_spared);
@@ -118,7 +118,7 @@ impl<'a> Round<'a> {
         Comparison::undecided(format!("a second round didn't confirm that {}", first.message))
     }
 
-    fn decide(&self, samples: Result<Vec<Sample>, Fault>) -> Comparison {
+    fn decide(&self, samples: Result<Vec<MemberSample>, Fault>) -> Comparison {
         let mut samples = match samples {
             Ok(samples) => samples,
             Err(fault) => return Comparison::undecided(fault.to_string()),
@@ -126,7 +126,7 @@ impl<'a> Round<'a> {
 
         let proved = samples.iter().find(|sample| self.options.proved.first() == Some(&sample.id));
         let hash = proved.map_or(Ok(None), |proved| proved.hash.clone());
-        samples.extend(self.spared.iter().map(|contact| Sample::new(contact, hash.clone())));
+        samples.extend(self.spared.iter().map(|contact| MemberSample::new(contact, hash.clone())));
         verdict::decide(&samples)
     }
 

@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use super::cursor::Cursor;
+use super::cursor::KeyCursor;
 use super::sample::{APPLY_TIMEOUT, POLL_INTERVAL, find_behind, highest_revision};
-use super::verdict::Sample;
+use super::verdict::MemberSample;
 use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
-use crate::etcd_client::scan::{Span, Summary, checksum};
-use crate::etcd_client::{Cause, Endpoint, Fault, Kind};
+use crate::etcd_client::scan::{PageRange, PageSummary, checksum};
+use crate::etcd_client::{Endpoint, Fault, FaultCause, Kind};
 
 /// How often one page may fail. The pauses in between add up to a minute, for a defragmentation.
 const PAGE_ATTEMPTS_MAX: u32 = 8;
@@ -37,9 +37,9 @@ pub(super) async fn checksum_keys(
     members: &[Contact],
     is_patient: bool,
     progress: &(dyn Fn(u64, u64) + Sync),
-) -> Result<Vec<Sample>, Fault> {
-    let mut samples: Vec<Sample> =
-        members.iter().map(|contact| Sample::new(contact, Ok(None))).collect();
+) -> Result<Vec<MemberSample>, Fault> {
+    let mut samples: Vec<MemberSample> =
+        members.iter().map(|contact| MemberSample::new(contact, Ok(None))).collect();
     let first = highest_revision(members).await?;
     let behind = find_behind(members, first).await?;
     if !behind.is_empty() {
@@ -50,7 +50,7 @@ pub(super) async fn checksum_keys(
     }
 
     let (mut readers, all) = find_readers(members).await?;
-    let mut cursor = Cursor::new();
+    let mut cursor = KeyCursor::new();
     let mut done = 0;
     let mut revision = first;
     let mut has_more = readers.len() > 1;
@@ -89,7 +89,7 @@ pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec
     }
     readers.sort_by_key(|reader| reader.is_behind);
 
-    let mut cursor = Cursor::new();
+    let mut cursor = KeyCursor::new();
     loop {
         let (pages, slowest) = read_with_retries(&readers, &mut cursor, false).await?;
         if pages.array_windows().all(|[one, other]| one.checksum == other.checksum) {
@@ -114,7 +114,8 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64
     let mut all = 0;
     for contact in members {
         let Ok(client) = &contact.client else { continue };
-        match client.endpoint.summarize(contact.id(), Span::first_key(), Hashed::LATEST).await {
+        match client.endpoint.summarize(contact.id(), PageRange::first_key(), Hashed::LATEST).await
+        {
             Ok(page) => all = page.in_range.unsigned_abs(),
             Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => continue,
             Err(fault) => return Err(fault),
@@ -132,12 +133,14 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64
 
 async fn read_with_retries(
     readers: &[MemberReader<'_>],
-    cursor: &mut Cursor,
+    cursor: &mut KeyCursor,
     is_patient: bool,
-) -> Result<(Vec<Summary>, Duration), Fault> {
+) -> Result<(Vec<PageSummary>, Duration), Fault> {
     for attempt in 0..PAGE_ATTEMPTS_MAX {
         match read_from_each(readers, &cursor.span()).await {
-            Err(fault) if fault.says(Cause::Compacted) || fault.says(Cause::ResponseTooLarge) => {}
+            Err(fault)
+                if fault.says(FaultCause::Compacted)
+                    || fault.says(FaultCause::ResponseTooLarge) => {}
             Err(_) if is_patient => sleep(FIRST_PAUSE * (1 << attempt)).await,
             answer => return answer,
         }
@@ -150,9 +153,9 @@ async fn read_with_retries(
 /// answer.
 async fn read_from_each(
     readers: &[MemberReader<'_>],
-    span: &Span,
-) -> Result<(Vec<Summary>, Duration), Fault> {
-    let mut pages: Vec<Summary> = Vec::new();
+    span: &PageRange,
+) -> Result<(Vec<PageSummary>, Duration), Fault> {
+    let mut pages: Vec<PageSummary> = Vec::new();
     let mut slowest = Duration::ZERO;
     for reader in readers {
         let revision = match pages.first() {
@@ -163,7 +166,7 @@ async fn read_from_each(
         loop {
             let began = Instant::now();
             match reader.endpoint.summarize(reader.contact.id(), span.clone(), revision).await {
-                Err(fault) if fault.says(Cause::FutureRevision) && began < deadline => {
+                Err(fault) if fault.says(FaultCause::FutureRevision) && began < deadline => {
                     sleep(POLL_INTERVAL).await;
                 }
                 answer => {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::verdict::{Sample, are_comparable, decide};
+use super::verdict::{MemberSample, are_comparable, decide};
 use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
 use crate::etcd_client::{Endpoint, Fault};
@@ -20,9 +20,9 @@ pub(super) const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The revisions of the members that answer at a client port.
-type Revisions = BTreeMap<MemberId, i64>;
+type MemberRevisions = BTreeMap<MemberId, i64>;
 
-pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
+pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<MemberSample>, Fault> {
     let target = highest_revision(members).await?;
     let behind = find_behind(members, target).await?;
     let mut samples = match hash_if_idle(members, target, &behind).await? {
@@ -32,7 +32,7 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<Sample>, F
 
     // A member whose client port is private may lag, or have lost writes. Only a difference at a
     // revision that all members have is proof.
-    let lowest = samples.iter().filter_map(Sample::latest).fold(target, i64::min);
+    let lowest = samples.iter().filter_map(MemberSample::latest).fold(target, i64::min);
     if behind.is_empty() && lowest < target {
         let earlier = hash_all(members, lowest, &behind).await;
         if decide(&earlier).verdict == Verdict::Different {
@@ -42,7 +42,7 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<Sample>, F
 
     // Such a member may also have more revisions than all others.
     if behind.is_empty() && members.iter().any(|contact| contact.client.is_err()) {
-        let highest = samples.iter().filter_map(Sample::latest).max().unwrap_or_default();
+        let highest = samples.iter().filter_map(MemberSample::latest).max().unwrap_or_default();
         let behind = find_behind(members, highest).await?;
         for sample in &mut samples {
             sample.stuck_at = behind.get(&sample.id).copied();
@@ -58,19 +58,20 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<Sample>, F
 async fn hash_if_idle(
     members: &[Contact],
     target: i64,
-    behind: &Revisions,
-) -> Result<Option<Vec<Sample>>, Fault> {
+    behind: &MemberRevisions,
+) -> Result<Option<Vec<MemberSample>>, Fault> {
     if highest_revision(members).await? != target {
         return Ok(None);
     }
 
     let fresh = hash_all(members, Hashed::LATEST, behind).await;
-    if fresh.iter().filter_map(Sample::keys).any(|keys| is_of_revision_zero(keys, target)) {
+    if fresh.iter().filter_map(MemberSample::keys).any(|keys| is_of_revision_zero(keys, target)) {
         return Ok(None);
     }
 
-    let is_compacted = fresh.iter().filter_map(Sample::keys).any(|keys| keys.compacted == target);
-    let has_grown = fresh.iter().filter_map(Sample::latest).any(|latest| latest > target);
+    let is_compacted =
+        fresh.iter().filter_map(MemberSample::keys).any(|keys| keys.compacted == target);
+    let has_grown = fresh.iter().filter_map(MemberSample::latest).any(|latest| latest > target);
     Ok((is_compacted || !has_grown || are_comparable(&fresh)).then_some(fresh))
 }
 
@@ -88,9 +89,12 @@ pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, Fault> 
 
 /// Finds the members that lack a revision which another member has shown, although they have
 /// applied that revision's Raft entry.
-pub(super) async fn find_behind(members: &[Contact], revision: i64) -> Result<Revisions, Fault> {
+pub(super) async fn find_behind(
+    members: &[Contact],
+    revision: i64,
+) -> Result<MemberRevisions, Fault> {
     let voter = members.iter().filter(|contact| !contact.member.is_learner).find_map(endpoint);
-    let Some(voter) = voter else { return Ok(Revisions::new()) };
+    let Some(voter) = voter else { return Ok(MemberRevisions::new()) };
     voter.confirm_quorum().await?;
     let committed = voter.status().await?.raft_index;
 
@@ -115,7 +119,7 @@ async fn wait_until_applied(endpoint: &Endpoint, index: u64) -> Result<(), Fault
     Ok(())
 }
 
-async fn revisions(members: &[Contact]) -> Result<Revisions, Fault> {
+async fn revisions(members: &[Contact]) -> Result<MemberRevisions, Fault> {
     let asked: Vec<_> = endpoints(members).into_iter().map(Endpoint::status).collect();
     let statuses: Vec<StatusResponse> = try_join_all(asked).await?;
     let headers = statuses.into_iter().filter_map(|status| status.header);
@@ -123,13 +127,17 @@ async fn revisions(members: &[Contact]) -> Result<Revisions, Fault> {
 }
 
 /// Asks one member at a time, so that the others keep serving.
-async fn hash_all(members: &[Contact], revision: i64, behind: &Revisions) -> Vec<Sample> {
+async fn hash_all(
+    members: &[Contact],
+    revision: i64,
+    behind: &MemberRevisions,
+) -> Vec<MemberSample> {
     let lowest = behind.values().copied().fold(revision, i64::min);
     let mut samples = Vec::new();
     for contact in members {
         let stuck_at = behind.get(&contact.id()).copied();
         let hash = contact.hash(if stuck_at.is_some() { lowest } else { revision }).await;
-        samples.push(Sample { stuck_at, ..Sample::new(contact, hash) });
+        samples.push(MemberSample { stuck_at, ..MemberSample::new(contact, hash) });
     }
     samples
 }

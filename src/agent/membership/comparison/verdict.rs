@@ -12,7 +12,7 @@ const NAMES_MAX: usize = 160;
 
 /// What one member has answered.
 #[derive(Clone, Debug)]
-pub(super) struct Sample {
+pub(super) struct MemberSample {
     pub(super) id: MemberId,
     pub(super) name: String,
     /// The member's revision, if the same Raft entries have given another member a higher revision.
@@ -21,7 +21,7 @@ pub(super) struct Sample {
     pub(super) hash: Result<Option<Hashed>, Fault>,
 }
 
-impl Sample {
+impl MemberSample {
     pub(super) fn new(contact: &Contact, hash: Result<Option<Hashed>, Fault>) -> Self {
         Self { id: contact.id(), name: contact.member.name.clone(), stuck_at: None, hash }
     }
@@ -53,20 +53,21 @@ impl Sample {
 }
 
 /// Whether no request has failed, and all hashes cover the same revisions.
-pub(super) fn are_comparable(samples: &[Sample]) -> bool {
-    let hashes: Vec<KeyHash> = samples.iter().filter_map(Sample::keys).collect();
+pub(super) fn are_comparable(samples: &[MemberSample]) -> bool {
+    let hashes: Vec<KeyHash> = samples.iter().filter_map(MemberSample::keys).collect();
     let cover_the_same = |[one, other]: &[KeyHash; 2]| {
         one.revision == other.revision && one.compacted == other.compacted
     };
     samples.iter().all(|sample| sample.hash.is_ok()) && hashes.array_windows().all(cover_the_same)
 }
 
-pub(super) fn decide(samples: &[Sample]) -> Comparison {
+pub(super) fn decide(samples: &[MemberSample]) -> Comparison {
     let all_groups = group_samples(samples);
     let hashed = all_groups.iter().filter(|group| group.first.keys().is_some());
-    let groups: Vec<Vec<MemberId>> = hashed.map(Group::ids).collect();
+    let groups: Vec<Vec<MemberId>> = hashed.map(EqualMembers::ids).collect();
     let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
-    let describe = |group: &Group<'_>| group.describe(!has_lost_writes && !are_comparable(samples));
+    let describe =
+        |group: &EqualMembers<'_>| group.describe(!has_lost_writes && !are_comparable(samples));
     let answers = all_groups.iter().map(describe).collect::<Vec<_>>().join("; ");
     let result = |verdict, message| Comparison {
         verdict,
@@ -96,7 +97,7 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
         );
     }
 
-    let Some(KeyHash { revision, .. }) = samples.iter().find_map(Sample::keys) else {
+    let Some(KeyHash { revision, .. }) = samples.iter().find_map(MemberSample::keys) else {
         return Comparison::undecided("no member has answered".to_owned());
     };
     result(
@@ -115,18 +116,18 @@ pub(super) fn combine(by_keys: Comparison, by_hashes: Comparison) -> Comparison 
 }
 
 /// Members that have answered the same.
-struct Group<'a> {
-    first: &'a Sample,
-    members: Vec<&'a Sample>,
+struct EqualMembers<'a> {
+    first: &'a MemberSample,
+    members: Vec<&'a MemberSample>,
 }
 
 /// Returns the groups, the smallest first.
-fn group_samples(samples: &[Sample]) -> Vec<Group<'_>> {
-    let mut groups: Vec<Group<'_>> = Vec::new();
+fn group_samples(samples: &[MemberSample]) -> Vec<EqualMembers<'_>> {
+    let mut groups: Vec<EqualMembers<'_>> = Vec::new();
     for sample in samples {
         match groups.iter_mut().find(|group| group.first.is_like(sample)) {
             Some(group) => group.members.push(sample),
-            None => groups.push(Group { first: sample, members: vec![sample] }),
+            None => groups.push(EqualMembers { first: sample, members: vec![sample] }),
         }
     }
 
@@ -134,7 +135,7 @@ fn group_samples(samples: &[Sample]) -> Vec<Group<'_>> {
     groups
 }
 
-impl Group<'_> {
+impl EqualMembers<'_> {
     fn ids(&self) -> Vec<MemberId> {
         self.members.iter().map(|member| member.id).collect()
     }
@@ -170,14 +171,19 @@ impl Group<'_> {
 mod tests {
     use super::*;
 
-    fn sample(id: u64, hash: u32, compacted: i64, revision: i64) -> Sample {
+    fn sample(id: u64, hash: u32, compacted: i64, revision: i64) -> MemberSample {
         let hashed = Hashed::new(KeyHash { revision, hash, compacted }, revision);
-        Sample { id: MemberId(id), name: format!("m{id}"), stuck_at: None, hash: Ok(Some(hashed)) }
+        MemberSample {
+            id: MemberId(id),
+            name: format!("m{id}"),
+            stuck_at: None,
+            hash: Ok(Some(hashed)),
+        }
     }
 
     /// Compares a third member with two that agree.
     #[track_caller]
-    fn check(third: Sample, verdict: Verdict, words: &str) {
+    fn check(third: MemberSample, verdict: Verdict, words: &str) {
         let found = decide(&[sample(1, 7, -1, 56), sample(2, 7, 0, 56), third]);
         assert_eq!(found.verdict, verdict, "{found:?}");
         assert!(found.message.contains(words), "{found:?}");
@@ -191,9 +197,9 @@ mod tests {
     #[test]
     fn other_hash_or_lost_writes_are_a_difference() {
         check(sample(3, 8, -1, 56), Verdict::Different, "m3 at revision 56 (hash 8");
-        let stuck = Sample { stuck_at: Some(6), ..sample(3, 8, -1, 6) };
+        let stuck = MemberSample { stuck_at: Some(6), ..sample(3, 8, -1, 6) };
         check(stuck.clone(), Verdict::Different, "6 (hash 8); m1, m2 at revision 56");
-        check(Sample { hash: Ok(None), ..stuck }, Verdict::Different, "m3 at revision 6");
+        check(MemberSample { hash: Ok(None), ..stuck }, Verdict::Different, "m3 at revision 6");
     }
 
     #[test]
@@ -202,12 +208,12 @@ mod tests {
         check(sample(3, 8, -1, 55), Verdict::Undecided, "m3 at revision 55");
         let future =
             Err(Fault::of_answer("http://m3", "mvcc: required revision is a future revision"));
-        check(Sample { hash: future, ..sample(3, 0, 0, 0) }, Verdict::Undecided, "future");
+        check(MemberSample { hash: future, ..sample(3, 0, 0, 0) }, Verdict::Undecided, "future");
     }
 
     #[test]
     fn missing_hash_neither_agrees_nor_hides_a_difference() {
-        let without = Sample { hash: Ok(None), ..sample(3, 0, 0, 0) };
+        let without = MemberSample { hash: Ok(None), ..sample(3, 0, 0, 0) };
         check(without.clone(), Verdict::NoHash, "no hash of m3");
         assert_eq!(
             decide(&[sample(1, 7, 0, 9), sample(2, 8, 0, 9), without]).verdict,

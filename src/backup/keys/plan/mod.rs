@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::harm::TooLate;
 use self::needs::{Cluster, DERIVED, companions, is_replaceable};
-pub(super) use self::needs::{Need, Role};
+pub(super) use self::needs::{Prerequisite, Role};
 pub(crate) use self::values::{Later, choose_values};
 use super::details::Details;
 use super::filter::{Change, Filter};
@@ -76,14 +76,14 @@ pub(crate) struct UndoStep<'k> {
     was_replaced: bool,
     /// Whether a damaged file may have lost a later write or a deletion of the key.
     may_be_outdated: bool,
-    pub(super) needs: Vec<Need>,
+    pub(super) needs: Vec<Prerequisite>,
 }
 
 type Steps<'k> = BTreeMap<&'k [u8], UndoStep<'k>>;
 
 /// The steps, in the order of their writes.
 #[derive(Debug)]
-pub(crate) struct Plan<'k> {
+pub(crate) struct UndoPlan<'k> {
     pub(crate) steps: Vec<UndoStep<'k>>,
     /// Number of selected changes that the options don't ask for.
     pub(crate) kept: usize,
@@ -108,7 +108,7 @@ pub(crate) fn plan<'k>(
     states: States<'k>,
     filter: &Filter,
     options: &Options,
-) -> Result<Plan<'k>, TooLate> {
+) -> Result<UndoPlan<'k>, TooLate> {
     let States { from, to, live, trail: Trail { deleted, replaced, loss, start, .. } } = states;
     harm::check_moment(from, filter)?;
 
@@ -168,7 +168,7 @@ pub(crate) fn plan<'k>(
 
     let omitted = deleted.iter().filter(|(key, last)| is_omitted(&cluster, filter, key, last));
     let omitted = omitted.map(|(key, _)| key.as_slice()).collect();
-    Ok(Plan { steps: order::sorted(steps), kept: kept.len(), omitted })
+    Ok(UndoPlan { steps: order::sorted(steps), kept: kept.len(), omitted })
 }
 
 /// Whether a deleted key is selected and worth restoring, but is in none of the states.
@@ -328,7 +328,7 @@ impl<'k> UndoStep<'k> {
     }
 }
 
-impl<'k> Plan<'k> {
+impl<'k> UndoPlan<'k> {
     pub(crate) fn writes(&self) -> impl Iterator<Item = &UndoStep<'k>> {
         self.steps.iter().filter(|step| step.verdict == Verdict::Write)
     }

@@ -42,7 +42,7 @@ const ADOPTIONS: [(&str, &str); 4] = [
 
 /// A key that an object depends on.
 #[derive(Clone, Debug)]
-pub(in crate::backup::keys) struct Need {
+pub(in crate::backup::keys) struct Prerequisite {
     pub(in crate::backup::keys) key: Vec<u8>,
     pub(in crate::backup::keys) role: Role,
 }
@@ -227,7 +227,7 @@ impl<'k> Cluster<'k> {
             .then_some(live)
     }
 
-    pub(super) fn needs(&self, object: &Object) -> Vec<Need> {
+    pub(super) fn needs(&self, object: &Object) -> Vec<Prerequisite> {
         let exists = |key: &Vec<u8>| {
             self.states.from.contains_key(key) || self.states.live.contains_key(key)
         };
@@ -281,7 +281,7 @@ impl<'k> Cluster<'k> {
             _ => {}
         }
 
-        needs.into_iter().map(|(key, role)| Need { key, role }).collect()
+        needs.into_iter().map(|(key, role)| Prerequisite { key, role }).collect()
     }
 
     /// Returns the PVCs that a StatefulSet would replace by empty PVCs, except the PVCs that can
@@ -334,7 +334,7 @@ impl<'k> Cluster<'k> {
     fn describe_lack(
         &self,
         object: &Object,
-        Need { key, role }: &Need,
+        Prerequisite { key, role }: &Prerequisite,
         steps: &Steps<'_>,
     ) -> Option<&'static str> {
         let old = self.states.from.get(key);

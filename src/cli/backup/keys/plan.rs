@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
 use super::read::{MomentKeys, Read};
-use crate::backup::keys::plan::{Later, Plan, UndoStep, Verdict};
+use crate::backup::keys::plan::{Later, UndoPlan, UndoStep, Verdict};
 use crate::cli::Failure;
 use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
@@ -58,7 +58,11 @@ fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(),
     })
 }
 
-pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Result<(), Failure> {
+pub(super) fn print_plan(
+    plan: &UndoPlan<'_>,
+    read: &Read,
+    running: ClusterId,
+) -> Result<(), Failure> {
     let to = read.later.as_ref().map_or_else(|| "now".to_owned(), MomentKeys::to_string);
     print_line(&format!("Cluster {running}, from {} to {to}.\n", read.earlier))?;
 
@@ -141,7 +145,7 @@ fn existed_earlier(read: &Read, key: &[u8]) -> bool {
         .is_some_and(|last| last.create_revision <= read.earlier.state.revision)
 }
 
-pub(super) fn print_result(plan: &Plan<'_>, planned: &[Verdict]) -> Result<(), Failure> {
+pub(super) fn print_result(plan: &UndoPlan<'_>, planned: &[Verdict]) -> Result<(), Failure> {
     let tried = plan.steps.iter().zip(planned).filter(|(_, planned)| **planned == Verdict::Write);
     let (done, mut failing): (Vec<_>, Vec<_>) =
         tried.map(|(step, _)| step).partition(|step| step.verdict == Verdict::Done);
@@ -154,7 +158,7 @@ pub(super) fn print_result(plan: &Plan<'_>, planned: &[Verdict]) -> Result<(), F
 
 pub(super) fn print_plan_json(
     output: Output,
-    plan: &Plan<'_>,
+    plan: &UndoPlan<'_>,
     planned: &[Verdict],
     read: &Read,
 ) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use super::{Common, OpenedSource, RunningArgs};
 use crate::backup::error::RecoveryError;
 use crate::backup::keys::continuity::{Discontinuity, complete};
 use crate::backup::keys::live::Running;
-use crate::backup::keys::plan::{Options, Plan, States, Verdict, choose_values, plan};
+use crate::backup::keys::plan::{Options, States, UndoPlan, Verdict, choose_values, plan};
 use crate::backup::keys::state::{KeysError, Reader, State};
 use crate::backup::keys::undo::Undo;
 use crate::backup::moment::Moment;
@@ -185,7 +185,7 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
 
 /// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list
 /// request for its kind.
-fn check_values(plan: &Plan<'_>, opened: &OpenedSource) -> Result<(), Failure> {
+fn check_values(plan: &UndoPlan<'_>, opened: &OpenedSource) -> Result<(), Failure> {
     let written =
         plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
     describe_suspect(opened.source.file(), written).map_or(Ok(()), |suspect| {
@@ -200,7 +200,7 @@ impl Args {
     fn describe_stop(&self, error: &KeysError, revision: i64) -> Failure {
         if !matches!(error, KeysError::Etcd(fault) if fault.is_out_of_space()) {
             return Failure::Failed(escaped(&format!(
-                "{error}; run the same command again to go on"
+                "{error}; run the same command again to continue"
             )));
         }
 
@@ -220,8 +220,8 @@ impl Args {
                 )
             }
             None => format!(
-                "etcdctl snapshot save full.db, etcdctl compact {revision}, etcdctl defrag \
-                 --cluster and etcdctl alarm disarm"
+                "etcdctl snapshot save full.db, etcdctl compact {revision}, \
+                 etcdctl defrag --cluster and etcdctl alarm disarm"
             ),
         };
 

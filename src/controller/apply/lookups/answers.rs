@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use crate::controller::apply::cache::Name;
 use crate::controller::kind::Resource;
-use crate::etcd::namespaces::Extent;
+use crate::etcd::namespaces::WatchScope;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Question {
@@ -28,13 +28,13 @@ impl Question {
     }
 }
 
-pub(super) struct Answer {
+pub(super) struct CachedAnswer {
     /// The object's resource version. `None` if the object doesn't exist, and for a list.
     version: Option<String>,
     pub(super) json: Zeroizing<Box<str>>,
 }
 
-impl Answer {
+impl CachedAnswer {
     pub(super) fn new(version: Option<String>, content: &Value) -> Self {
         Self { version, json: Zeroizing::new(content.to_string().into()) }
     }
@@ -46,7 +46,7 @@ pub(super) struct Ticket(u64);
 
 #[derive(Default)]
 struct AnswerSlot {
-    answer: Option<Arc<Answer>>,
+    answer: Option<Arc<CachedAnswer>>,
     ticket: Option<Ticket>,
     readers: Vec<Name>,
     /// Whether the object was seen since the last list began.
@@ -74,7 +74,7 @@ impl AnswerSlot {
 }
 
 #[derive(Default)]
-pub(super) struct Answers {
+pub(super) struct LookupCache {
     entries: HashMap<Question, AnswerSlot>,
     /// The questions of each Etcd, and whether the Etcd has asked each question since the last
     /// release.
@@ -82,13 +82,13 @@ pub(super) struct Answers {
     last_ticket: Ticket,
 }
 
-impl Answers {
+impl LookupCache {
     /// Makes an Etcd a reader. Returns the ticket for a request, and the answer if there is one.
     pub(super) fn ask(
         &mut self,
         etcd: &Name,
         question: &Question,
-    ) -> (Ticket, Option<Arc<Answer>>) {
+    ) -> (Ticket, Option<Arc<CachedAnswer>>) {
         let entry = self.entries.entry(question.clone()).or_default();
         let asked = self.asked.entry(etcd.clone()).or_default();
         let is_new_reader = asked.insert(question.clone(), true).is_none();
@@ -101,7 +101,7 @@ impl Answers {
         (self.last_ticket, entry.answer.clone())
     }
 
-    pub(super) fn store(&mut self, question: &Question, ticket: Ticket, answer: Arc<Answer>) {
+    pub(super) fn store(&mut self, question: &Question, ticket: Ticket, answer: Arc<CachedAnswer>) {
         if let Some(entry) = self.entries.get_mut(question)
             && entry.ticket == Some(ticket)
         {
@@ -132,7 +132,7 @@ impl Answers {
         }
     }
 
-    pub(super) fn begin_list(&mut self, resource: Resource, extent: &Extent) {
+    pub(super) fn begin_list(&mut self, resource: Resource, extent: &WatchScope) {
         for (_, entry) in self.entries_in(resource, extent) {
             entry.is_confirmed = false;
         }
@@ -140,7 +140,7 @@ impl Answers {
 
     /// Counts the objects that the list lacked as deleted. Returns the Etcds that read those
     /// objects.
-    pub(super) fn end_list(&mut self, resource: Resource, extent: &Extent) -> BTreeSet<Name> {
+    pub(super) fn end_list(&mut self, resource: Resource, extent: &WatchScope) -> BTreeSet<Name> {
         let mut readers = BTreeSet::new();
         for (question, entry) in self.entries_in(resource, extent) {
             if question.name.is_none() {
@@ -153,7 +153,7 @@ impl Answers {
         readers
     }
 
-    pub(super) fn readers(&mut self, resource: Resource, extent: &Extent) -> BTreeSet<Name> {
+    pub(super) fn readers(&mut self, resource: Resource, extent: &WatchScope) -> BTreeSet<Name> {
         self.entries_in(resource, extent).flat_map(|(_, entry)| entry.readers.clone()).collect()
     }
 
@@ -198,7 +198,7 @@ impl Answers {
     fn entries_in(
         &mut self,
         resource: Resource,
-        extent: &Extent,
+        extent: &WatchScope,
     ) -> impl Iterator<Item = (&Question, &mut AnswerSlot)> {
         self.entries.iter_mut().filter(move |(question, _)| {
             question.resource == resource && extent.contains(&question.namespace)
@@ -221,7 +221,7 @@ mod tests {
     /// One Secret in an API server, its lagging watch, and two Etcds whose requests take time.
     #[derive(Default)]
     struct World {
-        answers: Answers,
+        answers: LookupCache,
         stored: Option<String>,
         events: VecDeque<Option<String>>,
         requests: HashMap<Name, (Ticket, Option<String>)>,
@@ -242,10 +242,10 @@ mod tests {
         }
 
         fn list_again(&mut self) {
-            self.answers.begin_list(SECRET, &Extent::All);
+            self.answers.begin_list(SECRET, &WatchScope::All);
             self.events = self.stored.iter().cloned().map(Some).collect();
             self.deliver();
-            self.woken.extend(self.answers.end_list(SECRET, &Extent::All));
+            self.woken.extend(self.answers.end_list(SECRET, &WatchScope::All));
         }
 
         /// Begins or ends a lookup, if one is due.
@@ -255,7 +255,7 @@ mod tests {
                 self.answers.store(
                     &question,
                     ticket,
-                    Arc::new(Answer::new(version.clone(), &Value::Null)),
+                    Arc::new(CachedAnswer::new(version.clone(), &Value::Null)),
                 );
                 self.seen.insert(etcd.clone(), version);
             } else if self.woken.remove(etcd) {
@@ -302,7 +302,7 @@ mod tests {
 
     #[test]
     fn only_what_an_etcd_needs_is_kept() {
-        let mut answers = Answers::default();
+        let mut answers = LookupCache::default();
         answers.observe(SECRET, name("unrelated"), Some("1"));
         for (etcd, secret) in [("one", "former"), ("one", "shared"), ("two", "shared")] {
             answers.ask(&name(etcd), &Question::object(SECRET, name(secret)));

@@ -26,9 +26,9 @@ use super::cache::{Name, name_of};
 use super::client::Namespaced;
 use super::watcher::Watcher;
 use crate::controller::kind::Resource;
-use crate::etcd::namespaces::{Extent, Namespaces};
+use crate::etcd::namespaces::{Namespaces, WatchScope};
 use crate::kubernetes::{CallError, Target};
-use answers::{Answer, Answers, Question};
+use answers::{CachedAnswer, LookupCache, Question};
 
 /// How often Secrets are read while their watch doesn't work.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(45);
@@ -42,19 +42,19 @@ pub(super) struct Lookups {
     client: Client,
     namespaces: Namespaces,
     state: Mutex<LookupState>,
-    new_watches: UnboundedSender<(Resource, Extent)>,
+    new_watches: UnboundedSender<(Resource, WatchScope)>,
     wakes: UnboundedSender<(Instant, Name)>,
 }
 
 #[derive(Default)]
 struct LookupState {
-    answers: Answers,
-    watches: HashMap<(Resource, Extent), Trust>,
+    answers: LookupCache,
+    watches: HashMap<(Resource, WatchScope), LookupTrust>,
 }
 
 /// Whether the answers about a resource can be used.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Trust {
+enum LookupTrust {
     Watched,
     /// Without a watch, the answers expire at this time.
     Until(Instant),
@@ -135,7 +135,7 @@ impl Lookups {
         let (namespace, _) = etcd;
         let state = self.state();
         let trust = state.watches.get(&(Resource::Secret, self.namespaces.extent_of(namespace)));
-        trust != Some(&Trust::Watched) && state.answers.is_reader(etcd, Resource::Secret)
+        trust != Some(&LookupTrust::Watched) && state.answers.is_reader(etcd, Resource::Secret)
     }
 
     async fn ask<T: DeserializeOwned>(
@@ -161,17 +161,17 @@ impl Lookups {
     async fn request(
         &self,
         Question { resource, namespace, name }: &Question,
-    ) -> Result<Answer, CallError> {
+    ) -> Result<CachedAnswer, CallError> {
         let api = Namespaced { client: &self.client, namespace };
         let Some(name) = name else {
-            return Ok(Answer::new(None, &api.list(*resource, "").await?.into()));
+            return Ok(CachedAnswer::new(None, &api.list(*resource, "").await?.into()));
         };
         let Some(mut object) = api.get(*resource, name).await? else {
-            return Ok(Answer::new(None, &Value::Null));
+            return Ok(CachedAnswer::new(None, &Value::Null));
         };
 
         object.metadata.managed_fields = None;
-        Ok(Answer::new(object.metadata.resource_version.clone(), &json!(object)))
+        Ok(CachedAnswer::new(object.metadata.resource_version.clone(), &json!(object)))
     }
 
     /// Whether a remembered answer to a question can be used. Starts the watch for the question,
@@ -181,17 +181,17 @@ impl Lookups {
         let trust = *self.state().watches.entry(watch).or_insert_with_key(|watch| {
             // This fails only while the controller stops.
             let _ = self.new_watches.send(watch.clone());
-            Trust::Until(Instant::now())
+            LookupTrust::Until(Instant::now())
         });
 
         match trust {
-            Trust::Watched => true,
-            Trust::Until(end) => Instant::now() < end,
+            LookupTrust::Watched => true,
+            LookupTrust::Until(end) => Instant::now() < end,
         }
     }
 
     /// Follows a watch until the future is dropped.
-    async fn watch(self: Arc<Self>, resource: Resource, extent: Extent) {
+    async fn watch(self: Arc<Self>, resource: Resource, extent: WatchScope) {
         let mut watcher = Watcher::for_metadata(&self.client, resource, extent.clone());
         let mut has_warned = false;
         loop {
@@ -224,7 +224,7 @@ impl Lookups {
         }
     }
 
-    fn apply_event(&self, resource: Resource, extent: &Extent, event: Event<DynamicObject>) {
+    fn apply_event(&self, resource: Resource, extent: &WatchScope, event: Event<DynamicObject>) {
         let mut state = self.state();
         match event {
             Event::Init => state.answers.begin_list(resource, extent),
@@ -236,17 +236,19 @@ impl Lookups {
                 self.wake(state.answers.observe(resource, name_of(&object), None));
             }
             Event::InitDone => {
-                state.watches.insert((resource, extent.clone()), Trust::Watched);
+                state.watches.insert((resource, extent.clone()), LookupTrust::Watched);
                 self.wake(state.answers.end_list(resource, extent));
             }
         }
     }
 
     /// Wakes the Etcds that have relied on a watch, so that they begin to poll.
-    fn interrupt(&self, resource: Resource, extent: &Extent, grace: Duration) {
+    fn interrupt(&self, resource: Resource, extent: &WatchScope, grace: Duration) {
         let mut state = self.state();
-        if let Some(trust @ Trust::Watched) = state.watches.get_mut(&(resource, extent.clone())) {
-            *trust = Trust::Until(Instant::now() + grace);
+        if let Some(trust @ LookupTrust::Watched) =
+            state.watches.get_mut(&(resource, extent.clone()))
+        {
+            *trust = LookupTrust::Until(Instant::now() + grace);
             self.wake(state.answers.readers(resource, extent));
         }
     }

@@ -13,10 +13,10 @@ use serde_json::Value;
 
 use super::cache::Name;
 use super::health::{Health, Metrics};
-use super::reconciler::{ReconcileError, Reconciler, Session};
+use super::reconciler::{EtcdReconciler, ReconcileError, Reconciler};
 use super::recorder::EventRecorder;
 use super::watches;
-use crate::controller::decide::Outcome;
+use crate::controller::decide::Reconciled;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Inputs;
 use crate::controller::observe::quota::Trial;
@@ -129,7 +129,7 @@ async fn reconcile_until_rest(
     for _ in 0..RECONCILIATIONS_MAX {
         let writes_before = store.lock().writes.len();
         let memory_before = memory.clone();
-        let mut session = OfflineSession { session: Session::new(&reconciler, etcd), now };
+        let mut session = OfflineSession { session: EtcdReconciler::new(&reconciler, etcd), now };
         let done = Box::pin(reconcile(&mut session, &mut memory)).await;
         done.map_err(|error| PreviewError(PreviewFailure::Reconcile(error)))?;
 
@@ -165,7 +165,7 @@ async fn start_reconciler(store: &MemoryApiServer, installation: Installation) -
 
 /// A session at a fixed time, which publishes no events.
 struct OfflineSession<'a> {
-    session: Session<'a>,
+    session: EtcdReconciler<'a>,
     now: Timestamp,
 }
 
@@ -179,7 +179,7 @@ impl Environment for OfflineSession<'_> {
         Ok(self.session.read(is_fresh).await?.map(|inputs| Inputs { now: self.now, ..inputs }))
     }
 
-    fn decide(&mut self, inputs: Inputs) -> Outcome {
+    fn decide(&mut self, inputs: Inputs) -> Reconciled {
         self.session.decide(inputs)
     }
 

@@ -42,14 +42,14 @@ impl SentWrite {
 
 /// Names an object. The address of a list has no name, and perhaps no namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Address {
+struct ObjectKey {
     resource: String,
     group: String,
     namespace: String,
     name: String,
 }
 
-impl Address {
+impl ObjectKey {
     fn from_object(object: &Value) -> Self {
         let (group, version) = text_at(object, "apiVersion").split_once('/').unwrap_or_default();
         let kind = GroupVersionKind::gvk(group, version, text_at(object, "kind"));
@@ -99,10 +99,10 @@ pub(super) struct MemoryApiServer(Arc<Mutex<ServerState>>);
 
 #[derive(Default)]
 pub(super) struct ServerState {
-    objects: BTreeMap<Address, Value>,
+    objects: BTreeMap<ObjectKey, Value>,
     /// The objects that were created or applied, as they were sent.
-    written: BTreeMap<Address, Value>,
-    missed: BTreeSet<Address>,
+    written: BTreeMap<ObjectKey, Value>,
+    missed: BTreeSet<ObjectKey>,
     pub(super) writes: Vec<SentWrite>,
     /// Whether only Kubernetes can tell the effect of a write, such as a deletion.
     pub(super) awaits_kubernetes: bool,
@@ -110,8 +110,9 @@ pub(super) struct ServerState {
 
 impl MemoryApiServer {
     pub(super) fn new(objects: Vec<Value>) -> Self {
-        let objects =
-            objects.into_iter().map(|object| (Address::from_object(&object), as_created(&object)));
+        let objects = objects
+            .into_iter()
+            .map(|object| (ObjectKey::from_object(&object), as_created(&object)));
         Self(Arc::new(Mutex::new(ServerState {
             objects: objects.collect(),
             ..ServerState::default()
@@ -158,7 +159,7 @@ impl ServerState {
         query: &BTreeMap<String, String>,
         body: Value,
     ) -> Option<Value> {
-        let (address, subresource) = Address::from_path(path)?;
+        let (address, subresource) = ObjectKey::from_path(path)?;
         match method.as_str() {
             "GET" if address.name.is_empty() => {
                 Some(self.list(&address, query.get("labelSelector")))
@@ -167,7 +168,7 @@ impl ServerState {
             "POST" if query.contains_key("dryRun") => Some(body),
             "POST" => {
                 let name = text_at(&body, "metadata.name").to_owned();
-                Some(self.put("create", Address { name, ..address }, body))
+                Some(self.put("create", ObjectKey { name, ..address }, body))
             }
             "PATCH" if query.contains_key("fieldManager") => Some(self.put("apply", address, body)),
             "PATCH" => self.patch(&address, subresource, body),
@@ -179,7 +180,7 @@ impl ServerState {
         }
     }
 
-    fn get(&mut self, address: Address) -> Option<Value> {
+    fn get(&mut self, address: ObjectKey) -> Option<Value> {
         if let Some(object) = self.objects.get(&address) {
             return Some(object.clone());
         }
@@ -191,7 +192,7 @@ impl ServerState {
         None
     }
 
-    fn list(&self, list: &Address, selector: Option<&String>) -> Value {
+    fn list(&self, list: &ObjectKey, selector: Option<&String>) -> Value {
         let labels = selector.into_iter().flat_map(|selector| selector.split(','));
         let labels: Vec<(&str, &str)> = labels.filter_map(|label| label.split_once('=')).collect();
 
@@ -205,7 +206,7 @@ impl ServerState {
         json!({"metadata": {"resourceVersion": "1"}, "items": items})
     }
 
-    fn put(&mut self, verb: &'static str, address: Address, mut object: Value) -> Value {
+    fn put(&mut self, verb: &'static str, address: ObjectKey, mut object: Value) -> Value {
         json_patch::merge(
             &mut object,
             &json!({"metadata": {"uid": null, "namespace": address.namespace}}),
@@ -239,7 +240,7 @@ impl ServerState {
 
     fn patch(
         &mut self,
-        address: &Address,
+        address: &ObjectKey,
         subresource: Option<&str>,
         mut patch: Value,
     ) -> Option<Value> {
@@ -269,16 +270,16 @@ impl ServerState {
         Some(object)
     }
 
-    fn record(&mut self, verb: &'static str, address: &Address, patch: Value) {
+    fn record(&mut self, verb: &'static str, address: &ObjectKey, patch: Value) {
         let patch = without_secrets(address, patch);
-        let Address { resource, namespace, name, .. } = address.clone();
+        let ObjectKey { resource, namespace, name, .. } = address.clone();
         self.writes.push(SentWrite { verb, resource, namespace, name, patch });
     }
 
     pub(super) fn etcd(&self, name: &Name) -> Value {
         let (namespace, name) = name.clone();
         let address =
-            Address { resource: RESOURCE.to_owned(), group: GROUP.to_owned(), namespace, name };
+            ObjectKey { resource: RESOURCE.to_owned(), group: GROUP.to_owned(), namespace, name };
         let mut etcd = self.objects.get(&address).cloned().unwrap_or_default();
         json_patch::merge(
             &mut etcd,
@@ -310,7 +311,7 @@ fn as_created(object: &Value) -> Value {
     created
 }
 
-fn without_secrets(address: &Address, mut object: Value) -> Value {
+fn without_secrets(address: &ObjectKey, mut object: Value) -> Value {
     if address.resource == SECRETS
         && let Some(Value::Object(data)) = object.get_mut("data")
     {

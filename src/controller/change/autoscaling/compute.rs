@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{all_report, highest};
 use crate::controller::observe::Observed;
-use crate::controller::observe::quota::{Demand, quantity};
+use crate::controller::observe::quota::{QuotaDemand, quantity};
 use crate::controller::plan::Limit;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{CONTAINER, default_resources};
@@ -43,7 +43,7 @@ struct StatusFields<'a> {
 }
 
 /// The request in the spec, and the lowest and the highest request that autoscaling may set.
-struct Bounds {
+struct RequestBounds {
     written: u64,
     least: u64,
     most: u64,
@@ -79,7 +79,7 @@ impl ScaledResource {
     }
 
     /// Returns `None` if the spec doesn't scale this resource.
-    fn bounds(&self, observed: &Observed) -> Option<Bounds> {
+    fn bounds(&self, observed: &Observed) -> Option<RequestBounds> {
         let bounds = observed.etcd.spec.autoscaling.compute.as_ref()?;
         let bound = |bounds| self.amount(&(self.bound)(bounds)?.as_text());
         let resources = observed.etcd.spec.etcd.resources.clone().unwrap_or_else(default_resources);
@@ -87,7 +87,7 @@ impl ScaledResource {
             [resources.requests, resources.limits].map(|all| self.amount(&all?.get(self.name)?.0));
         let most = bound(&bounds.max_allowed)?.min(limit.unwrap_or(u64::MAX));
         let least = bound(&bounds.min_allowed).or(request).unwrap_or(self.step).min(most);
-        Some(Bounds { written: request.or(limit).unwrap_or(least), least, most })
+        Some(RequestBounds { written: request.or(limit).unwrap_or(least), least, most })
     }
 
     /// Returns the lowest request or limit that etcd has in the present pods.
@@ -106,7 +106,7 @@ impl ScaledResource {
         let pods = observed.whole_pods();
         let name = format!("requests.{}", self.name);
         let present = self.in_pods(observed, "requests")?;
-        let of_pod = pods.iter().map(|pod| Demand::from_pod(pod).get(&name)).min()?;
+        let of_pod = pods.iter().map(|pod| QuotaDemand::from_pod(pod).get(&name)).min()?;
         let rooms = observed.expected_rooms(observed.template()?, &pods);
         let quotas = rooms.into_iter().filter(|room| room.resource == name).map(|room| {
             let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);
@@ -161,7 +161,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         let name = resource.name;
         let StatusFields { scaled, busy_at } = (resource.status)(status);
         let bounds = if has_rival { None } else { resource.bounds(observed) };
-        let Some(Bounds { written, least, most }) = bounds else {
+        let Some(RequestBounds { written, least, most }) = bounds else {
             *scaled = None;
             *busy_at = None;
             continue;

@@ -77,8 +77,8 @@ pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
 
 pub(super) fn advise_to_give_up_if(observed: &Observed, condition: &str) -> String {
     format!(
-        " (if {condition}, delete the members as they are: kubectl annotate etcd {} -n {} \
-         {ALLOW_QUORUM_LOSS}=true)",
+        " (if {condition}, delete the members as they are: \
+         kubectl annotate etcd {} -n {} {ALLOW_QUORUM_LOSS}=true)",
         observed.etcd.name, observed.etcd.namespace,
     )
 }

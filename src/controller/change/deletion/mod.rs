@@ -1,4 +1,4 @@
-//! Deletes an Etcd. The members first leave a combined cluster. Then the pods are deleted, and then
+//! Deletes an Etcd. The members first leave a shared cluster. Then the pods are deleted, and then
 //! the other objects.
 
 mod giving_up;
@@ -130,11 +130,10 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     }
     if observed.definition_ends {
         return DeletionPlan::Waits(format!(
-            "the custom resource definition {DEFINITION} is being deleted, and every Etcd with it; \
-             their clusters keep running. To delete them all: kubectl annotate crd {DEFINITION} \
-             {ALLOW_DELETION}=true. To keep them, save the manifests first, and apply definition \
-             and manifests again afterwards: the volumes stay, and the clusters go on with their \
-             data"
+            "the CRD {DEFINITION} is being deleted, and every Etcd with it; their clusters keep \
+             running. To delete them all: kubectl annotate crd {DEFINITION} {ALLOW_DELETION}=true. \
+             To keep them, save the manifests first, and apply definition and manifests again \
+             afterwards: the volumes stay, and the clusters go on with their data"
         ));
     }
 

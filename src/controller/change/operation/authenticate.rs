@@ -4,7 +4,7 @@
 use serde::Deserialize;
 
 use super::kind::{
-    Fault, NOT_READY, Next, OperationKind, StageEntry, available_pods, check_alone, end_with,
+    NOT_READY, Next, OpFault, OperationKind, StageEntry, available_pods, check_alone, end_with,
     follow_task,
 };
 use crate::controller::etcd::Etcd;
@@ -15,7 +15,7 @@ use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::users::wanted_users;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
-use crate::etcd::operation::{Stage, State};
+use crate::etcd::operation::{OpStage, OpState};
 use crate::etcd::raw::at;
 use crate::member::security::{Logins, PASSWORD};
 use crate::member::users::Users;
@@ -94,7 +94,7 @@ pub(in crate::controller) fn authentication_revision(
     let before = &observed.etcd.status;
     let was_active = |id: &String| before.active_operations().any(|before| before.id == *id);
     let mut succeeded =
-        records.iter().filter(|record| record.kind == NAME && record.is(State::Succeeded));
+        records.iter().filter(|record| record.kind == NAME && record.is(OpState::Succeeded));
     if succeeded.any(|operation| was_active(&operation.id)) {
         return observed.security.passwords.clone()?.ok();
     }
@@ -108,13 +108,13 @@ impl OperationKind for SyncAuthentication {
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
         check_alone(etcd, "whose clients would be affected")
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let security = &observed.security;
-        let failed = |why: &str| Next::Failed(Fault::new(NOT_READY, why));
+        let failed = |why: &str| Next::Failed(OpFault::new(NOT_READY, why));
         let (revision, action) = match &security.wanted.authentication {
             None if security.next.authentication.is_none() => {
                 return failed("the spec doesn't ask for authentication");
@@ -131,7 +131,7 @@ impl OperationKind for SyncAuthentication {
 
         // A result only counts for the passwords that were asked for.
         let occasion = format!("{}, {revision}", operation.occasion());
-        if let Some(next) = follow_task(observed, operation, Stage::Sync, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Sync, &occasion) {
             return next;
         }
         if let Some(result) = operation.results.first() {
@@ -168,7 +168,8 @@ impl OperationKind for SyncAuthentication {
         };
 
         let message = format!("{} is asked to change the users", pod.name);
-        let stage = StageEntry::new(Stage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
+        let stage =
+            StageEntry::new(OpStage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
         Next::Propose(
             stage,
             Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair),

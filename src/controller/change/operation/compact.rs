@@ -8,7 +8,7 @@ use super::kind::{Next, OperationKind, StageEntry, available_pods, end_with, fol
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::{Action, Role};
 
 pub(super) const NAME: &str = "compact";
@@ -38,7 +38,7 @@ impl OperationKind for Compact {
         if let Some(result) = operation.results.first() {
             return end_with(result);
         }
-        if let Some(next) = follow_task(observed, operation, Stage::Compact, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Compact, &occasion) {
             return next;
         }
         let Some(pod) = available_pods(observed)
@@ -49,7 +49,7 @@ impl OperationKind for Compact {
 
         let message = format!("{} is asked to compact the history", pod.name);
         let stage =
-            StageEntry::new(Stage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
+            StageEntry::new(OpStage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Compact { revision: self.revision });
         let priority =
             if observed.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };

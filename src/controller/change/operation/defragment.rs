@@ -7,7 +7,7 @@ use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Duration;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::{Action, Role, Task};
 
 pub(in crate::controller) const NAME: &str = "defragment";
@@ -29,13 +29,13 @@ impl OperationKind for Defragment {
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let occasion = operation.occasion();
-        if let Some(next) = follow_task(observed, operation, Stage::Defragment, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Defragment, &occasion) {
             return next;
         }
 
         let is_full = observed.has_alarm(NOSPACE);
         let is_done = |member: &str| {
-            operation.results_of(Stage::Defragment).any(|result| result.member == member)
+            operation.results_of(OpStage::Defragment).any(|result| result.member == member)
         };
         let members = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
         let left: Vec<String> = members
@@ -56,7 +56,7 @@ impl OperationKind for Defragment {
             .max(1);
         let message = format!("{} is asked to defragment its database", pod.name);
         let stage =
-            StageEntry::new(Stage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
+            StageEntry::new(OpStage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Task(Task::Defragment { seconds }));
         let priority = if is_full { Priority::Remedy } else { Priority::Operation };
         let proposal = Proposal::new(task, Cost::Voter, priority);

@@ -3,12 +3,12 @@
 
 use serde::Deserialize;
 
-use super::kind::{Fault, Next, OperationKind, StageEntry, end_with, follow_task, why_no_voter};
+use super::kind::{Next, OpFault, OperationKind, StageEntry, end_with, follow_task, why_no_voter};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::etcd::{FormerCluster, Operation};
 use crate::member::{Action, ClusterId, WaitReason};
 
@@ -23,7 +23,7 @@ pub(super) struct Discard {
 pub(super) fn find_former_cluster(
     etcd: &Etcd,
     cluster: ClusterId,
-) -> Result<&FormerCluster, Fault> {
+) -> Result<&FormerCluster, OpFault> {
     let kept = || etcd.status.former_clusters.iter().filter(|former| !former.discarded);
     if let Some(former) = kept().find(|former| former.id == cluster.to_string()) {
         return Ok(former);
@@ -33,7 +33,7 @@ pub(super) fn find_former_cluster(
     let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
     let message =
         format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
-    Err(Fault::new("ERR_NO_DATA", message))
+    Err(OpFault::new("ERR_NO_DATA", message))
 }
 
 impl Discard {
@@ -55,7 +55,7 @@ impl OperationKind for Discard {
         }
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
         if let Some(cluster) = self.cluster {
             find_former_cluster(etcd, cluster)?;
         }
@@ -67,13 +67,13 @@ impl OperationKind for Discard {
         if let Some(failure) = operation.results.iter().find(|result| result.failed) {
             return end_with(failure);
         }
-        if let Some(next) = follow_task(observed, operation, Stage::Discard, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Discard, &occasion) {
             return next;
         }
 
         let members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
         let left = members.filter(|member| {
-            operation.results_of(Stage::Discard).all(|result| result.member != *member)
+            operation.results_of(OpStage::Discard).all(|result| result.member != *member)
         });
         let able_pod =
             |member: &str| observed.pod_of(member).filter(|pod| can_discard(observed, pod));
@@ -85,7 +85,7 @@ impl OperationKind for Discard {
         };
 
         let stage = StageEntry::new(
-            Stage::Discard,
+            OpStage::Discard,
             Some(member),
             format!("{} is asked to delete the data", pod.name),
         );

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::compat::minor_in_snapshot_result;
 use super::kind::{
-    Fault, NOT_READY, Next, OperationKind, SHARED, StageEntry, available_pods, end_with,
+    NOT_READY, Next, OpFault, OperationKind, SHARED, StageEntry, available_pods, end_with,
     follow_task,
 };
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
@@ -22,7 +22,7 @@ use crate::controller::ops_task::TASKS;
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::controller::render::Destination;
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::operation::{Stage, State};
+use crate::etcd::operation::{OpStage, OpState};
 use crate::etcd::{Minor, Operation};
 use crate::member::Action;
 
@@ -44,16 +44,16 @@ impl OperationKind for Downgrade {
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
         if !matches!(Destination::from_etcd(etcd), Destination::Store(..)) {
             let why = "a snapshot must come first: name a store in spec.backup.store";
-            return Err(Fault::new("ERR_BACKUP_NOT_ENABLED", why));
+            return Err(OpFault::new("ERR_BACKUP_NOT_ENABLED", why));
         }
         if !etcd.status.other_voters.is_empty() {
             let others = etcd.status.other_voters.join(", ");
             let why =
                 format!("the cluster has members of others, which would stay behind: {others}");
-            return Err(Fault::new(SHARED, why));
+            return Err(OpFault::new(SHARED, why));
         }
 
         Ok(())
@@ -75,19 +75,19 @@ impl OperationKind for Downgrade {
         let is_wanted = observed.wanted_image().and_then(Minor::of_image) == Some(minor);
         if operation.stage.is_none() && !is_wanted {
             let why = format!("the spec doesn't want etcd {minor} any more");
-            return Next::Failed(Fault::new("ERR_CANCELLED", why));
+            return Next::Failed(OpFault::new("ERR_CANCELLED", why));
         }
-        let Some(enabled) = operation.results_of(Stage::Enable).next() else {
+        let Some(enabled) = operation.results_of(OpStage::Enable).next() else {
             let action = Action::EnableDowngrade { minor: minor.to_string() };
-            return request_task(observed, operation, Stage::Enable, action);
+            return request_task(observed, operation, OpStage::Enable, action);
         };
-        if enabled.failed || !is_wanted || operation.stage() == Some(Stage::Cancel) {
-            return match operation.results_of(Stage::Cancel).next() {
-                None => request_task(observed, operation, Stage::Cancel, Action::CancelDowngrade),
+        if enabled.failed || !is_wanted || operation.stage() == Some(OpStage::Cancel) {
+            return match operation.results_of(OpStage::Cancel).next() {
+                None => request_task(observed, operation, OpStage::Cancel, Action::CancelDowngrade),
                 Some(_) if enabled.failed => end_with(enabled),
                 Some(cancelled) if cancelled.failed => end_with(cancelled),
                 Some(_) => {
-                    Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back"))
+                    Next::Failed(OpFault::new("ERR_CANCELLED", "the downgrade was taken back"))
                 }
             };
         }
@@ -101,7 +101,7 @@ impl OperationKind for Downgrade {
         }
 
         let message = format!("{done} of {all} members run etcd {minor}");
-        Next::Enter(StageEntry::new(Stage::Replace, None, message).within(ROLLOUT_SECONDS), None)
+        Next::Enter(StageEntry::new(OpStage::Replace, None, message).within(ROLLOUT_SECONDS), None)
     }
 }
 
@@ -119,7 +119,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     let Some(minor) = downgrade_target(observed) else {
         let message =
             "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
-        return Next::Failed(Fault::new(NOT_READY, message));
+        return Next::Failed(OpFault::new(NOT_READY, message));
     };
     if let Some(why) = awaited_snapshot(observed) {
         return Next::Waits(why);
@@ -129,7 +129,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     let task = observed.requests().into_iter().flatten().find(|task| task.name == name);
     let is_made_up_for = earlier.iter().any(|other| {
         other.kind == super::snapshot::NAME
-            && other.is(State::Succeeded)
+            && other.is(OpState::Succeeded)
             && other.requested_at >= operation.requested_at
     });
 
@@ -148,7 +148,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
             "no member can take a snapshot: see the condition BackupReady".to_owned(),
         );
     };
-    if task.state() != Some(State::Succeeded) {
+    if task.state() != Some(OpState::Succeeded) {
         let why = task.message();
         return Next::Waits(format!("there is no snapshot: {why}; run etcd-warden backup now"));
     }
@@ -156,7 +156,12 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     done
 }
 
-fn request_task(observed: &Observed, operation: &Operation, stage: Stage, action: Action) -> Next {
+fn request_task(
+    observed: &Observed,
+    operation: &Operation,
+    stage: OpStage,
+    action: Action,
+) -> Next {
     let occasion = format!("{}, {stage}", operation.occasion());
     if let Some(next) = follow_task(observed, operation, stage, &occasion) {
         return next;
@@ -167,7 +172,7 @@ fn request_task(observed: &Observed, operation: &Operation, stage: Stage, action
 
     // All members must answer to convert their data. A member that is down may be waiting for the
     // cancellation.
-    let cost = if stage == Stage::Enable { Cost::Voter } else { Cost::Turn };
+    let cost = if stage == OpStage::Enable { Cost::Voter } else { Cost::Turn };
     let message =
         format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
     let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message);
@@ -183,7 +188,7 @@ pub(in crate::controller::change) fn snapshot_after_downgrade(
     observed: &Observed,
 ) -> Option<String> {
     let last = observed.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
-    if !last.is(State::Succeeded) {
+    if !last.is(OpState::Succeeded) {
         return None;
     }
 

@@ -4,7 +4,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::node::{CHECK_REQUESTS, command_to_replace};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Progress, Proposal, Write};
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionType, Operation, OperationResult};
 use crate::member::{ClusterId, MemberId};
 
@@ -30,7 +30,7 @@ pub(super) trait OperationKind {
 
     /// Checks that the operation is possible with `pods` pods. The check is repeated for as long as
     /// the operation can be cancelled.
-    fn admit(&self, _etcd: &Etcd, _pods: u32) -> Result<(), Fault> {
+    fn admit(&self, _etcd: &Etcd, _pods: u32) -> Result<(), OpFault> {
         Ok(())
     }
 
@@ -55,8 +55,8 @@ pub(super) trait OperationKind {
 
     /// Returns the failure of an operation that has reached its deadline while it waited for
     /// `wait`.
-    fn expired(&self, _observed: &Observed, wait: &str) -> Fault {
-        Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline: {wait}"))
+    fn expired(&self, _observed: &Observed, wait: &str) -> OpFault {
+        OpFault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline: {wait}"))
     }
 }
 
@@ -64,7 +64,7 @@ pub(super) trait OperationKind {
 pub(super) enum Next {
     /// The operation has succeeded, with this message.
     Succeeded(String),
-    Failed(Fault),
+    Failed(OpFault),
     /// Nothing can be done now. The text says what the operation waits for.
     Waits(String),
     /// The operation waits for something that probably needs a person.
@@ -92,7 +92,7 @@ impl From<Progress> for Next {
 /// The entry into a stage. Each stage has its own deadline.
 #[derive(Debug)]
 pub(super) struct StageEntry {
-    pub(super) name: Stage,
+    pub(super) name: OpStage,
     /// The member that the stage is about.
     pub(super) member: Option<String>,
     /// The member id that the stage removes from the cluster.
@@ -110,7 +110,7 @@ pub(super) struct StageEntry {
 }
 
 impl StageEntry {
-    pub(super) const fn new(name: Stage, member: Option<String>, message: String) -> Self {
+    pub(super) const fn new(name: OpStage, member: Option<String>, message: String) -> Self {
         Self {
             name,
             member,
@@ -130,14 +130,14 @@ impl StageEntry {
 
 /// Why an operation comes to nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub(crate) struct OpFault {
     /// The error code, for programs. Where etcd-druid has a code for the same failure, the codes
     /// are equal.
     pub(crate) code: &'static str,
     pub(crate) message: String,
 }
 
-impl Fault {
+impl OpFault {
     pub(super) fn new(code: &'static str, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
@@ -149,15 +149,19 @@ impl Fault {
 }
 
 /// Checks the preconditions of every operation, and then the preconditions of this kind.
-pub(super) fn admit(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+pub(super) fn admit(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
     check_running(kind, etcd, pods)?;
     kind.admit(etcd, pods)
 }
 
 /// Checks that an Etcd is meant to have running members.
-pub(super) fn check_running(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+pub(super) fn check_running(
+    kind: &dyn OperationKind,
+    etcd: &Etcd,
+    pods: u32,
+) -> Result<(), OpFault> {
     if etcd.is_terminating {
-        return Err(Fault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
+        return Err(OpFault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
     if pods == 0 && !kind.is_succession() {
         let state = if etcd.status.holds(ConditionType::Ready) {
@@ -166,24 +170,24 @@ pub(super) fn check_running(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) ->
             "hibernated, and has no members now"
         };
         let message = format!("{} is {state}: set its spec.replicas", etcd.name);
-        return Err(Fault::new(NOT_READY, message));
+        return Err(OpFault::new(NOT_READY, message));
     }
 
     Ok(())
 }
 
 /// Checks that the cluster has no voters of others.
-pub(super) fn check_alone(etcd: &Etcd, consequence: &str) -> Result<(), Fault> {
+pub(super) fn check_alone(etcd: &Etcd, consequence: &str) -> Result<(), OpFault> {
     let others = &etcd.status.other_voters;
     if others.is_empty() {
         Ok(())
     } else {
-        Err(Fault::shared(etcd, &others.join(", "), consequence))
+        Err(OpFault::shared(etcd, &others.join(", "), consequence))
     }
 }
 
 /// Returns the ordinal of a member that an Etcd has.
-pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault> {
+pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, OpFault> {
     if let Some(ordinal) = etcd.ordinal(member)
         && ordinal < pods
     {
@@ -191,7 +195,7 @@ pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault
     }
 
     let members: Vec<String> = (0..pods).map(|ordinal| etcd.member(ordinal)).collect();
-    Err(Fault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
+    Err(OpFault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
 }
 
 /// Follows the task that members were given in a stage. Returns `None` if no member works on the
@@ -199,7 +203,7 @@ pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault
 pub(super) fn follow_task(
     observed: &Observed,
     operation: &Operation,
-    stage: Stage,
+    stage: OpStage,
     occasion: &str,
 ) -> Option<Next> {
     for pod in &observed.pods {
@@ -219,12 +223,15 @@ pub(super) fn follow_task(
 
     let pod = observed.pods.iter().find(|pod| pod.open_task() == Some(occasion))?;
     if observed.lost_node(pod).is_some() || pod.has_failing_disk() {
-        return Some(Next::Failed(Fault::new(MEMBER_FAILED, pod.waits_for().unwrap_or_default())));
+        return Some(Next::Failed(OpFault::new(
+            MEMBER_FAILED,
+            pod.waits_for().unwrap_or_default(),
+        )));
     }
     Some(Next::Waits(describe_work(observed, operation, stage)))
 }
 
-fn describe_work(observed: &Observed, operation: &Operation, stage: Stage) -> String {
+fn describe_work(observed: &Observed, operation: &Operation, stage: OpStage) -> String {
     let pod = operation.member.as_ref().and_then(|member| observed.pod_of(member));
     let member = operation.member.as_deref().unwrap_or("a member");
     let wait = pod.and_then(Pod::waits_for);
@@ -235,7 +242,7 @@ fn describe_work(observed: &Observed, operation: &Operation, stage: Stage) -> St
 pub(super) fn end_with(result: &OperationResult) -> Next {
     let message = format!("{}: {}", result.member, result.message);
     if result.failed {
-        Next::Failed(Fault::new(MEMBER_FAILED, message))
+        Next::Failed(OpFault::new(MEMBER_FAILED, message))
     } else {
         Next::Succeeded(message)
     }

@@ -3,13 +3,13 @@
 use serde::Deserialize;
 
 use super::kind::{
-    Fault, Next, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter,
+    Next, OpFault, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter,
 };
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::{Action, Task};
 
 pub(super) const NAME: &str = "lead";
@@ -27,7 +27,7 @@ impl OperationKind for Lead {
         format!("{} takes over leadership", self.member)
     }
 
-    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
         ordinal(etcd, pods, &self.member).map(drop)
     }
 
@@ -36,7 +36,7 @@ impl OperationKind for Lead {
         if let Some(result) = operation.results.first() {
             return end_with(result);
         }
-        if let Some(next) = follow_task(observed, operation, Stage::Lead, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Lead, &occasion) {
             return next;
         }
         let Some(pod) = observed.pod_of(&self.member).filter(|pod| pod.is_voter()) else {
@@ -44,7 +44,7 @@ impl OperationKind for Lead {
         };
 
         let stage = StageEntry::new(
-            Stage::Lead,
+            OpStage::Lead,
             Some(self.member.clone()),
             format!("{} is asked to lead", pod.name),
         );

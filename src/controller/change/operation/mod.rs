@@ -35,7 +35,7 @@ use serde_json::Value;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, replacement};
 use crate::controller::plan::{Plan, Progress};
-use crate::etcd::operation::{Stage, State};
+use crate::etcd::operation::{OpStage, OpState};
 use crate::etcd::{Operation, OwnedStatus};
 use kind::OperationKind;
 
@@ -44,11 +44,11 @@ pub(in crate::controller) use authenticate::{
 };
 pub(super) use authenticate::{authentication, shape_users};
 pub(in crate::controller) use defragment::NAME as DEFRAGMENTATION;
-pub(crate) use kind::{Fault, NO_MEMBER};
+pub(crate) use kind::{NO_MEMBER, OpFault};
 pub(super) use records::advance;
 pub(in crate::controller) use records::preflight;
 pub(in crate::controller) use remedy::Remedy;
-pub(super) use rotate_ca::Rotation;
+pub(super) use rotate_ca::CaRotation;
 pub(crate) use sources::annotation_of;
 pub(in crate::controller) use sources::unusable_requests;
 
@@ -62,7 +62,7 @@ const KINDS: &[(&str, ReadParameters)] = &[
     (discard::NAME, read::<discard::Discard>),
     (downgrade::NAME, read::<downgrade::Downgrade>),
     (lead::NAME, read::<lead::Lead>),
-    (snapshot::NAME, read::<snapshot::Snapshot>),
+    (snapshot::NAME, read::<snapshot::TakeSnapshot>),
     (recover::NAME, read::<recover::Recover>),
     (replace_member::NAME, read::<replace_member::ReplaceMember>),
     (replace_volumes::NAME, read::<replace_volumes::ReplaceVolumes>),
@@ -87,13 +87,13 @@ pub fn operation_kinds() -> impl Iterator<Item = &'static str> {
 
 /// The request for an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Request {
+pub(crate) struct OpRequest {
     /// The name of the operation's kind.
     pub(crate) kind: String,
     pub(crate) parameters: Value,
 }
 
-impl Request {
+impl OpRequest {
     pub(crate) fn new(kind: &str, parameters: Value) -> Self {
         Self { kind: kind.to_owned(), parameters }
     }
@@ -102,8 +102,8 @@ impl Request {
         Self::new(&operation.kind, serde_json::from_str(&operation.parameters).unwrap_or_default())
     }
 
-    fn read(&self) -> Result<Box<dyn OperationKind>, Fault> {
-        let unsupported = |why: String| Fault::new("ERR_UNSUPPORTED_TASK", why);
+    fn read(&self) -> Result<Box<dyn OperationKind>, OpFault> {
+        let unsupported = |why: String| OpFault::new("ERR_UNSUPPORTED_TASK", why);
         let Some((name, read)) = KINDS.iter().find(|(name, _)| *name == self.kind) else {
             let known = operation_kinds().collect::<Vec<_>>().join(", ");
             return Err(unsupported(format!(
@@ -117,7 +117,7 @@ impl Request {
     }
 
     /// Checks that the operation is possible for an Etcd, and returns what would happen.
-    pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, Fault> {
+    pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, OpFault> {
         // During a scale-in, the members that have yet to leave keep their pods.
         let replicas = etcd.spec.replicas;
         self.admit_with(
@@ -126,7 +126,7 @@ impl Request {
         )
     }
 
-    fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, Fault> {
+    fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, OpFault> {
         let kind = self.read()?;
         kind::admit(&*kind, etcd, pods)?;
         Ok(kind.describe())
@@ -138,13 +138,14 @@ pub(super) fn shape(observed: &mut Derived) {
     let etcd = &observed.etcd;
     let succession = observed.succession();
     let moving = replacement::find_replacement(etcd)
-        .filter(|operation| operation.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
+        .filter(|operation| operation.is_at(&[OpStage::Spare, OpStage::Remove, OpStage::Join]));
     let has_spare = moving.is_some_and(|operation| replacement::needs_spare(etcd, operation));
     let spare = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
     let members = succession::unstoppable_pods(observed).or_else(|| observed.held_pods());
     let members = members.unwrap_or(etcd.spec.replicas + spare);
     let restores = succession.is_some_and(|succession| {
-        succession.operation.kind == restore::NAME && succession.operation.is_at(&[Stage::Prepare])
+        succession.operation.kind == restore::NAME
+            && succession.operation.is_at(&[OpStage::Prepare])
     });
 
     observed.target.resize(members);
@@ -153,7 +154,7 @@ pub(super) fn shape(observed: &mut Derived) {
 
 /// A restart counts as an update, and a snapshot disrupts nothing: neither is maintenance.
 pub(in crate::controller) fn is_maintenance(operation: &Operation) -> bool {
-    operation.is(State::InProgress)
+    operation.is(OpState::InProgress)
         && ![restart::NAME, snapshot::NAME].contains(&operation.kind.as_str())
 }
 
@@ -203,7 +204,7 @@ pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
     let mut done = status
         .operations
         .iter()
-        .filter(|operation| operation.kind == discard::NAME && operation.is(State::Succeeded));
+        .filter(|operation| operation.kind == discard::NAME && operation.is(OpState::Succeeded));
     done.any(|operation| operation.parameter("cluster").as_deref() == Some(cluster))
 }
 
@@ -217,12 +218,12 @@ pub(crate) struct Committed {
 
 /// Checks that an operation can still be cancelled.
 pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), Committed> {
-    let Ok(kind) = Request::from_operation(operation).read() else { return Ok(()) };
+    let Ok(kind) = OpRequest::from_operation(operation).read() else { return Ok(()) };
     kind.committed(operation).map_or(Ok(()), |step| Err(Committed { step }))
 }
 
 /// Whether the step that forbids a cancellation may still come to nothing. The controller then
 /// cancels after all.
 pub(crate) fn awaits_effect(operation: &Operation) -> bool {
-    Request::from_operation(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))
+    OpRequest::from_operation(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))
 }

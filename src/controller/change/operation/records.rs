@@ -2,15 +2,15 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::Request;
+use super::OpRequest;
 use super::downgrade::snapshot_after_downgrade;
-use super::kind::{Fault, Next, OperationKind, StageEntry, admit, check_running};
+use super::kind::{Next, OpFault, OperationKind, StageEntry, admit, check_running};
 use super::sources::{RequestedOperation, is_withdrawn, requested};
 use crate::controller::observe::succession::Succession;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Draft, Write};
 use crate::controller::render::with;
-use crate::etcd::operation::{MESSAGE_MAX, Source, State};
+use crate::etcd::operation::{MESSAGE_MAX, OpSource, OpState};
 use crate::etcd::{Operation, OperationResult};
 use crate::text::{escaped, shortened};
 
@@ -52,7 +52,7 @@ pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Dr
 /// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more
 /// until its last operation has ended.
 fn is_new(new: &RequestedOperation, records: &[Operation]) -> bool {
-    let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm | Source::Spec);
+    let is_automatic = matches!(new.source, OpSource::Schedule | OpSource::Alarm | OpSource::Spec);
     let mut running = records.iter().filter(|known| known.is_active() && known.is_from(new.source));
     let is_covered = is_automatic && running.any(|known| known.kind == new.request.kind);
     !is_covered && records.iter().all(|known| known.id != new.id)
@@ -70,7 +70,7 @@ fn create_record(
         parameters: new.request.parameters.to_string(),
         source: new.source.name().to_owned(),
         task: new.task.clone(),
-        state: State::Pending.name().to_owned(),
+        state: OpState::Pending.name().to_owned(),
         message: "is queued".to_owned(),
         timeout_seconds: new.timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS),
         requested_at: format_time(new.time),
@@ -79,7 +79,7 @@ fn create_record(
 
     operation.renew(observed.now, None);
     if let Err(fault) = check_request(observed, new, records) {
-        operation.fail(State::Rejected, &fault, observed.now);
+        operation.fail(OpState::Rejected, &fault, observed.now);
     }
     operation
 }
@@ -88,8 +88,8 @@ fn create_record(
 /// operation's first step.
 pub(in crate::controller) fn preflight(
     observed: &Observed,
-    request: &Request,
-) -> Result<(), Fault> {
+    request: &OpRequest,
+) -> Result<(), OpFault> {
     check_admission(observed, request)?;
     if observed.succession().is_some_and(Succession::is_stopped) {
         return Ok(());
@@ -98,7 +98,7 @@ pub(in crate::controller) fn preflight(
     let queued = Operation {
         kind: request.kind.clone(),
         parameters: request.parameters.to_string(),
-        state: State::Pending.name().to_owned(),
+        state: OpState::Pending.name().to_owned(),
         ..Operation::default()
     };
 
@@ -108,7 +108,7 @@ pub(in crate::controller) fn preflight(
     }
 }
 
-fn check_admission(observed: &Observed, request: &Request) -> Result<(), Fault> {
+fn check_admission(observed: &Observed, request: &OpRequest) -> Result<(), OpFault> {
     // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked
     // when its turn comes.
     let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
@@ -123,14 +123,14 @@ fn check_request(
     observed: &Observed,
     new: &RequestedOperation,
     records: &[Operation],
-) -> Result<(), Fault> {
+) -> Result<(), OpFault> {
     check_admission(observed, &new.request)?;
     let queued =
         records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
-    if new.source == Source::Task && queued >= QUEUE_MAX {
+    if new.source == OpSource::Task && queued >= QUEUE_MAX {
         let message =
             format!("{queued} such operations are queued already: wait for them, or cancel some");
-        return Err(Fault::new("ERR_QUEUE_FULL", message));
+        return Err(OpFault::new("ERR_QUEUE_FULL", message));
     }
     Ok(())
 }
@@ -142,17 +142,17 @@ fn advance_one(
     earlier: &[Operation],
 ) {
     let now = observed.now;
-    let kind = match Request::from_operation(operation).read() {
+    let kind = match OpRequest::from_operation(operation).read() {
         Ok(kind) => kind,
-        Err(fault) => return operation.fail(State::Failed, &fault, now),
+        Err(fault) => return operation.fail(OpState::Failed, &fault, now),
     };
 
     let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
     if let Some(other) = observed.succession().filter(stops).map(|other| other.operation.title()) {
-        if operation.is(State::InProgress) {
+        if operation.is(OpState::InProgress) {
             let fault =
-                Fault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
-            return operation.fail(State::Failed, &fault, now);
+                OpFault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
+            return operation.fail(OpState::Failed, &fault, now);
         }
         return operation.say(&format!("waits: {other} comes first"));
     }
@@ -162,7 +162,7 @@ fn advance_one(
             Next::Note(result) => operation.note(result, now),
             Next::Remember(name, value) => {
                 operation.parameters =
-                    with(Request::from_operation(operation).parameters, name, Some(value.into()))
+                    with(OpRequest::from_operation(operation).parameters, name, Some(value.into()))
                         .to_string();
                 return;
             }
@@ -171,8 +171,8 @@ fn advance_one(
     };
 
     let wait = match &next {
-        Next::Succeeded(message) => return operation.end(State::Succeeded, message, now),
-        Next::Failed(fault) => return operation.fail(State::Failed, fault, now),
+        Next::Succeeded(message) => return operation.end(OpState::Succeeded, message, now),
+        Next::Failed(fault) => return operation.fail(OpState::Failed, fault, now),
         Next::Waits(wait) | Next::Stalled(wait) => wait.clone(),
         Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => {
             operation.message.clone()
@@ -194,7 +194,7 @@ fn advance_one(
         return operation.say(&format!("{}, and ends after this: {wait}", fault.message));
     }
     if is_late {
-        return operation.fail(State::Failed, &kind.expired(observed, &wait), now);
+        return operation.fail(OpState::Failed, &kind.expired(observed, &wait), now);
     }
 
     match next {
@@ -240,7 +240,7 @@ fn is_record_needed(
     requested: &[RequestedOperation],
     operation: &Operation,
 ) -> bool {
-    let may_have_task = operation.is_from(Source::Task) && observed.requests().is_none();
+    let may_have_task = operation.is_from(OpSource::Task) && observed.requests().is_none();
     may_have_task
         || requested.iter().any(|requested| requested.id == operation.id)
         || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
@@ -251,19 +251,19 @@ fn reason_to_stop(
     kind: &dyn OperationKind,
     observed: &Observed,
     operation: &Operation,
-) -> Option<(State, Fault)> {
+) -> Option<(OpState, OpFault)> {
     let is_cancelled_in_time = is_withdrawn(observed, operation)
         && kind.awaits_effect(operation)
         && kind.has_had_no_effect(observed, operation);
     if kind.committed(operation).is_some() && !is_cancelled_in_time {
         let fault = check_running(kind, &observed.etcd, observed.target.pods).err()?;
-        return Some((State::Failed, fault));
+        return Some((OpState::Failed, fault));
     }
     if is_withdrawn(observed, operation) {
-        return Some((State::Cancelled, Fault::new("ERR_CANCELLED", "was cancelled")));
+        return Some((OpState::Cancelled, OpFault::new("ERR_CANCELLED", "was cancelled")));
     }
 
-    let state = if operation.is(State::Pending) { State::Rejected } else { State::Failed };
+    let state = if operation.is(OpState::Pending) { OpState::Rejected } else { OpState::Failed };
     admit(kind, &observed.etcd, observed.target.pods).err().map(|fault| (state, fault))
 }
 
@@ -297,7 +297,7 @@ impl Operation {
             self.renew(now, stage.seconds);
         }
 
-        State::InProgress.name().clone_into(&mut self.state);
+        OpState::InProgress.name().clone_into(&mut self.state);
         self.started_at.get_or_insert_with(|| format_time(now));
         self.stage = Some(stage.name.to_string());
         self.member.clone_from(&stage.member);
@@ -323,7 +323,7 @@ impl Operation {
         self.renew(now, None);
     }
 
-    fn end(&mut self, state: State, message: &str, now: Timestamp) {
+    fn end(&mut self, state: OpState, message: &str, now: Timestamp) {
         state.name().clone_into(&mut self.state);
         self.ended_at = Some(format_time(now));
         self.deadline = None;
@@ -331,7 +331,7 @@ impl Operation {
         self.say(message);
     }
 
-    fn fail(&mut self, state: State, fault: &Fault, now: Timestamp) {
+    fn fail(&mut self, state: OpState, fault: &OpFault, now: Timestamp) {
         self.code = Some(fault.code.to_owned());
         self.end(state, &fault.message, now);
     }

@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Fault, NOT_READY};
+use super::kind::{NOT_READY, OpFault};
 use super::succession::{DataOrigin, Successor};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
@@ -18,10 +18,10 @@ pub(super) struct Recover {
     member: Option<String>,
 }
 
-fn quorate_fault(etcd: &Etcd) -> Fault {
+fn quorate_fault(etcd: &Etcd) -> OpFault {
     let message =
         format!("{} has a quorum, so that lost members join again by themselves", etcd.name);
-    Fault::new("ERR_QUORATE", message)
+    OpFault::new("ERR_QUORATE", message)
 }
 
 impl Successor for Recover {
@@ -36,18 +36,18 @@ impl Successor for Recover {
         self.member.as_deref()
     }
 
-    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
         if pods == 0 {
             let message = format!(
                 "{} is hibernated: set its spec.replicas, and see whether it has a quorum",
                 etcd.name
             );
-            return Err(Fault::new(NOT_READY, message));
+            return Err(OpFault::new(NOT_READY, message));
         }
         if etcd.status.holds(ConditionType::Ready) { Err(quorate_fault(etcd)) } else { Ok(()) }
     }
 
-    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, Fault> {
+    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, OpFault> {
         if has_quorum(observed) {
             return Err(quorate_fault(&observed.etcd));
         }

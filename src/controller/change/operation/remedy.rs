@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::kind::Fault;
+use super::kind::OpFault;
 use super::records::preflight;
-use super::{Request, recover, replace_member, restore};
+use super::{OpRequest, recover, replace_member, restore};
 use crate::controller::observe::Observed;
 use crate::controller::observe::node::command_to_replace;
 
@@ -18,13 +18,14 @@ pub(in crate::controller) enum Remedy<'a> {
 
 impl Remedy<'_> {
     /// Returns the command, or why the controller would reject the operation now.
-    pub(in crate::controller) fn command(self, observed: &Observed) -> Result<String, Fault> {
+    pub(in crate::controller) fn command(self, observed: &Observed) -> Result<String, OpFault> {
         let request = match self {
-            Self::Restore => Request::new(restore::NAME, json!({"moment": "latest"})),
-            Self::Recover => Request::new(recover::NAME, json!({})),
-            Self::Replace(member) => {
-                Request::new(replace_member::NAME, json!({"member": member, "deleteVolume": true}))
-            }
+            Self::Restore => OpRequest::new(restore::NAME, json!({"moment": "latest"})),
+            Self::Recover => OpRequest::new(recover::NAME, json!({})),
+            Self::Replace(member) => OpRequest::new(
+                replace_member::NAME,
+                json!({"member": member, "deleteVolume": true}),
+            ),
         };
         preflight(observed, &request)?;
 

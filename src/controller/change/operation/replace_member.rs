@@ -12,7 +12,7 @@ use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{
-    Fault, NO_MEMBER, NOT_READY, Next, OperationKind, StageEntry, available_pods, end_with,
+    NO_MEMBER, NOT_READY, Next, OpFault, OperationKind, StageEntry, available_pods, end_with,
     follow_task, has_only_one_member, ordinal, why_no_voter,
 };
 use crate::controller::change::tls::failed_handshake;
@@ -22,7 +22,7 @@ use crate::controller::observe::node::{command_to_delete, command_to_replace};
 use crate::controller::observe::{CORRUPT, Membership, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::{Action, EvictionRequest, MemberId, RemovalRequest};
 
 pub(super) const NAME: &str = "replaceMember";
@@ -63,7 +63,7 @@ impl OperationKind for ReplaceMember {
         }
     }
 
-    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
         ordinal(etcd, pods, &self.member)?;
         if has_only_one_member(etcd, pods) {
             let message = format!(
@@ -71,7 +71,7 @@ impl OperationKind for ReplaceMember {
                  first, or restore a backup",
                 self.member
             );
-            return Err(Fault::new(NOT_READY, message));
+            return Err(OpFault::new(NOT_READY, message));
         }
 
         Ok(())
@@ -84,7 +84,7 @@ impl OperationKind for ReplaceMember {
     }
 
     fn awaits_effect(&self, operation: &Operation) -> bool {
-        operation.is_at(&[Stage::Remove])
+        operation.is_at(&[OpStage::Remove])
     }
 
     fn has_had_no_effect(&self, observed: &Observed, operation: &Operation) -> bool {
@@ -111,7 +111,7 @@ impl OperationKind for ReplaceMember {
 
         let ordinal = ordinal(&observed.etcd, observed.target.pods, &self.member).ok();
         let Some(ordinal) = ordinal.filter(|ordinal| *ordinal < observed.target.members) else {
-            return Next::Failed(Fault::new(
+            return Next::Failed(OpFault::new(
                 NO_MEMBER,
                 format!("{} isn't wanted any more", self.member),
             ));
@@ -119,7 +119,7 @@ impl OperationKind for ReplaceMember {
         let Some(former) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else {
             return self.begin(observed, operation, ordinal);
         };
-        if operation.stage() == Some(Stage::Remove) && !is_removed(observed, ordinal, former) {
+        if operation.stage() == Some(OpStage::Remove) && !is_removed(observed, ordinal, former) {
             // A member that crashes just after its removal can't report the removal. Only the other
             // members' lists show it.
             if let Some(pod) = observed.pod(ordinal)
@@ -137,7 +137,7 @@ impl OperationKind for ReplaceMember {
             return self.remove(observed, ordinal, former);
         }
         if let Some(next) =
-            self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption)
+            self.compare(observed, operation, OpStage::ClearAlarm, Action::ClearCorruption)
         {
             return next;
         }
@@ -167,9 +167,9 @@ impl ReplaceMember {
             && observed.is_broken(pod)
         {
             let mut stage = StageEntry::new(
-                Stage::Remove,
+                OpStage::Remove,
                 Some(self.member.clone()),
-                format!("{} is out of the cluster", self.member),
+                format!("{} has left the cluster", self.member),
             );
             stage.removes = Some(id);
             stage.deletes = pod.claim_uid().cloned();
@@ -190,7 +190,7 @@ impl ReplaceMember {
         operation: &Operation,
         ordinal: u32,
     ) -> Option<Next> {
-        if operation.is_at(&[Stage::Join]) {
+        if operation.is_at(&[OpStage::Join]) {
             return Some(self.join(observed, operation, ordinal, None));
         }
 
@@ -203,7 +203,7 @@ impl ReplaceMember {
         }
 
         let message = format!("{} isn't in the cluster", self.member);
-        let stage = StageEntry::new(Stage::Join, Some(self.member.clone()), message);
+        let stage = StageEntry::new(OpStage::Join, Some(self.member.clone()), message);
         Some(Next::Enter(StageEntry { deletes: pod.claim_uid().cloned(), ..stage }, None))
     }
 
@@ -222,7 +222,7 @@ impl ReplaceMember {
                 self.member,
                 command_to_replace(&observed.etcd, &self.member)
             );
-            return Some(Next::Failed(Fault::new("ERR_NO_SPACE", message)));
+            return Some(Next::Failed(OpFault::new("ERR_NO_SPACE", message)));
         }
         if self.gets_volume()
             && let Some(pod) = observed.pod_of(&self.member)
@@ -231,7 +231,7 @@ impl ReplaceMember {
             return Some(wait);
         }
         if let Some(next) =
-            self.compare(observed, operation, Stage::Compare, Action::Compare { without: id })
+            self.compare(observed, operation, OpStage::Compare, Action::Compare { without: id })
         {
             return Some(next);
         }
@@ -254,7 +254,7 @@ impl ReplaceMember {
         &self,
         observed: &Observed,
         operation: &Operation,
-        stage: Stage,
+        stage: OpStage,
         action: Action,
     ) -> Option<Next> {
         if let Some(result) = operation.results_of(stage).next() {
@@ -272,8 +272,8 @@ impl ReplaceMember {
 
         // The member that has left can't join again until the alarm is cleared.
         let priority =
-            if stage == Stage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
-        let cost = if stage == Stage::ClearAlarm { Cost::Nothing } else { Cost::Turn };
+            if stage == OpStage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
+        let cost = if stage == OpStage::ClearAlarm { Cost::Nothing } else { Cost::Turn };
         let message = format!("{} compares the keys of the other voters", pod.name);
         let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message)
             .within(COMPARE_SECONDS);
@@ -299,7 +299,7 @@ impl ReplaceMember {
                 "{name} can't leave the cluster by itself: {}",
                 why_no_voter(observed, name)
             );
-            return Next::Failed(Fault::new(NOT_READY, message));
+            return Next::Failed(OpFault::new(NOT_READY, message));
         }
 
         if let Some(asked) = observed.pods.iter().find(|pod| is_asked_to_remove(pod, id)) {
@@ -339,7 +339,7 @@ impl ReplaceMember {
         };
 
         let message = format!("{name} is being removed from the cluster");
-        let mut stage = StageEntry::new(Stage::Remove, Some(name.clone()), message);
+        let mut stage = StageEntry::new(OpStage::Remove, Some(name.clone()), message);
         stage.removes = Some(id);
         if self.delete_volume {
             let Some(claim) = observed.claims.get(&observed.etcd.pod_name(ordinal)) else {
@@ -396,7 +396,7 @@ impl ReplaceMember {
             return Next::Succeeded(format!("{name} votes again, as member {id}"));
         }
 
-        let stage = |message| StageEntry::new(Stage::Join, Some(name.clone()), message);
+        let stage = |message| StageEntry::new(OpStage::Join, Some(name.clone()), message);
         let Some(pod) = pod else { return Next::Enter(stage(format!("{name} joins again")), None) };
         if self.delete_volume {
             let has_new_member = id.is_some() && id != former;
@@ -407,7 +407,7 @@ impl ReplaceMember {
                 let by_force = observed.lost_node(pod).is_some();
                 let write =
                     Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
-                let message = format!("{name} is out of the cluster, and its PVC is deleted");
+                let message = format!("{name} has left the cluster, and its PVC is deleted");
                 return Next::Enter(stage(message), Some(write));
             }
 
@@ -421,7 +421,7 @@ impl ReplaceMember {
         if self.new_volume && (id == former || is_stuck) {
             let command = command_to_delete(&observed.etcd, &pod.name, pod.placement);
             let message =
-                format!("{name} is out of the cluster. To give it a new volume: {command}");
+                format!("{name} has left the cluster. To give it a new volume: {command}");
             return Next::Enter(stage(message), None);
         }
 

@@ -13,7 +13,7 @@
 use jiff::SignedDuration;
 use serde::Deserialize;
 
-use super::kind::{Fault, NOT_READY, Next, OperationKind, StageEntry, why_no_voter};
+use super::kind::{NOT_READY, Next, OpFault, OperationKind, StageEntry, why_no_voter};
 use super::replace_member::{ReplaceMember, await_handshake, is_removed};
 use crate::controller::change::objects::renewed_set;
 use crate::controller::etcd::Etcd;
@@ -23,7 +23,7 @@ use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Quantity;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::{MemberId, Role, WaitReason};
 
 pub(super) const NAME: &str = REPLACE_VOLUMES;
@@ -43,9 +43,9 @@ impl OperationKind for ReplaceVolumes {
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
         let message = "spec.replaceVolumes isn't set, which allows the deletion of PVCs";
-        if etcd.spec.replace_volumes { Ok(()) } else { Err(Fault::new(NOT_READY, message)) }
+        if etcd.spec.replace_volumes { Ok(()) } else { Err(OpFault::new(NOT_READY, message)) }
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
@@ -57,11 +57,11 @@ impl OperationKind for ReplaceVolumes {
             return wait;
         }
 
-        let stage = operation.stage().unwrap_or(Stage::Renew);
-        if stage == Stage::Retire {
+        let stage = operation.stage().unwrap_or(OpStage::Renew);
+        if stage == OpStage::Retire {
             return retire_spare(observed, operation);
         }
-        if stage == Stage::Renew
+        if stage == OpStage::Renew
             && let Some(wait) = why_not_yet(observed)
         {
             return Next::Waits(wait);
@@ -73,7 +73,7 @@ impl OperationKind for ReplaceVolumes {
         {
             return next;
         }
-        if stage == Stage::Renew && !observed.wants_other_volumes() {
+        if stage == OpStage::Renew && !observed.wants_other_volumes() {
             return Next::Succeeded("all volumes are as the spec wants them".to_owned());
         }
         move_members(observed, operation, |pod| observed.claim_to_replace(&pod.name).is_some())
@@ -99,7 +99,7 @@ impl OperationKind for RescueVolumes {
             return wait;
         }
         match operation.stage() {
-            Some(Stage::Retire) => retire_spare(observed, operation),
+            Some(OpStage::Retire) => retire_spare(observed, operation),
             None if let Some(next) = before_rescue(observed) => next,
             _ => move_members(observed, operation, |pod| {
                 observed.on_deleted_claims().any(|other| other.ordinal == pod.ordinal)
@@ -112,7 +112,7 @@ impl OperationKind for RescueVolumes {
 fn before_rescue(observed: &Observed) -> Option<Next> {
     let Some(why) = observed.explain_deleted_claims() else {
         return Some(match explain_lost_data(observed) {
-            Some(why) => Next::Failed(Fault::new(
+            Some(why) => Next::Failed(OpFault::new(
                 NOT_READY,
                 format!("no deleted PVC has data left to move; {why}"),
             )),
@@ -120,7 +120,7 @@ fn before_rescue(observed: &Observed) -> Option<Next> {
         });
     };
     if !has_quorum(observed) {
-        return Some(Next::Failed(Fault::new(NOT_READY, why)));
+        return Some(Next::Failed(OpFault::new(NOT_READY, why)));
     }
 
     why_incomplete(observed).map(Next::Waits)
@@ -131,7 +131,7 @@ fn explain_lost_data(observed: &Observed) -> Option<String> {
 }
 
 fn committed(operation: &Operation) -> Option<String> {
-    let is_moving = operation.is_at(&[Stage::Remove, Stage::Join]);
+    let is_moving = operation.is_at(&[OpStage::Remove, OpStage::Join]);
     is_moving.then(|| "a member is being moved, and has to join again".to_owned())
 }
 
@@ -152,11 +152,11 @@ fn move_members(
     operation: &Operation,
     is_selected: impl Fn(&Pod) -> bool,
 ) -> Next {
-    match operation.stage().filter(|stage| *stage != Stage::Renew) {
-        Some(Stage::Spare) => choose_next_member(observed, operation, is_selected),
+    match operation.stage().filter(|stage| *stage != OpStage::Renew) {
+        Some(OpStage::Spare) => choose_next_member(observed, operation, is_selected),
         Some(stage) if let Some(next) = move_member(observed, operation, stage) => next,
         _ => Next::Enter(
-            StageEntry::new(Stage::Spare, None, "the next member is chosen".to_owned()),
+            StageEntry::new(OpStage::Spare, None, "the next member is chosen".to_owned()),
             None,
         ),
     }
@@ -232,13 +232,13 @@ fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
         let hint = claim.hint(&observed.etcd.namespace);
         let why = format!("the spare member has no volume, and no other is moved: {why}; {hint}");
         if observed.now.duration_since(since) >= PROVIDED_WITHIN {
-            return Err(Next::Failed(Fault::new("ERR_NO_VOLUME", why)));
+            return Err(Next::Failed(OpFault::new("ERR_NO_VOLUME", why)));
         }
-        return Err(Next::Enter(StageEntry::new(Stage::Spare, Some(spare), why), None));
+        return Err(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), why), None));
     }
 
     let message = format!("the spare member joins: {why}");
-    Err(Next::Enter(StageEntry::new(Stage::Spare, Some(spare), message), None))
+    Err(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), message), None))
 }
 
 /// Proposes to remove the next member: a member that is down first, then the spare member, and the
@@ -270,7 +270,7 @@ fn choose_next_member(
         let Some(spare) = spare else { return Next::Succeeded(describe_success(operation)) };
 
         let member = Some(observed.etcd.member(spare.ordinal));
-        let stage = StageEntry::new(Stage::Retire, member, "the spare member leaves".to_owned());
+        let stage = StageEntry::new(OpStage::Retire, member, "the spare member leaves".to_owned());
         return Next::Enter(StageEntry { deletes: spare.claim_uid().cloned(), ..stage }, None);
     };
     if let Some(alarm) = [CORRUPT, NOSPACE].into_iter().find(|alarm| observed.has_alarm(alarm)) {
@@ -299,18 +299,18 @@ fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<Strin
 
 /// Goes on with the member that is being moved. Returns `None` once the member is back, or isn't
 /// wanted any more.
-fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Option<Next> {
+fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Option<Next> {
     let member = operation.member.as_ref()?;
     let former = operation.member_id.as_ref()?.parse().ok()?;
     let ordinal =
         observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
     let joins = |message| {
-        StageEntry::new(Stage::Join, Some(member.clone()), message).within(REJOIN_SECONDS)
+        StageEntry::new(OpStage::Join, Some(member.clone()), message).within(REJOIN_SECONDS)
     };
 
-    if stage == Stage::Remove {
+    if stage == OpStage::Remove {
         return Some(if is_removed(observed, ordinal, former) {
-            Next::Enter(joins(format!("{member} is out of the cluster")), None)
+            Next::Enter(joins(format!("{member} has left the cluster")), None)
         } else {
             remove(observed, ordinal, former, None)
         });
@@ -329,7 +329,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
         let by_force = observed.lost_node(pod).is_some();
         let write =
             Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force });
-        let message = format!("{member} is out of the cluster, and its PVC is deleted");
+        let message = format!("{member} has left the cluster, and its PVC is deleted");
         return Some(Next::Enter(joins(message), write));
     }
 
@@ -342,7 +342,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
         && !is_another(pod)
     {
         let restart = Write::restart(pod, "its PVC is gone");
-        let message = format!("{member} is out of the cluster, and its pod is replaced");
+        let message = format!("{member} has left the cluster, and its pod is replaced");
         return Some(Next::Propose(
             joins(message),
             Proposal::new(restart, Cost::Nothing, Priority::Repair),
@@ -375,6 +375,6 @@ fn retire_spare(observed: &Observed, operation: &Operation) -> Next {
     }
 
     let message = "the spare member's PVC is deleted".to_owned();
-    let stage = StageEntry::new(Stage::Retire, operation.member.clone(), message);
+    let stage = StageEntry::new(OpStage::Retire, operation.member.clone(), message);
     Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
 }

@@ -7,7 +7,7 @@ use super::kind::{Next, OperationKind, StageEntry, why_no_voter};
 use crate::controller::change::restart::{check_replaceable, next_pod, propose};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Priority, Write};
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::etcd::{Operation, OperationResult};
 
 pub(super) const NAME: &str = "restart";
@@ -31,7 +31,7 @@ impl OperationKind for Restart {
         let is_back =
             |member: &str| observed.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
         if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
-            let stage = Stage::Restart.to_string();
+            let stage = OpStage::Restart.to_string();
             let message = "has restarted".to_owned();
             return Next::Note(OperationResult { stage, member, message, failed: false });
         }
@@ -53,7 +53,7 @@ impl OperationKind for Restart {
             Ok(pod) => {
                 let member = observed.etcd.member(pod.ordinal);
                 let stage = StageEntry::new(
-                    Stage::Restart,
+                    OpStage::Restart,
                     Some(member),
                     format!("{} is being replaced", pod.name),
                 );

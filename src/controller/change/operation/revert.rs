@@ -4,7 +4,7 @@
 use serde::Deserialize;
 
 use super::discard::find_former_cluster;
-use super::kind::Fault;
+use super::kind::OpFault;
 use super::succession::{DataOrigin, Successor};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
@@ -27,11 +27,11 @@ impl Successor for Revert {
         self.member.as_deref()
     }
 
-    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
         find_former_cluster(etcd, self.cluster).map(drop)
     }
 
-    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, Fault> {
+    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, OpFault> {
         // Each acknowledged write is in the newest log of any quorum.
         let members = usize::try_from(find_former_cluster(&observed.etcd, self.cluster)?.members)
             .unwrap_or(usize::MAX);

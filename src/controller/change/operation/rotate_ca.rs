@@ -6,14 +6,14 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::kind::{Fault, NOT_READY, Next, OperationKind, StageEntry, check_alone};
+use super::kind::{NOT_READY, Next, OpFault, OperationKind, StageEntry, check_alone};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, Secrets, authority};
 use crate::etcd::desired::{CA_KEY, OwnSecret, Port};
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionStatus, ConditionType, Operation};
-use crate::pki::cluster::Authority;
+use crate::pki::cluster::ClusterCa;
 
 pub(super) const NAME: &str = "rotateCA";
 /// The parameter with the end of the overlap.
@@ -34,7 +34,7 @@ const fn default_overlap() -> u32 {
 
 /// What a rotation asks of the CAs.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::controller::change) enum Rotation {
+pub(in crate::controller::change) enum CaRotation {
     /// Each CA must be from this time or later.
     Issue(Timestamp),
     Overlap,
@@ -42,14 +42,14 @@ pub(in crate::controller::change) enum Rotation {
     Retire,
 }
 
-impl Rotation {
+impl CaRotation {
     /// Returns the rotation that is under way according to the stored status.
     pub(in crate::controller::change) fn from_etcd(etcd: &Etcd) -> Option<Self> {
         let mut running =
             etcd.status.active_operations().filter(|operation| operation.kind == NAME);
         running.find_map(|operation| match operation.stage()? {
-            Stage::Issue => operation.started_at.as_ref()?.parse().ok().map(Self::Issue),
-            Stage::Retire => Some(Self::Retire),
+            OpStage::Issue => operation.started_at.as_ref()?.parse().ok().map(Self::Issue),
+            OpStage::Retire => Some(Self::Retire),
             _ => Some(Self::Overlap),
         })
     }
@@ -64,20 +64,21 @@ impl OperationKind for RotateCa {
         )
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
         if !Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)) {
             let message = format!(
-                "{} has no CA of the controller: `etcd-warden explain \
-                 docs/rotate-ca.md#replace-your-own-ca` says how to replace another one",
+                "{} has no CA of the controller: \
+                 `etcd-warden explain docs/rotate-ca.md#replace-your-own-ca` says how to replace \
+                 another one",
                 etcd.name
             );
-            return Err(Fault::new(NOT_READY, message));
+            return Err(OpFault::new(NOT_READY, message));
         }
         check_alone(etcd, "which would be cut off: rotate after they have left")
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
-        (operation.stage() == Some(Stage::Retire))
+        (operation.stage() == Some(OpStage::Retire))
             .then(|| "the former CAs are being removed already".to_owned())
     }
 
@@ -89,20 +90,22 @@ impl OperationKind for RotateCa {
         let stage = |name, message: &str| StageEntry::new(name, None, message.to_owned());
         match operation.stage() {
             None => {
-                enter_once_in_force(observed, stage(Stage::Issue, "new CAs are created"), &|_| true)
+                enter_once_in_force(observed, stage(OpStage::Issue, "new CAs are created"), &|_| {
+                    true
+                })
             }
-            Some(Stage::Issue) => {
+            Some(OpStage::Issue) => {
                 let started = parse_time(operation.started_at.as_deref());
-                let is_new = |ca: &Authority| started.is_some_and(|since| ca.is_newer_than(since));
+                let is_new = |ca: &ClusterCa| started.is_some_and(|since| ca.is_newer_than(since));
                 let seconds =
                     u64::from(self.overlap_seconds) + u64::from(operation.timeout_seconds);
-                let overlap = stage(Stage::Overlap, "both CAs are trusted").within(seconds);
+                let overlap = stage(OpStage::Overlap, "both CAs are trusted").within(seconds);
                 enter_once_in_force(observed, overlap, &is_new)
             }
-            Some(Stage::Overlap) if let Some(wait) = await_overlap(observed, operation) => wait,
-            Some(Stage::Overlap) => enter_once_in_force(
+            Some(OpStage::Overlap) if let Some(wait) = await_overlap(observed, operation) => wait,
+            Some(OpStage::Overlap) => enter_once_in_force(
                 observed,
-                stage(Stage::Retire, "the former CAs are removed"),
+                stage(OpStage::Retire, "the former CAs are removed"),
                 &|_| true,
             ),
             Some(_) if is_in_force(observed, &|ca| ca.former.is_empty()) => {
@@ -116,7 +119,7 @@ impl OperationKind for RotateCa {
 fn enter_once_in_force(
     observed: &Observed,
     stage: StageEntry,
-    is_done: &dyn Fn(&Authority) -> bool,
+    is_done: &dyn Fn(&ClusterCa) -> bool,
 ) -> Next {
     if is_in_force(observed, is_done) { Next::Enter(stage, None) } else { explain_wait(observed) }
 }
@@ -156,7 +159,7 @@ fn explain_wait(observed: &Observed) -> Next {
 
 /// Whether each CA satisfies `is_done` and has signed all certificates, and all members run with
 /// the CAs.
-fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> bool {
+fn is_in_force(observed: &Observed, is_done: &dyn Fn(&ClusterCa) -> bool) -> bool {
     let etcd = &observed.etcd;
     let security = &observed.security;
     let Some(secrets) = Secrets::from_inputs(observed) else { return false };
@@ -173,7 +176,7 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
 }
 
 /// Whether each Secret of a port has this CA, and a certificate that the CA has signed.
-fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &Authority) -> bool {
+fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &ClusterCa) -> bool {
     let Some(names) = observed.security.next.side(port).secrets() else { return false };
     if observed.security.is_switching(port) {
         return false;
@@ -184,7 +187,7 @@ fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &Au
     all.all(|name| has_signed(secrets, name, ca))
 }
 
-fn has_signed(secrets: Secrets<'_>, name: &str, ca: &Authority) -> bool {
+fn has_signed(secrets: Secrets<'_>, name: &str, ca: &ClusterCa) -> bool {
     let Some(secret) = secrets.find(name) else { return false };
     secret.text(CA_KEY) == ca.bundle() && ca.has_signed(secret.text(CERTIFICATE))
 }

@@ -4,13 +4,13 @@
 
 use serde::Deserialize;
 
-use super::kind::{Fault, Next, OperationKind, StageEntry};
+use super::kind::{Next, OpFault, OperationKind, StageEntry};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Write;
 use crate::controller::render::Destination;
 use crate::etcd::Operation;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::{Role, SnapshotRequest};
 
 pub(super) const NAME: &str = "onDemandSnapshot";
@@ -23,26 +23,26 @@ const DELTA_SECONDS: u64 = 60;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Snapshot {
+pub(super) struct TakeSnapshot {
     #[serde(rename = "type")]
     kind: Option<String>,
     timeout_seconds_full: Option<u64>,
     timeout_seconds_delta: Option<u64>,
 }
 
-impl OperationKind for Snapshot {
+impl OperationKind for TakeSnapshot {
     fn describe(&self) -> String {
         if self.is_full() { "a member takes a full snapshot" } else { "a member uploads its WAL" }
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
         if matches!(Destination::from_etcd(etcd), Destination::Store(..)) {
             return Ok(());
         }
         let message =
             format!("{} isn't backed up: name a store in its spec.backup.store", etcd.name);
-        Err(Fault::new("ERR_BACKUP_NOT_ENABLED", message))
+        Err(OpFault::new("ERR_BACKUP_NOT_ENABLED", message))
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
@@ -56,7 +56,7 @@ impl OperationKind for Snapshot {
         {
             let message = format!("{}: {}", pod.name, result.message);
             return if result.failed {
-                Next::Failed(Fault::new(FAILED, message))
+                Next::Failed(OpFault::new(FAILED, message))
             } else {
                 Next::Succeeded(message)
             };
@@ -76,7 +76,7 @@ impl OperationKind for Snapshot {
         // Reading the whole database costs the leader more than a follower.
         let best =
             others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
-        let stage = StageEntry::new(Stage::Snapshot, None, "a member is asked for it".to_owned())
+        let stage = StageEntry::new(OpStage::Snapshot, None, "a member is asked for it".to_owned())
             .within(self.timeout_seconds());
 
         if asked.is_empty()
@@ -88,12 +88,12 @@ impl OperationKind for Snapshot {
         Next::Enter(stage, None)
     }
 
-    fn expired(&self, observed: &Observed, _: &str) -> Fault {
+    fn expired(&self, observed: &Observed, _: &str) -> OpFault {
         let fault =
             observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
         let because = fault.map(|(pod, fault)| format!(": {pod}: {fault}")).unwrap_or_default();
         let name = &observed.etcd.name;
-        Fault::new(
+        OpFault::new(
             FAILED,
             format!(
                 "no member of {name} has taken it within {} s{because}",
@@ -103,7 +103,7 @@ impl OperationKind for Snapshot {
     }
 }
 
-impl Snapshot {
+impl TakeSnapshot {
     fn is_full(&self) -> bool {
         self.kind.as_deref() != Some("delta")
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use super::{Request, authenticate, defragment, downgrade, lead, replace_volumes, restart};
+use super::{OpRequest, authenticate, defragment, downgrade, lead, replace_volumes, restart};
 use crate::controller::change::autoscaling::wants_defragmentation;
 use crate::controller::change::image::downgrade_target;
 use crate::controller::change::source_stop::{LeadershipTransfer, transfer};
@@ -15,7 +15,7 @@ use crate::controller::observe::membership::{has_departed, listed};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
 use crate::etcd::checks::Schedule;
-use crate::etcd::operation::{Source, State};
+use crate::etcd::operation::{OpSource, OpState};
 use crate::etcd::{DEFRAGMENT, LEAD, Operation, RESTART};
 use crate::member::MemberId;
 use crate::text::sha256;
@@ -27,8 +27,8 @@ const REQUEST_LIFETIME: SignedDuration = SignedDuration::from_hours(1);
 /// An operation that a source asks for.
 pub(super) struct RequestedOperation {
     pub(super) id: String,
-    pub(super) request: Request,
-    pub(super) source: Source,
+    pub(super) request: OpRequest,
+    pub(super) source: OpSource,
     pub(super) time: Timestamp,
     /// The name of the `EtcdOpsTask` that requests the operation.
     pub(super) task: Option<String>,
@@ -36,7 +36,7 @@ pub(super) struct RequestedOperation {
 }
 
 impl RequestedOperation {
-    const fn new(source: Source, id: String, request: Request, time: Timestamp) -> Self {
+    const fn new(source: OpSource, id: String, request: OpRequest, time: Timestamp) -> Self {
         Self { id, request, source, time, task: None, timeout_seconds: None }
     }
 }
@@ -66,14 +66,14 @@ pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
 pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
     let etcd = &observed.etcd;
     let tasks = observed.requests();
-    if operation.is_from(Source::Task) {
+    if operation.is_from(OpSource::Task) {
         tasks.is_some_and(|tasks| {
             tasks.iter().all(|task| task.uid != operation.id || task.is_terminating)
         })
-    } else if operation.is_from(Source::Annotation) {
+    } else if operation.is_from(OpSource::Annotation) {
         annotated(etcd).all(|requested| requested.id != operation.id)
     } else {
-        operation.is_from(Source::Schedule) && etcd.spec.etcd.defragmentation_schedule.is_none()
+        operation.is_from(OpSource::Schedule) && etcd.spec.etcd.defragmentation_schedule.is_none()
     }
 }
 
@@ -83,9 +83,9 @@ fn task_request(task: &OpsTask) -> RequestedOperation {
         task: Some(task.name.clone()),
         timeout_seconds: task.spec.timeout_seconds,
         ..RequestedOperation::new(
-            Source::Task,
+            OpSource::Task,
             task.uid.clone(),
-            Request { kind, parameters },
+            OpRequest { kind, parameters },
             task.created,
         )
     }
@@ -96,9 +96,9 @@ fn annotated(etcd: &Etcd) -> impl Iterator<Item = RequestedOperation> {
     let mut all = Vec::new();
     let mut add = |id, kind, parameters, time| {
         all.push(RequestedOperation::new(
-            Source::Annotation,
+            OpSource::Annotation,
             id,
-            Request::new(kind, parameters),
+            OpRequest::new(kind, parameters),
             time,
         ));
     };
@@ -145,8 +145,8 @@ fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
     let first = schedule.next(observed.now.checked_sub(REQUEST_LIFETIME).ok()?);
     let times = std::iter::successors(first, |time| schedule.next(*time));
     let time = times.take_while(|time| *time <= observed.now).last()?;
-    let request = Request::new(defragment::NAME, json!({}));
-    Some(RequestedOperation::new(Source::Schedule, format!("schedule of {time}"), request, time))
+    let request = OpRequest::new(defragment::NAME, json!({}));
+    Some(RequestedOperation::new(OpSource::Schedule, format!("schedule of {time}"), request, time))
 }
 
 /// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile. Also asks
@@ -159,13 +159,13 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
         .div_euclid(REQUEST_LIFETIME.as_secs())
         .saturating_mul(REQUEST_LIFETIME.as_secs());
     let hour = Timestamp::from_second(hour).ok()?;
-    let request = Request::new(defragment::NAME, json!({}));
+    let request = OpRequest::new(defragment::NAME, json!({}));
     if !observed.has_alarm(NOSPACE) {
         if !wants_defragmentation(observed) {
             return None;
         }
         let id = format!("the database is mostly unused at {hour}");
-        return Some(RequestedOperation::new(Source::Alarm, id, request, observed.now));
+        return Some(RequestedOperation::new(OpSource::Alarm, id, request, observed.now));
     }
 
     let mut pods =
@@ -180,10 +180,10 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     let again = format!("again, {id}");
 
     let mut known = observed.etcd.status.operations.iter();
-    if known.any(|known| known.id == again || (known.id == id && known.is(State::Failed))) {
+    if known.any(|known| known.id == again || (known.id == id && known.is(OpState::Failed))) {
         id = again;
     }
-    Some(RequestedOperation::new(Source::Alarm, id, request, observed.now))
+    Some(RequestedOperation::new(OpSource::Alarm, id, request, observed.now))
 }
 
 /// Asks for the operations that changes of the spec need. A failed operation is repeated with the
@@ -210,15 +210,15 @@ fn for_generation(observed: &Observed, kind: &str) -> RequestedOperation {
         Some(former) => format!("{kind} for generation {generation} after cluster {}", former.id),
         None => format!("{kind} for generation {generation}"),
     };
-    RequestedOperation::new(Source::Spec, id, Request::new(kind, json!({})), observed.now)
+    RequestedOperation::new(OpSource::Spec, id, OpRequest::new(kind, json!({})), observed.now)
 }
 
 fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
     let LeadershipTransfer { id, to } = transfer(observed)?;
     Some(RequestedOperation::new(
-        Source::Spec,
+        OpSource::Spec,
         id,
-        Request::new(lead::NAME, json!({"member": to})),
+        OpRequest::new(lead::NAME, json!({"member": to})),
         observed.now,
     ))
 }
@@ -234,16 +234,16 @@ fn authentication(observed: &Observed) -> Option<RequestedOperation> {
         sha256(revision.as_bytes())
     );
     Some(RequestedOperation::new(
-        Source::Spec,
+        OpSource::Spec,
         id,
-        Request::new(authenticate::NAME, json!({})),
+        OpRequest::new(authenticate::NAME, json!({})),
         observed.now,
     ))
 }
 
 /// Why the request in an annotation can't be read.
 #[derive(Debug, thiserror::Error)]
-enum AnnotationError {
+enum UnreadableRequest {
     #[error(
         "the annotation {annotation} has {text:?}, which is no time such as 2026-12-20T18:00:00Z"
     )]
@@ -259,13 +259,13 @@ enum AnnotationError {
 fn request_time(
     etcd: &Etcd,
     annotation: &'static str,
-) -> Option<Result<Timestamp, AnnotationError>> {
+) -> Option<Result<Timestamp, UnreadableRequest>> {
     let text = etcd.annotations.get(annotation)?;
-    Some(text.parse().map_err(|_| AnnotationError::NoTime { annotation, text: text.clone() }))
+    Some(text.parse().map_err(|_| UnreadableRequest::NoTime { annotation, text: text.clone() }))
 }
 
 /// Returns the member that is to lead, and the time of the request.
-fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), AnnotationError>> {
+fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), UnreadableRequest>> {
     let text = etcd.annotations.get(LEAD)?;
     if let Some((member, time)) = text.split_once(' ')
         && etcd.ordinal(member).is_some_and(|ordinal| ordinal < etcd.spec.replicas)
@@ -274,7 +274,7 @@ fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), AnnotationE
         return Some(Ok((member.to_owned(), time)));
     }
 
-    Some(Err(AnnotationError::NoMemberWithTime { text: text.clone(), etcd: etcd.name.clone() }))
+    Some(Err(UnreadableRequest::NoMemberWithTime { text: text.clone(), etcd: etcd.name.clone() }))
 }
 
 /// Lists the requests in annotations that can't be read. A request for a leader doesn't count once

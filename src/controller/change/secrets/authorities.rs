@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use super::{SecretPlanner, data};
-use crate::controller::change::operation::Rotation;
+use crate::controller::change::operation::CaRotation;
 use crate::controller::change::tls::advice_to_interrupt;
 use crate::controller::observe::secrets::{authority, authority_keys};
-use crate::controller::render::protection::Level;
-use crate::controller::secret::{Data, Secret};
+use crate::controller::render::protection::TlsLevel;
+use crate::controller::secret::{Secret, SecretData};
 use crate::etcd::checks;
 use crate::etcd::desired::Port;
-use crate::pki::cluster::Authority;
+use crate::pki::cluster::ClusterCa;
 
 /// The type of the Secret with the CAs.
 pub(super) const TYPE: &str = "etcd-warden.dev/ca";
@@ -32,21 +32,21 @@ pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
 
 /// The CA of each port for which the controller issues certificates.
 #[derive(Default)]
-pub(super) struct Authorities {
-    pub(super) peers: Option<Authority>,
-    pub(super) clients: Option<Authority>,
+pub(super) struct PortCas {
+    pub(super) peers: Option<ClusterCa>,
+    pub(super) clients: Option<ClusterCa>,
 }
 
 impl SecretPlanner<'_> {
     /// Returns the CAs of peers and of clients that are in force after this plan.
-    pub(super) fn authorities(&mut self) -> Authorities {
+    pub(super) fn authorities(&mut self) -> PortCas {
         let name = self.observed.etcd.desired().ca_secret();
         let stored = self.secrets.find(&name);
         if stored.is_none()
             && let Some(why) = self.why_no_new_ca()
         {
             self.faults.push(format!("the Secret {name} doesn't exist, and {why}"));
-            return Authorities::default();
+            return PortCas::default();
         }
 
         let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
@@ -58,11 +58,7 @@ impl SecretPlanner<'_> {
             self.put(&name, TYPE, values);
         }
         // Nothing is signed by a CA that isn't stored.
-        if self.faults.len() == faults {
-            Authorities { peers, clients }
-        } else {
-            Authorities::default()
-        }
+        if self.faults.len() == faults { PortCas { peers, clients } } else { PortCas::default() }
     }
 
     /// Returns the next CA of a port, and adds the CA to the values of the Secret.
@@ -70,8 +66,8 @@ impl SecretPlanner<'_> {
         &mut self,
         port: Port,
         stored: Option<&Secret>,
-        values: &mut Data,
-    ) -> Option<Authority> {
+        values: &mut SecretData,
+    ) -> Option<ClusterCa> {
         let next =
             match self.next_authority(port, stored.and_then(|secret| authority(secret, port)))? {
                 Ok(next) => next,
@@ -122,7 +118,7 @@ impl SecretPlanner<'_> {
         let peers = &security.next.peers;
         let Some(names) = peers.secrets() else { return false };
 
-        let is_lost = peers.before > Level::Plain && self.secrets.find(&names.ca).is_none();
+        let is_lost = peers.before > TlsLevel::Plain && self.secrets.find(&names.ca).is_none();
         let pods = &self.observed.pods;
         is_lost
             && self.observed.etcd.desired().has_own_ca(Port::Peers)
@@ -144,8 +140,8 @@ impl SecretPlanner<'_> {
     fn next_authority(
         &self,
         port: Port,
-        stored: Option<Authority>,
-    ) -> Option<Result<Authority, rcgen::Error>> {
+        stored: Option<ClusterCa>,
+    ) -> Option<Result<ClusterCa, rcgen::Error>> {
         let etcd = &self.observed.etcd;
         let now = self.observed.now;
         let (_, tls) = etcd.desired().issuer(port)?;
@@ -159,16 +155,16 @@ impl SecretPlanner<'_> {
             // If the Secret was lost, members and clients still have certificates of the lost CA.
             let names = self.observed.security.wanted.side(port).secrets()?;
             let former = self.secrets.find(&names.ca).map(|secret| secret.text(&names.ca_key));
-            return Some(Authority::create(&title, former.unwrap_or_default(), None, now, life));
+            return Some(ClusterCa::create(&title, former.unwrap_or_default(), None, now, life));
         };
 
         // A window that never opens must not let the CA expire.
         let is_overdue = || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life);
-        let needs_successor = match Rotation::from_etcd(etcd) {
-            Some(Rotation::Issue(since)) => !stored.is_newer_than(since),
-            Some(Rotation::Overlap) => false,
-            Some(Rotation::Retire) => {
-                return Some(Ok(Authority { former: String::new(), ..stored.pruned(now) }));
+        let needs_successor = match CaRotation::from_etcd(etcd) {
+            Some(CaRotation::Issue(since)) => !stored.is_newer_than(since),
+            Some(CaRotation::Overlap) => false,
+            Some(CaRotation::Retire) => {
+                return Some(Ok(ClusterCa { former: String::new(), ..stored.pruned(now) }));
             }
             None => {
                 stored.is_due(now, life) && (self.observed.is_maintenance_time() || is_overdue())
@@ -176,7 +172,7 @@ impl SecretPlanner<'_> {
         };
 
         if needs_successor {
-            return Some(Authority::create(&title, &stored.bundle(), Some(&stored), now, life));
+            return Some(ClusterCa::create(&title, &stored.bundle(), Some(&stored), now, life));
         }
         Some(Ok(stored.pruned(now)))
     }

@@ -11,25 +11,25 @@ use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::render::protection::binding_host;
 use crate::controller::render::users::binding_of_source;
-use crate::controller::secret::{Data, Secret};
+use crate::controller::secret::{Secret, SecretData};
 use crate::etcd::desired::{Binding, CA_KEY, Holder, Port};
 use crate::member::Scheme;
 use crate::member::security::{APPLICATION, PASSWORD};
-use crate::pki::check::Pair;
+use crate::pki::check::KeyMaterial;
 
 const GATEWAY_CERTIFICATE: &str = "gateway.crt";
 const GATEWAY_KEY: &str = "gateway.key";
 
 /// Whether a Secret's data has a client certificate and key that are valid for the trusted CAs.
-fn is_valid_client(data: &Data, trusted: &str, now: Timestamp) -> bool {
+fn is_valid_client(data: &SecretData, trusted: &str, now: Timestamp) -> bool {
     let Some(certificate) = data.get(CERTIFICATE) else { return false };
     let Some(key) = data.get(KEY) else { return false };
-    Pair { certificate, key, authorities: trusted.as_bytes() }.check_client(now).is_ok()
+    KeyMaterial { certificate, key, authorities: trusted.as_bytes() }.check_client(now).is_ok()
 }
 
 impl SecretPlanner<'_> {
     /// Plans the Secret for an application, given the issued certificates.
-    pub(super) fn binding(&mut self, binding: Binding<'_>, issued: &BTreeMap<String, Data>) {
+    pub(super) fn binding(&mut self, binding: Binding<'_>, issued: &BTreeMap<String, SecretData>) {
         let etcd = &self.observed.etcd;
         let security = &self.observed.security;
         let name = binding.secret(&etcd.name);
@@ -91,19 +91,19 @@ impl SecretPlanner<'_> {
 
     /// Whether the members reject what cert-manager has issued for an application, and accept the
     /// certificate in the binding.
-    fn is_premature(&self, issued: &Data, binding: Option<&Secret>) -> bool {
+    fn is_premature(&self, issued: &SecretData, binding: Option<&Secret>) -> bool {
         if self.observed.etcd.desired().has_own_ca(Port::Clients) {
             return false;
         }
         let Some(names) = self.observed.security.next.clients.secrets() else { return false };
         let Some(trusted) = self.value(&names.ca, &names.ca_key) else { return false };
 
-        let works = |data: &Data| is_valid_client(data, &trusted, self.observed.now);
+        let works = |data: &SecretData| is_valid_client(data, &trusted, self.observed.now);
         !works(issued) && binding.is_some_and(|binding| works(&binding.data))
     }
 
     /// Returns the issued certificates and keys, with both CAs during a changeover.
-    fn issued_tls(&self, application: &Data, gateway: Option<&Data>) -> Data {
+    fn issued_tls(&self, application: &SecretData, gateway: Option<&SecretData>) -> SecretData {
         let mut values = application.clone();
         if let Some(changeover) = &self.observed.security.changeover {
             values.extend(data([(CA_KEY, &changeover.trusted)]));
@@ -119,11 +119,11 @@ impl SecretPlanner<'_> {
 
     /// Returns the members' present CA. Keeps the binding's certificates and keys, unless these
     /// belong to another CA.
-    fn present_tls(&self, before: Option<&Secret>) -> Data {
+    fn present_tls(&self, before: Option<&Secret>) -> SecretData {
         const KEYS: [&str; 5] = [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY];
 
         let security = &self.observed.security;
-        let mut values = Data::new();
+        let mut values = SecretData::new();
         let Some(names) = security.next.clients.secrets() else { return values };
 
         let ca = self.value(&names.ca, &names.ca_key);

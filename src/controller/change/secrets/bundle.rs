@@ -8,7 +8,7 @@ use super::{SecretPlanner, data};
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::secret::Secret;
 use crate::etcd::desired::{CA_KEY, OwnSecret};
-use crate::pki::check::Pair;
+use crate::pki::check::KeyMaterial;
 
 /// A certificate that expires this soon is replaced in any case.
 pub(super) const EXPIRY_MARGIN: SignedDuration = SignedDuration::from_mins(10);
@@ -66,7 +66,7 @@ impl SecretPlanner<'_> {
 fn is_trusted_at(time: Timestamp, authorities: &str, secret: &Secret) -> bool {
     let certificate = secret.text(CERTIFICATE).as_bytes();
     let key = secret.text(KEY).as_bytes();
-    Pair { certificate, key, authorities: authorities.as_bytes() }.check_client(time).is_ok()
+    KeyMaterial { certificate, key, authorities: authorities.as_bytes() }.check_client(time).is_ok()
 }
 
 /// Concatenates two bundles of CAs, without repeating the first bundle.

@@ -11,21 +11,27 @@ use super::{SecretPlanner, data};
 use crate::controller::change::client_ca::{ISSUER, is_from_issuer, issuer_title};
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::condition::Condition;
+use crate::controller::observe::condition::RawCondition;
 use crate::controller::observe::namesake::was_created_for;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels, members_service, owner, with};
-use crate::controller::secret::Data;
+use crate::controller::secret::SecretData;
 use crate::etcd::desired::{CA_KEY, Holder, Issuer, Port};
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
 use crate::member::security::{APPLICATION, ROOT};
-use crate::pki::check::Pair;
-use crate::pki::cluster::{Authority, Subject};
+use crate::pki::check::KeyMaterial;
+use crate::pki::cluster::{CertSubject, ClusterCa};
 
 /// Lists the certificates of a port, each with the suffix of its Secret's name.
-fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(String, Subject)> {
-    let subject = |common_name: &str, hosts| Subject { common_name: common_name.to_owned(), hosts };
+fn subjects(
+    etcd: &Etcd,
+    pods: u32,
+    port: Port,
+    tls: &OwnedIssuedTls,
+) -> Vec<(String, CertSubject)> {
+    let subject =
+        |common_name: &str, hosts| CertSubject { common_name: common_name.to_owned(), hosts };
     if port == Port::Peers {
         return vec![(
             Holder::Peer.as_ref().to_owned(),
@@ -118,8 +124,8 @@ impl SecretPlanner<'_> {
     pub(super) fn certificates(
         &mut self,
         port: Port,
-        authority: Option<&Authority>,
-    ) -> BTreeMap<String, Data> {
+        authority: Option<&ClusterCa>,
+    ) -> BTreeMap<String, SecretData> {
         let etcd = &self.observed.etcd;
         let mut by_part = BTreeMap::new();
         let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
@@ -159,17 +165,17 @@ impl SecretPlanner<'_> {
     fn issue(
         &mut self,
         name: &str,
-        subject: &Subject,
-        authority: &Authority,
+        subject: &CertSubject,
+        authority: &ClusterCa,
         tls: &OwnedIssuedTls,
-    ) -> Option<Data> {
+    ) -> Option<SecretData> {
         let now = self.observed.now;
         let life = lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN);
         let bundle = authority.bundle();
         let secret = self.secrets.find(name);
         let [ca, certificate, key] =
             [CA_KEY, CERTIFICATE, KEY].map(|key| secret.map_or("", |secret| secret.text(key)));
-        let pair = Pair {
+        let pair = KeyMaterial {
             certificate: certificate.as_bytes(),
             key: key.as_bytes(),
             authorities: bundle.as_bytes(),
@@ -212,10 +218,10 @@ impl SecretPlanner<'_> {
     fn request(
         &mut self,
         name: &str,
-        subject: &Subject,
+        subject: &CertSubject,
         issuer: &OwnedIssuerRef,
         tls: &OwnedIssuedTls,
-    ) -> Option<Data> {
+    ) -> Option<SecretData> {
         let etcd = &self.observed.etcd;
         let live = self.observed.certificates.get(name);
         let (addresses, hosts): (Vec<_>, Vec<_>) =
@@ -265,11 +271,11 @@ impl SecretPlanner<'_> {
 
 /// Says why cert-manager hasn't issued a Certificate.
 fn unready(name: &str, certificate: &Value) -> Option<String> {
-    match Condition::find(certificate, "Ready") {
+    match RawCondition::find(certificate, "Ready") {
         Some(ready) if ready.is_true() => None,
         ready => Some(format!(
-            "cert-manager hasn't issued the Certificate {name} ({}): see kubectl describe \
-             certificaterequests",
+            "cert-manager hasn't issued the Certificate {name} ({}): see \
+             kubectl describe certificaterequests",
             ready.and_then(|ready| ready.message).unwrap_or("it has no status")
         )),
     }

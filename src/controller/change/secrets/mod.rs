@@ -13,7 +13,7 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::protection::overlapping_cas;
-use crate::controller::secret::{Data, Secret};
+use crate::controller::secret::{Secret, SecretData};
 use crate::etcd::desired::{OwnSecret, Port};
 use crate::member::security::{ROOT, TOKEN_KEY};
 use crate::text::hexadecimal;
@@ -71,7 +71,7 @@ fn plan_secrets(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 }
 
-fn data<const N: usize>(values: [(&str, &str); N]) -> Data {
+fn data<const N: usize>(values: [(&str, &str); N]) -> SecretData {
     values
         .into_iter()
         .map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec().into()))
@@ -86,14 +86,14 @@ fn random<const N: usize>() -> Option<Zeroizing<String>> {
 
 impl SecretPlanner<'_> {
     /// Writes a Secret, unless the Secret has this content already, or has another owner.
-    fn put(&mut self, name: &str, kind: &str, data: Data) {
+    fn put(&mut self, name: &str, kind: &str, data: SecretData) {
         let etcd = &self.observed.etcd.name;
         let secret = self.secrets.find(name).cloned().unwrap_or_else(|| Secret {
             name: name.to_owned(),
             version: None,
             etcd: Some(etcd.clone()),
             kind: kind.to_owned(),
-            data: Data::new(),
+            data: SecretData::new(),
         });
 
         // Etcds of one cluster share their CAs.

@@ -14,9 +14,9 @@ use crate::etcd::{ConditionStatus, ConditionType, Minor, OwnedSecurity};
 use crate::member::{Config, TlsFiles};
 
 /// What is checked, and the fault if the check fails.
-pub(crate) type Check = (&'static str, Option<String>);
+pub(crate) type TakeoverCheck = (&'static str, Option<String>);
 
-pub(super) fn first_fault(checks: Vec<Check>) -> Option<String> {
+pub(super) fn first_fault(checks: Vec<TakeoverCheck>) -> Option<String> {
     checks.into_iter().find_map(|(_, fault)| fault)
 }
 
@@ -31,7 +31,7 @@ impl Takeover<'_> {
     }
 
     /// Checks what the API server shows of a takeover.
-    pub(super) fn checks(self) -> Vec<Check> {
+    pub(super) fn checks(self) -> Vec<TakeoverCheck> {
         let spec = &self.etcd.spec;
         let mut objects = self.observed.objects.iter();
         let foreign =
@@ -172,7 +172,7 @@ impl Takeover<'_> {
     }
 
     /// Checks that etcd-druid can run the cluster.
-    pub(super) fn checks_of_way_back(self) -> Vec<Check> {
+    pub(super) fn checks_of_way_back(self) -> Vec<TakeoverCheck> {
         let others = fault_unless(
             self.etcd.status.other_voters.is_empty(),
             "let the other members leave first",

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
-use crate::controller::observe::condition::Condition;
+use crate::controller::observe::condition::RawCondition;
 use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
@@ -21,14 +21,14 @@ use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 use crate::etcd::raw::at;
 use crate::member::Config;
 
-pub(crate) use checks::Check;
+pub(crate) use checks::TakeoverCheck;
 
 /// etcd-druid's finalizer, on Etcds and on their Secrets.
 pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 
 /// The reason of the condition `TakenOver`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::EnumIter)]
-pub(crate) enum State {
+pub(crate) enum TakeoverState {
     ManagedByDruid,
     /// A takeover is requested, and nothing has changed.
     ChecksFailed,
@@ -39,7 +39,7 @@ pub(crate) enum State {
     HandingBack,
 }
 
-impl State {
+impl TakeoverState {
     /// Reads the state from an Etcd's status.
     pub(crate) fn from_etcd(etcd: &Etcd) -> Option<Self> {
         etcd.status.find(ConditionType::TakenOver)?.reason.parse().ok()
@@ -81,7 +81,7 @@ struct Takeover<'a> {
 /// Keeps the number of members until the takeover is complete.
 pub(in crate::controller) fn shape(observed: &mut Derived) {
     let Some(inventory) = &observed.inventory else { return };
-    if State::from_etcd(&observed.etcd) != Some(State::InProgress) {
+    if TakeoverState::from_etcd(&observed.etcd) != Some(TakeoverState::InProgress) {
         return;
     }
 
@@ -92,7 +92,7 @@ pub(in crate::controller) fn shape(observed: &mut Derived) {
 }
 
 /// Decides the next stage. Returns `None` for an Etcd that the controller runs like any other Etcd.
-pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
+pub(in crate::controller) fn next(observed: &Derived) -> Option<(TakeoverState, Plan)> {
     let takeover =
         Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
     let mut plan = Plan::new(observed);
@@ -114,18 +114,18 @@ pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
 }
 
 /// What the commands show before they request a takeover, or the way back.
-pub(crate) struct Preview {
-    pub(crate) forward: Vec<Check>,
-    pub(crate) back: Vec<Check>,
+pub(crate) struct TakeoverPreview {
+    pub(crate) forward: Vec<TakeoverCheck>,
+    pub(crate) back: Vec<TakeoverCheck>,
     /// The configuration that the agents will have.
     pub(crate) config: Option<Config>,
 }
 
-pub(in crate::controller) fn preview(inputs: Inputs) -> Preview {
+pub(in crate::controller) fn preview(inputs: Inputs) -> TakeoverPreview {
     let inventory = inputs.inventory.clone().unwrap_or_default();
     let observed = Derived::new(inputs);
     let takeover = Takeover { etcd: &observed.etcd, inventory: &inventory, observed: &observed };
-    Preview {
+    TakeoverPreview {
         forward: takeover.checks(),
         back: takeover.checks_of_way_back(),
         config: takeover.config().ok(),
@@ -137,8 +137,8 @@ pub(in crate::controller) fn may_concern(etcd: &Etcd) -> bool {
     if has_druid_finalizer(etcd) || wants_back(etcd) {
         return true;
     }
-    match State::from_etcd(etcd) {
-        Some(state) => state != State::Complete,
+    match TakeoverState::from_etcd(etcd) {
+        Some(state) => state != TakeoverState::Complete,
         None => etcd.annotations.contains_key(TAKEOVER),
     }
 }
@@ -170,7 +170,7 @@ fn label<'v>(object: &'v Value, name: &str) -> &'v str {
 
 fn is_ready(pod: &Value) -> bool {
     at(pod, "metadata.deletionTimestamp").is_null()
-        && Condition::find(pod, "Ready").is_some_and(|ready| ready.is_true())
+        && RawCondition::find(pod, "Ready").is_some_and(|ready| ready.is_true())
 }
 
 fn has_agent(pod: &Value) -> bool {
@@ -196,16 +196,16 @@ fn relabel<'v>(
 
 impl<'a> Takeover<'a> {
     /// Returns the next state and stage. A state is stored before the state's first write.
-    fn next(self, plan: &mut Plan) -> Option<(State, TakeoverStage)> {
-        let before = State::from_etcd(self.etcd);
-        if before == Some(State::HandingBack)
+    fn next(self, plan: &mut Plan) -> Option<(TakeoverState, TakeoverStage)> {
+        let before = TakeoverState::from_etcd(self.etcd);
+        if before == Some(TakeoverState::HandingBack)
             && let Some(stage) = self.back()
         {
-            return Some((State::HandingBack, stage));
+            return Some((TakeoverState::HandingBack, stage));
         }
 
         let goes_back = wants_back(self.etcd) && !self.etcd.is_terminating;
-        if before == Some(State::InProgress) && !goes_back {
+        if before == Some(TakeoverState::InProgress) && !goes_back {
             return Some(self.continue_takeover(plan));
         }
 
@@ -224,47 +224,51 @@ impl<'a> Takeover<'a> {
         if is_requested && !self.etcd.is_terminating {
             return Some(self.begin_takeover());
         }
-        Some((State::ManagedByDruid, self.leave_alone()))
+        Some((TakeoverState::ManagedByDruid, self.leave_alone()))
     }
 
-    fn begin_takeover(self) -> (State, TakeoverStage) {
+    fn begin_takeover(self) -> (TakeoverState, TakeoverStage) {
         match checks::first_fault(self.checks()) {
-            None => (State::InProgress, TakeoverStage::waiting("the takeover begins")),
+            None => (TakeoverState::InProgress, TakeoverStage::waiting("the takeover begins")),
             Some(fault) => (
-                State::ChecksFailed,
+                TakeoverState::ChecksFailed,
                 TakeoverStage::waiting(&format!("nothing has changed: {fault}")),
             ),
         }
     }
 
-    fn continue_takeover(self, plan: &mut Plan) -> (State, TakeoverStage) {
+    fn continue_takeover(self, plan: &mut Plan) -> (TakeoverState, TakeoverStage) {
         let Some(cluster) = self.cluster() else {
-            return (State::ManagedByDruid, TakeoverStage::waiting("the takeover was withdrawn"));
+            return (
+                TakeoverState::ManagedByDruid,
+                TakeoverStage::waiting("the takeover was withdrawn"),
+            );
         };
         match self.forward(cluster, plan) {
-            Some(stage) => (State::InProgress, stage),
+            Some(stage) => (TakeoverState::InProgress, stage),
             None => Self::complete(),
         }
     }
 
-    fn complete() -> (State, TakeoverStage) {
-        (State::Complete, TakeoverStage::waiting("the controller runs the cluster"))
+    fn complete() -> (TakeoverState, TakeoverStage) {
+        (TakeoverState::Complete, TakeoverStage::waiting("the controller runs the cluster"))
     }
 
-    fn begin_way_back(self, before: Option<State>) -> (State, TakeoverStage) {
+    fn begin_way_back(self, before: Option<TakeoverState>) -> (TakeoverState, TakeoverStage) {
         let Some(fault) = checks::first_fault(self.checks_of_way_back()) else {
-            return (State::HandingBack, TakeoverStage::waiting("the way back begins"));
+            return (TakeoverState::HandingBack, TakeoverStage::waiting("the way back begins"));
         };
-        let is_taking_over = before == Some(State::InProgress);
-        let state = if is_taking_over { State::InProgress } else { State::HandBackWaits };
+        let is_taking_over = before == Some(TakeoverState::InProgress);
+        let state =
+            if is_taking_over { TakeoverState::InProgress } else { TakeoverState::HandBackWaits };
         (state, TakeoverStage::waiting(&format!("the way back waits: {fault}")))
     }
 
     fn leave_alone(self) -> TakeoverStage {
         let Etcd { name, namespace, .. } = self.etcd;
         let mut stage = TakeoverStage::waiting(&format!(
-            "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden \
-             takeover {name} -n {namespace} --dry-run"
+            "etcd-druid has created this cluster, and the controller leaves it alone: \
+             etcd-warden takeover {name} -n {namespace} --dry-run"
         ));
 
         if self.etcd.has_finalizer() {

@@ -14,7 +14,7 @@ struct All {
 
 #[derive(Debug)]
 struct Next {
-    state: State,
+    state: TakeoverState,
     message: String,
     writes: Vec<Write>,
 }
@@ -70,7 +70,7 @@ fn decide(change: Change) -> Option<Next> {
 
 #[test]
 fn failed_check_changes_nothing() {
-    assert_eq!(decide(|_, _| {}).unwrap().state, State::InProgress);
+    assert_eq!(decide(|_, _| {}).unwrap().state, TakeoverState::InProgress);
     let cases: [(Change, &str); 9] = [
         (|_, all| all.druid = Some("garden/etcd-druid-1".into()), "garden/etcd-druid-1 runs"),
         (|_, all| all.pods[1] = pod(1, "any", false), "main-1 is not ready"),
@@ -103,7 +103,7 @@ fn failed_check_changes_nothing() {
 
     for (change, expected) in cases {
         let Next { state, message, writes } = decide(change).unwrap();
-        assert_eq!(state, State::ChecksFailed, "{expected}: {message}");
+        assert_eq!(state, TakeoverState::ChecksFailed, "{expected}: {message}");
         assert!(message.contains(expected), "{expected}: {message}");
         assert!(writes.is_empty(), "{expected}: {message}");
     }
@@ -115,7 +115,7 @@ fn etcd_of_druid_loses_the_finalizer_of_an_earlier_release() {
         (etcd.annotations, etcd.finalizers) = ([].into(), vec![LEAVE_FINALIZER.into()]);
     })
     .unwrap();
-    assert_eq!(next.state, State::ManagedByDruid, "{next:?}");
+    assert_eq!(next.state, TakeoverState::ManagedByDruid, "{next:?}");
     assert!(matches!(next.writes[..], [Write::RemoveFinalizer]), "{next:?}");
     assert!(
         decide(|_, all| all.objects.clear()).is_none(),
@@ -164,6 +164,6 @@ fn way_back_waits_if_a_rollout_would_take_a_second_member() {
         all.pods = (0..3).map(|ordinal| pod(ordinal, "copy-agent", ordinal != down)).collect();
     }
 
-    assert_eq!(decide(|etcd, all| own(etcd, all, 2)).unwrap().state, State::HandingBack);
-    assert_eq!(decide(|etcd, all| own(etcd, all, 1)).unwrap().state, State::HandBackWaits);
+    assert_eq!(decide(|etcd, all| own(etcd, all, 2)).unwrap().state, TakeoverState::HandingBack);
+    assert_eq!(decide(|etcd, all| own(etcd, all, 1)).unwrap().state, TakeoverState::HandBackWaits);
 }

@@ -13,7 +13,7 @@ use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
-use crate::controller::render::protection::{Credentials, Level, Protection, SECURITY_HASH};
+use crate::controller::render::protection::{PodCredentials, Protection, SECURITY_HASH, TlsLevel};
 use crate::controller::render::{config, selector};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::ConditionType;
@@ -82,9 +82,9 @@ pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<Str
     let peers = &observed.security.next.peers;
 
     // After a change is reverted, the only member with other settings is the failing member.
-    let is_taken_back = peers.before == Level::Tls
+    let is_taken_back = peers.before == TlsLevel::Tls
         && matches!(former[..], [pod] if pod.failed_handshake().is_some());
-    if peers.level != Level::Tls
+    if peers.level != TlsLevel::Tls
         || former.is_empty()
         || is_taken_back
         || !Safeguard::PeerHandshake.is_on()
@@ -184,7 +184,7 @@ impl Security {
         let peers = &self.next.peers;
         let secrets = Secrets::from_inputs(observed)?;
         let names = peers.secrets()?;
-        if peers.level.min(peers.before) != Level::Tls || !Safeguard::TrustedCa.is_on() {
+        if peers.level.min(peers.before) != TlsLevel::Tls || !Safeguard::TrustedCa.is_on() {
             return None;
         }
 
@@ -209,7 +209,7 @@ impl Security {
     fn next_credentials(&mut self, observed: &Derived) {
         let secrets = Secrets::from_inputs(observed).ok_or(SecretError::Unreadable);
         let key = secrets.clone().and_then(Secrets::revision_of_token_key);
-        let Some(Credentials { root, .. }) = self.wanted.authentication.clone() else {
+        let Some(PodCredentials { root, .. }) = self.wanted.authentication.clone() else {
             // Agents need the key until authentication is known to be disabled.
             let status = &observed.etcd.status;
             let is_off = self.authentication == Some(Authentication::Disabled)
@@ -225,7 +225,7 @@ impl Security {
         self.is_pending |= key.is_err();
         if let Ok(revision) = &key {
             self.next.authentication =
-                Some(Credentials { root: root.clone(), revision: revision.clone() });
+                Some(PodCredentials { root: root.clone(), revision: revision.clone() });
         }
 
         let passwords = key.and(secrets).and_then(|secrets| secrets.revision_of_passwords(&root));

@@ -7,19 +7,19 @@ use crate::controller::observe::Derived;
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::Security;
-use crate::controller::render::protection::{Level, Side};
+use crate::controller::render::protection::{Side, TlsLevel};
 use crate::etcd::desired::{Certificates, Port};
 use crate::member::{Config, Scheme};
 
 impl Side {
     /// Takes a step towards a level, if the last step is complete. A step that is under way can be
     /// reverted.
-    fn advance(&mut self, target: Level) {
+    fn advance(&mut self, target: TlsLevel) {
         let direction = target.cmp(&self.level);
         if self.level == self.before {
             self.level = match (direction, self.level) {
-                (Ordering::Equal, _) | (_, Level::Both) => target,
-                _ => Level::Both,
+                (Ordering::Equal, _) | (_, TlsLevel::Both) => target,
+                _ => TlsLevel::Both,
             };
         } else if direction == self.before.cmp(&self.level) {
             std::mem::swap(&mut self.level, &mut self.before);
@@ -101,7 +101,7 @@ impl PortSwitch<'_> {
 fn as_verified_by_etcd(side: &Side) -> Side {
     let mut effective = side.clone();
     if let Some(Certificates::Secrets(names)) = &mut effective.certificates {
-        names.skips_san_verification |= side.level == Level::Both;
+        names.skips_san_verification |= side.level == TlsLevel::Both;
     }
     effective
 }
@@ -166,10 +166,10 @@ impl Security {
         let is_complete =
             switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
         let is_unused = has_wanted && switch.observed.is_hibernated();
-        if is_complete || is_unused || side.level == Level::Plain {
+        if is_complete || is_unused || side.level == TlsLevel::Plain {
             side.overlap = None;
         }
-        if side.level == Level::Plain {
+        if side.level == TlsLevel::Plain {
             side.certificates = None;
             side.revision.clear();
         } else if has_wanted && !etcd.desired().has_own_bundle(port) {
@@ -195,10 +195,10 @@ impl Security {
         side: &Side,
         is_valid: bool,
         is_usable: bool,
-    ) -> Level {
+    ) -> TlsLevel {
         let wanted = self.wanted.side(switch.port);
         let is_peers = switch.port == Port::Peers;
-        let is_at_rest = side.level == side.before && side.level != Level::Both;
+        let is_at_rest = side.level == side.before && side.level != TlsLevel::Both;
         let is_pinned = (self.is_shared && is_at_rest) || switch.is_forming();
         if is_peers && side.level != wanted.level && is_pinned {
             self.keeps_peer_scheme = self.is_shared;
@@ -206,12 +206,13 @@ impl Security {
         }
 
         let changes_certificates = side.certificates != wanted.certificates;
-        let is_rolling_out_both = side.level == Level::Both && !switch.was_rolled_out;
+        let is_rolling_out_both = side.level == TlsLevel::Both && !switch.was_rolled_out;
         let is_correcting = (changes_certificates && is_valid) || is_rolling_out_both;
-        let is_last_step = side.level.min(side.before) == Level::Both && wanted.level == Level::Tls;
+        let is_last_step =
+            side.level.min(side.before) == TlsLevel::Both && wanted.level == TlsLevel::Tls;
         if is_peers && is_last_step && is_correcting {
             // All members get corrected certificates before any member depends on the certificates.
-            return Level::Both;
+            return TlsLevel::Both;
         }
 
         let only_steps_down = !changes_certificates && wanted.level < side.level;
@@ -225,13 +226,13 @@ mod tests {
 
     #[test]
     fn pods_are_never_two_levels_apart_and_reach_the_last_target() {
-        const LEVELS: [Level; 3] = [Level::Plain, Level::Both, Level::Tls];
+        const LEVELS: [TlsLevel; 3] = [TlsLevel::Plain, TlsLevel::Both, TlsLevel::Tls];
 
         let mut random = fastrand::Rng::with_seed(1);
         for _ in 0..500 {
             let mut side = Side::default();
-            let mut pods = [Level::Plain; 3];
-            let mut target = Level::Plain;
+            let mut pods = [TlsLevel::Plain; 3];
+            let mut target = TlsLevel::Plain;
             for step in 0..40 {
                 if step < 30 && random.u8(..4) == 0 {
                     target = LEVELS[random.usize(..3)];
@@ -242,7 +243,10 @@ mod tests {
 
                 side.advance(target);
                 pods[if step < 30 { random.usize(..3) } else { step % 3 }] = side.level;
-                assert!(!(pods.contains(&Level::Plain) && pods.contains(&Level::Tls)), "{pods:?}");
+                assert!(
+                    !(pods.contains(&TlsLevel::Plain) && pods.contains(&TlsLevel::Tls)),
+                    "{pods:?}"
+                );
             }
 
             assert_eq!(pods, [target; 3]);

@@ -1,11 +1,11 @@
 //! The condition `Autoscaling`, which an Etcd has only if the spec enables autoscaling.
 
-use super::{Finding, finding};
+use super::{Assessment, finding};
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Limit, Plan};
 use crate::etcd::Reason;
 
-pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let wanted = &observed.etcd.spec.autoscaling;
     if wanted.storage.is_none() && wanted.compute.is_none() {
         return None;

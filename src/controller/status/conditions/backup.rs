@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Finding, finding, stopped};
+use super::{Assessment, finding, stopped};
 use crate::controller::change::verification::{failed_verification, is_verifying};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan};
@@ -21,7 +21,7 @@ const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
 
 /// Checks the backups of an Etcd that names a store. The backups have failed if no member's backup
 /// works, or if the newest recoverable moment is too old.
-pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
+pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Assessment> {
     match Destination::from_etcd(&observed.etcd) {
         Destination::None => return None,
         Destination::Unsupported(provider) => {
@@ -50,7 +50,7 @@ fn covered_span(report: &BackupReport) -> Option<CoveredSpan<'_>> {
     Some(CoveredSpan { until: report.until.as_ref()?.parse().ok()?, from: report.from.as_deref()? })
 }
 
-fn check_reports(observed: &Observed) -> Finding {
+fn check_reports(observed: &Observed) -> Assessment {
     let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
     if let Some(notice) = reports().find_map(|report| report.notice()) {
         return finding(Reason::OtherBackupsFound, notice);
@@ -91,7 +91,7 @@ fn has_working_backup(pod: &Pod) -> bool {
     pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.failure().is_none())
 }
 
-pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if let Some(why) = plan.progress(Mechanism::Verification).message() {
         return Some(finding(Reason::NotScheduled, why));
     }
@@ -107,7 +107,7 @@ pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option
 
 /// Applies only if the backup was ever verified, or the job has failed: a person who has set up
 /// verification expects it to go on.
-pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> {
+pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
     let times = reports.filter_map(|report| report.verified.as_ref()?.parse::<Timestamp>().ok());
     let verified = times.max();
@@ -115,8 +115,8 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
 
     if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
         let message = format!(
-            "the verification of {began:.0} has failed: kubectl logs -n {} -l \
-             app.kubernetes.io/name={}",
+            "the verification of {began:.0} has failed: \
+             kubectl logs -n {} -l app.kubernetes.io/name={}",
             etcd.namespace,
             verification_name(&etcd.name)
         );
@@ -134,7 +134,7 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
     let verified = verified?;
     Some(if observed.now.duration_since(verified) > VERIFIED_LONG_AGO {
         let message = format!(
-            "the backup was last recovered and compared at {verified:.0}: look at the job that \
+            "the backup was last recovered and compared at {verified:.0}: check the job that \
              runs etcd-warden backup verify"
         );
         finding(Reason::BackupVerifiedLongAgo, message)

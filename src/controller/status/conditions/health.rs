@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Finding, finding, stopped};
+use super::{Assessment, finding, stopped};
 use crate::controller::change::bootstrap::incomplete_bootstrap;
 use crate::controller::change::operation::DEFRAGMENTATION;
 use crate::controller::observe::membership::{
@@ -13,13 +13,13 @@ use crate::controller::observe::{CORRUPT, Observed, Pod, clusters};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::Reason;
-use crate::etcd::operation::State;
+use crate::etcd::operation::OpState;
 use crate::member::{Alarm, ClusterId, Listed, MemberId, Volume, WaitReason, quorum};
 use crate::text::size;
 
 /// A member is ready only as a voter that answers a linearizable read, so one ready member proves a
 /// quorum. A member that reports no quorum proves nothing, even if the kubelet hasn't noticed yet.
-pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if let Some(succession) =
         observed.succession().filter(|succession| succession.is_between_clusters())
     {
@@ -95,7 +95,7 @@ fn describe_unhealthy_others(observed: &Observed) -> String {
 }
 
 /// etcd rejects writes while an alarm is raised, and still answers reads.
-pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.target.pods == 0 {
         return Some(stopped(observed));
     }
@@ -141,7 +141,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
             Some(last) if last.is_active() => {
                 format!("The members defragment their databases: {}", last.message)
             }
-            Some(last) if last.is(State::Succeeded) => {
+            Some(last) if last.is(OpState::Succeeded) => {
                 let time = last.ended_at.as_ref().unwrap_or(&last.requested_at);
                 format!("The members were last defragmented at {time}. {advice}")
             }
@@ -193,7 +193,7 @@ fn waits(observed: &Observed) -> String {
     waits.join("; ")
 }
 
-pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let wanted = observed.target.pods;
     if wanted == 0 {
         return Some(stopped(observed));
@@ -213,7 +213,7 @@ pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Find
 }
 
 /// A running container has its volume, and the agent reports the volume's content.
-pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
+pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let wanted = observed.target.pods;
     if wanted == 0 {
         return Some(stopped(observed));
@@ -263,7 +263,7 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Findin
     })
 }
 
-pub(super) fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Finding> {
+pub(super) fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
     let all: BTreeSet<ClusterId> = ids.iter().copied().chain(observed.cluster()).collect();
     let named = all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");

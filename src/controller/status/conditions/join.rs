@@ -2,14 +2,14 @@
 //! of the source.
 
 use super::compat::without_uncompared_members;
-use super::{Finding, finding};
+use super::{Assessment, finding};
 use crate::controller::observe::Observed;
 use crate::controller::observe::compat::{OF_THE_OTHERS, UNCOMPARED};
 use crate::controller::plan::Plan;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
 use crate::member::comparison::Verdict;
 
-pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
+pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let join = observed.join()?;
     let reason =
         if join.is_complete() { Reason::BootstrapSucceeded } else { Reason::BootstrapInProgress };
@@ -17,7 +17,7 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
 }
 
 /// Keeps the last comparison of a migration, which a pod reports only for a while.
-pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
+pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let uncompared = explain_uncompared(observed);
     if let Some(difference) = observed.difference() {
         let reason = if observed.has_difference_in_hashes() {
@@ -71,7 +71,7 @@ fn explain_uncompared(observed: &Observed) -> Option<String> {
     sentences.reduce(|all, sentence| format!("{all}; {sentence}"))
 }
 
-pub(super) fn sources_left(observed: &Observed, _: &Plan) -> Option<Finding> {
+pub(super) fn sources_left(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let message = "the source's members were removed: the cluster belongs to this Etcd alone";
     observed.has_source_left().then(|| finding(Reason::SourceMembersRemoved, message))
 }

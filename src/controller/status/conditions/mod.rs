@@ -22,21 +22,21 @@ use progress::{all_members_updated, left, reconciling, scale_operation_complete,
 use security::{authentication_ready, tls_ready};
 
 /// A condition's reason and message. The reason decides the condition's status.
-struct Finding {
+struct Assessment {
     reason: Reason,
     message: String,
 }
 
-fn finding(reason: Reason, message: impl Into<String>) -> Finding {
-    Finding { reason, message: message.into() }
+fn finding(reason: Reason, message: impl Into<String>) -> Assessment {
+    Assessment { reason, message: message.into() }
 }
 
 /// The function that checks one condition. Returns `None` if the condition doesn't apply to the
 /// Etcd.
-type Check = fn(&Observed, &Plan) -> Option<Finding>;
+type ConditionCheck = fn(&Observed, &Plan) -> Option<Assessment>;
 
 /// Every condition that the controller writes. Conditions of other controllers stay unchanged.
-const CONDITIONS: [(ConditionType, Check); 20] = [
+const CONDITIONS: [(ConditionType, ConditionCheck); 20] = [
     (ConditionType::AllMembersReady, all_members_ready),
     (ConditionType::AllMembersUpdated, all_members_updated),
     (ConditionType::AuthenticationReady, authentication_ready),
@@ -89,7 +89,7 @@ pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> OwnedCondition {
 fn condition(
     observed: &Derived,
     kind: ConditionType,
-    Finding { reason, message }: Finding,
+    Assessment { reason, message }: Assessment,
 ) -> OwnedCondition {
     #[cfg(test)]
     assert!(
@@ -136,7 +136,7 @@ pub(super) fn dated_condition(
 }
 
 /// Says why there are no pods.
-fn stopped(observed: &Observed) -> Finding {
+fn stopped(observed: &Observed) -> Assessment {
     match observed.succession() {
         Some(succession) => finding(
             Reason::NotQuorate,
@@ -146,7 +146,7 @@ fn stopped(observed: &Observed) -> Finding {
     }
 }
 
-fn supported(observed: &Observed, _: &Plan) -> Option<Finding> {
+fn supported(observed: &Observed, _: &Plan) -> Option<Assessment> {
     // Security comes first, since `tls::compat` and earlier releases read the message back, and a
     // long message is cut at the end.
     let mut unsupported = unsupported_security(&observed.security);

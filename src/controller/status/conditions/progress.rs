@@ -2,7 +2,7 @@
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 use super::compat::quotes_learner_with_difference;
-use super::{Finding, finding, stopped};
+use super::{Assessment, finding, stopped};
 use crate::controller::observe::deadline::PATIENCE;
 use crate::controller::observe::membership::new_members;
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
@@ -12,7 +12,7 @@ use crate::controller::status::phase::{departure, updates};
 use crate::controller::status::unnamed::UnnamedVoters;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
 
-pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.stateful_set().is_none() {
         let message = format!("there is no StatefulSet {}", observed.etcd.name);
         return Some(finding(Reason::StatefulSetNotFound, message));
@@ -35,7 +35,7 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
 
 /// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD:
 /// `Ready` stays `True` meanwhile. Flux doesn't read `Stalled` while `Reconciling` is `True`.
-pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let phase = Phase::now(observed, plan, observed.is_joined());
     let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
     if stalled(observed, plan).reason.status() == ConditionStatus::True || has_stalled_growth {
@@ -53,7 +53,7 @@ pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     })
 }
 
-pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
+pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Assessment {
     if let Some(difference) = observed.difference()
         && !observed.etcd.is_terminating
         && observed.target.pods > 0
@@ -86,7 +86,7 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
 
     match &plan.overdue {
         Some(why) => finding(Reason::DeadlineExceeded, why),
-        None => finding(Reason::NotStalled, "nothing hinders the controller"),
+        None => finding(Reason::NotStalled, "nothing blocks the controller"),
     }
 }
 
@@ -125,7 +125,7 @@ fn has_outlasted_patience(observed: &Derived) -> bool {
 /// The type and the reasons are etcd-druid's, for programs that wait for this condition. The
 /// condition exists before any member leaves, since it tells admission that a controller removes
 /// members.
-pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.etcd.is_terminating {
         return None;
     }
@@ -167,7 +167,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
 }
 
 /// How far the members of an Etcd that is being deleted are with leaving.
-pub(super) fn left(_: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn left(_: &Observed, plan: &Plan) -> Option<Assessment> {
     let reason = match plan.deletion? {
         DeletionStage::MembersLeave => Reason::LeaveInProgress,
         DeletionStage::VotesNeeded => Reason::VotesNeeded,

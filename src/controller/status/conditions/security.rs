@@ -1,7 +1,7 @@
 //! The conditions about TLS and authentication. An Etcd has each condition only if the feature is
 //! used or wanted.
 
-use super::{Finding, finding};
+use super::{Assessment, finding};
 use crate::controller::change::operation::{
     SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
 };
@@ -11,10 +11,10 @@ use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
-use crate::controller::render::protection::Level;
+use crate::controller::render::protection::TlsLevel;
 use crate::etcd::Reason;
 use crate::etcd::desired::Port;
-use crate::etcd::operation::Source;
+use crate::etcd::operation::OpSource;
 use crate::member::Authentication;
 
 /// Returns why a Secret can't be read, written or issued. Such an error is the cause of any fault
@@ -23,17 +23,18 @@ fn secrets_error(plan: &Plan) -> Option<&String> {
     if let Progress::Stalled(why) = plan.progress(Mechanism::Secrets) { Some(why) } else { None }
 }
 
-pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let security = &observed.security;
-    let is_used =
-        |port| security.next.side(port).before.max(security.wanted.side(port).level) > Level::Plain;
+    let is_used = |port| {
+        security.next.side(port).before.max(security.wanted.side(port).level) > TlsLevel::Plain
+    };
     if !Port::ALL.into_iter().any(is_used) {
         return None;
     }
     Some(check_tls(observed, plan))
 }
 
-fn check_tls(observed: &Observed, plan: &Plan) -> Finding {
+fn check_tls(observed: &Observed, plan: &Plan) -> Assessment {
     let security = &observed.security;
     if let Some(why) = secrets_error(plan) {
         return finding(Reason::InvalidSecret, why);
@@ -89,10 +90,10 @@ fn describe_tls_change(security: &Security) -> Option<String> {
 
 fn describe_port(security: &Security, port: Port) -> String {
     let how = match security.next.side(port).level {
-        Level::Plain => "no TLS",
-        Level::Both => "TLS, or none",
-        Level::Tls if security.is_automatic(port) => "automatic TLS, which authenticates no one",
-        Level::Tls => "TLS",
+        TlsLevel::Plain => "no TLS",
+        TlsLevel::Both => "TLS, or none",
+        TlsLevel::Tls if security.is_automatic(port) => "automatic TLS, which authenticates no one",
+        TlsLevel::Tls => "TLS",
     };
     format!("{} use {how}", port.name())
 }
@@ -112,7 +113,7 @@ fn rejected_certificate(observed: &Observed) -> Option<String> {
     observed.pods.iter().find_map(Pod::rejected_certificates)
 }
 
-pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     const STOPPED: &str = "backups, operations, scaling and the repair of a lost disk have stopped";
 
     let security = &observed.security;
@@ -121,8 +122,8 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
         let message = format!(
             "authentication was enabled by hand, and the agents have no user: {STOPPED}. Put \
              root's password into the key password of a Secret, name that in \
-             spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run etcdctl \
-             auth disable"
+             spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run \
+             etcdctl auth disable"
         );
         return is_denied.then(|| finding(Reason::EnabledByHand, message));
     }
@@ -153,7 +154,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
 }
 
 /// Checks authentication in a cluster with members of others, where the controller changes nothing.
-fn check_shared_users(observed: &Observed) -> Finding {
+fn check_shared_users(observed: &Observed) -> Assessment {
     let security = &observed.security;
     match (security.authentication, &security.wanted.authentication) {
         (Some(Authentication::Enabled), Some(_)) => check_logins(observed),
@@ -168,11 +169,11 @@ fn check_shared_users(observed: &Observed) -> Finding {
     }
 }
 
-fn check_own_users(observed: &Observed, plan: &Plan) -> Finding {
+fn check_own_users(observed: &Observed, plan: &Plan) -> Assessment {
     let security = &observed.security;
     let mut operations = plan.status.operations.iter();
     let last = operations.rfind(|operation| {
-        operation.is_from(Source::Spec) && operation.kind == SYNC_AUTHENTICATION
+        operation.is_from(OpSource::Spec) && operation.kind == SYNC_AUTHENTICATION
     });
     let is_pending = pending_authentication(observed).is_some();
     let is_applied = authentication_revision(observed, &plan.status.operations)
@@ -195,7 +196,7 @@ fn check_own_users(observed: &Observed, plan: &Plan) -> Finding {
 }
 
 /// Says whether the passwords work, in a cluster that demands a user and isn't being changed.
-fn check_logins(observed: &Observed) -> Finding {
+fn check_logins(observed: &Observed) -> Assessment {
     const FROZEN: &str = "the users stay as they are while the cluster has members of others";
 
     let etcd = &observed.etcd;

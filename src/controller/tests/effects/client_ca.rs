@@ -2,7 +2,7 @@
 //! certificates becomes.
 
 use super::*;
-use crate::pki::check::Pair;
+use crate::pki::check::KeyMaterial;
 
 /// CAs, certificate and key.
 type Files = [String; 3];
@@ -25,9 +25,13 @@ fn of_member(cluster: &Cluster) -> Files {
 }
 
 fn accepts([cas, ..]: &Files, [_, certificate, key]: &Files, now: Timestamp) -> bool {
-    Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: cas.as_bytes() }
-        .check_client(now)
-        .is_ok()
+    KeyMaterial {
+        certificate: certificate.as_bytes(),
+        key: key.as_bytes(),
+        authorities: cas.as_bytes(),
+    }
+    .check_client(now)
+    .is_ok()
 }
 
 #[test]

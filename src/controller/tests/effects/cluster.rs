@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::super::*;
 use super::issuers;
 use crate::controller::render::image;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::format::decode;
 use crate::member::security::Logins;
 use crate::member::users::{DeclaredUser, Users};
@@ -91,14 +91,14 @@ impl Cluster {
     }
 
     /// Reconciles once.
-    pub(super) fn step(&mut self) -> Outcome {
+    pub(super) fn step(&mut self) -> Reconciled {
         self.run_pods();
         let decided = self.world.reconcile_once();
         self.write(decided.clone());
         decided
     }
 
-    fn write(&mut self, Outcome { status, writes, .. }: Outcome) {
+    fn write(&mut self, Reconciled { status, writes, .. }: Reconciled) {
         self.world.etcd.status = status;
         for write in writes {
             self.take(write);
@@ -116,7 +116,7 @@ impl Cluster {
             match (operation.kind.as_str(), operation.stage()) {
                 // The model of the cluster follows the later stages, which end with new PVCs for
                 // all members.
-                ("replaceVolumes", Some(Stage::Spare)) => {
+                ("replaceVolumes", Some(OpStage::Spare)) => {
                     self.has_lost_volumes = true;
                     self.world.etcd.status.operations.retain(|other| other.id != operation.id);
                     self.world.pods.iter_mut().for_each(|pod| pod.claim = None);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::super::*;
 use crate::controller::secret::Secret;
-use crate::pki::cluster::{Authority, Subject};
+use crate::pki::cluster::{CertSubject, ClusterCa};
 
 const LIFE: Duration = Duration::from_hours(8760);
 
@@ -24,11 +24,11 @@ pub(in crate::controller) fn signed(
     hosts: impl Iterator<Item = String>,
     now: Timestamp,
 ) -> Secret {
-    static ISSUERS: Mutex<BTreeMap<String, Authority>> = Mutex::new(BTreeMap::new());
-    let create = || Authority::create(issuer, "", None, now, LIFE).unwrap();
+    static ISSUERS: Mutex<BTreeMap<String, ClusterCa>> = Mutex::new(BTreeMap::new());
+    let create = || ClusterCa::create(issuer, "", None, now, LIFE).unwrap();
     let ca = ISSUERS.lock().unwrap().entry(issuer.to_owned()).or_insert_with(create).clone();
     let (certificate, key) = ca
-        .issue(&Subject { common_name: "root".to_owned(), hosts: hosts.collect() }, now, LIFE)
+        .issue(&CertSubject { common_name: "root".to_owned(), hosts: hosts.collect() }, now, LIFE)
         .unwrap();
     secret(name, &[("ca.crt", &ca.bundle()), ("tls.crt", &certificate), ("tls.key", &key)])
 }

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use super::super::*;
 use super::cluster::Cluster;
 use crate::controller::render::POD_HASH;
-use crate::controller::render::protection::{Level, Protection, Side};
+use crate::controller::render::protection::{Protection, Side, TlsLevel};
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::{Certificates, Port, SecretNames};
 use crate::member::format::decode;
-use crate::pki::check::Pair;
+use crate::pki::check::KeyMaterial;
 
 /// Returns, for the id of each announcement, whether a change from `old` to `new` deserves it.
 pub(super) fn deserved_warnings(old: &Cluster, new: &Cluster) -> BTreeMap<&'static str, bool> {
@@ -72,23 +72,26 @@ fn locks_clients_out(old: &Cluster, new: &Cluster) -> bool {
         || before.etcd.enable_grpc_gateway && !after.etcd.enable_grpc_gateway
         || old.root != new.root
         || !old.access().is_subset(&new.access())
-        || had != has && has != Level::Both
-        || had.min(has) > Level::Plain && fails_handshake()
+        || had != has && has != TlsLevel::Both
+        || had.min(has) > TlsLevel::Plain && fails_handshake()
 }
 
 fn changes_peer_ca(old: &Cluster, new: &Cluster) -> bool {
-    let has_tls = |cluster: &Cluster| cluster.side(Port::Peers).level == Level::Tls;
+    let has_tls = |cluster: &Cluster| cluster.side(Port::Peers).level == TlsLevel::Tls;
     new.refuses_peer_ca() || has_tls(old) && has_tls(new) && is_distrusted(Port::Peers, old, new)
 }
 
 /// Whether a client that has verified the old certificate of a port rejects the new one.
 fn is_distrusted(port: Port, old: &Cluster, new: &Cluster) -> bool {
     let (before, after) = match (old.pair(port), new.pair(port)) {
-        (Some(before), Some(after)) => (before, Pair { authorities: before.authorities, ..after }),
+        (Some(before), Some(after)) => {
+            (before, KeyMaterial { authorities: before.authorities, ..after })
+        }
         (before, after) => return before.is_some() || after.is_some(),
     };
-    let serves =
-        |pair: Pair<'_>, host: &str| pair.check_server(&[host.to_owned()], new.world.now).is_ok();
+    let serves = |pair: KeyMaterial<'_>, host: &str| {
+        pair.check_server(&[host.to_owned()], new.world.now).is_ok()
+    };
     ["main-0.main-peer.shop.svc", "etcd.example"]
         .iter()
         .any(|host| serves(before, host) && !serves(after, host))
@@ -107,8 +110,8 @@ fn lowers_protection(old: &Cluster, new: &Cluster) -> bool {
         || new_peers.level < old_peers.level
         || old_clients.secrets().is_some()
             && new_clients.certificates == Some(Certificates::Automatic)
-        || old_peers.level == Level::Tls && !skips_names(&old_peers) && skips_names(&new_peers)
-        || old_clients.level > Level::Plain && loses(&|cluster| cluster.flag(MINIMUM).is_some())
+        || old_peers.level == TlsLevel::Tls && !skips_names(&old_peers) && skips_names(&new_peers)
+        || old_clients.level > TlsLevel::Plain && loses(&|cluster| cluster.flag(MINIMUM).is_some())
         || loses(&|cluster| cluster.template()["spec"]["securityContext"]["runAsNonRoot"] == true)
         || new.store().is_some() && loses(&|cluster| cluster.world.verification.is_some())
 }
@@ -169,14 +172,14 @@ impl Cluster {
     }
 
     /// Returns the certificate that the pods mount for a port.
-    fn pair(&self, port: Port) -> Option<Pair<'_>> {
+    fn pair(&self, port: Port) -> Option<KeyMaterial<'_>> {
         let SecretNames { ca, ca_key, server, .. } = self.side(port).secrets()?.clone();
         let secrets = self.world.secrets.as_ref()?;
         let value = |name: &str, key: &str| {
             secrets.iter().find(|secret| secret.name == name).unwrap().get(key).unwrap()
         };
 
-        Some(Pair {
+        Some(KeyMaterial {
             certificate: value(&server, "tls.crt"),
             key: value(&server, "tls.key"),
             authorities: value(&ca, &ca_key),

@@ -14,7 +14,7 @@ use super::pod::ETCD;
 use super::run::pause;
 use super::world::{Shared, World};
 use crate::controller::change::takeover::may_concern;
-use crate::controller::decide::{Outcome, decide};
+use crate::controller::decide::{Reconciled, decide};
 use crate::controller::observe::quota::{Trial, TrialError};
 use crate::controller::observe::{Inputs, RelatedEtcd, connected};
 use crate::controller::plan::Write;
@@ -198,7 +198,7 @@ impl Environment for Controller {
         Ok((!self.own().is_gone).then(|| self.inputs(&self.world.borrow())))
     }
 
-    fn decide(&mut self, inputs: Inputs) -> Outcome {
+    fn decide(&mut self, inputs: Inputs) -> Reconciled {
         let in_outage = inputs.pods.iter().any(|pod| !pod.is_ready).then(|| inputs.clone());
         let outcome = decide(inputs);
         if let Some(inputs) = in_outage {

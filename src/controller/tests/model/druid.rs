@@ -13,13 +13,14 @@ use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Inventory;
 use crate::controller::plan::MergePatch;
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER, PART_OF, claim_name};
-use crate::controller::takeover::{DRUID_FINALIZER, State};
+use crate::controller::takeover::{DRUID_FINALIZER, TakeoverState};
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 
 impl Kubernetes {
     pub(super) fn changes_hands(&self) -> bool {
         self.etcd.annotations.contains_key(HAND_BACK)
-            || State::from_etcd(&self.etcd).is_some_and(|state| state != State::Complete)
+            || TakeoverState::from_etcd(&self.etcd)
+                .is_some_and(|state| state != TakeoverState::Complete)
     }
 
     pub(super) fn inventory(&self) -> Inventory {
@@ -92,7 +93,7 @@ impl Kubernetes {
 impl World {
     pub(super) fn work_of_druid(&mut self, at: usize) {
         let site = &mut self.sites[at];
-        if State::from_etcd(&site.etcd) != Some(State::ManagedByDruid)
+        if TakeoverState::from_etcd(&site.etcd) != Some(TakeoverState::ManagedByDruid)
             || !site.etcd.annotations.contains_key(HAND_BACK)
         {
             return;

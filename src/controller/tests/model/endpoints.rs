@@ -7,7 +7,7 @@ use super::etcd;
 use super::kubernetes::Kubernetes;
 use super::world::{SOURCE, World};
 use crate::agent::decide::facts::{Live, Member, Unseen};
-use crate::agent::decide::origin::{Answer, Checked, Evidence};
+use crate::agent::decide::origin::{CheckedLists, ListAnswer, OwnCluster};
 use crate::member::{ClusterId, MemberId, WaitReason};
 
 /// What an agent remembers of its endpoints.
@@ -90,14 +90,16 @@ impl Endpoints {
         &mut self,
         world: &World,
         replies: Vec<Reply>,
-        evidence: Evidence<'_>,
-    ) -> Result<Checked<Live>, Unseen> {
+        evidence: OwnCluster<'_>,
+    ) -> Result<CheckedLists<Live>, Unseen> {
         let evidence = match evidence {
-            Evidence::Member(_, cluster) if world.lacks("origin") => Evidence::Id(Some(cluster)),
+            OwnCluster::Member(_, cluster) if world.lacks("origin") => {
+                OwnCluster::Id(Some(cluster))
+            }
             evidence => evidence,
         };
         let answer =
-            |reply| Answer { url: String::new(), live: self.describe(&reply), endpoint: reply };
+            |reply| ListAnswer { url: String::new(), live: self.describe(&reply), endpoint: reply };
         let own =
             evidence.select(replies.into_iter().map(answer).collect()).ok_or_else(|| {
                 Unseen { why: WaitReason::Unreachable, message: "no endpoint answers".to_owned() }

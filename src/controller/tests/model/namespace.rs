@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::kubernetes::Kubernetes;
-use crate::controller::observe::quota::{Rejection, Verdict};
+use crate::controller::observe::quota::{PodVerdict, QuotaRejection};
 use crate::etcd::checks::Quantity;
 
 pub(super) const OVER_LIMIT: &str = "a pod may request 1Gi at most";
@@ -30,10 +30,10 @@ impl Kubernetes {
     }
 
     /// Answers as the API server does, for which the pod to be replaced still counts.
-    pub(super) fn dry_run(&self, pod: &Value) -> Verdict {
+    pub(super) fn dry_run(&self, pod: &Value) -> PodVerdict {
         let (requested, used) = (memory(pod), self.used_memory());
         let Some(limited) = self.quota.filter(|quota| used + requested > *quota) else {
-            return Verdict::Admitted(pod.clone());
+            return PodVerdict::Admitted(pod.clone());
         };
 
         let error = format!(
@@ -41,7 +41,7 @@ impl Kubernetes {
              requests.memory={requested}, used: requests.memory={used}, limited: \
              requests.memory={limited}"
         );
-        Verdict::OverQuota(Rejection::read(&error).unwrap())
+        PodVerdict::OverQuota(QuotaRejection::read(&error).unwrap())
     }
 
     pub(super) fn read_quotas(&self) -> Vec<Value> {

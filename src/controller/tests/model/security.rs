@@ -19,8 +19,8 @@ use crate::member::format::decode;
 use crate::member::security::Logins;
 use crate::member::users::Users;
 use crate::member::{Authentication, ClusterId, Config, SecurityReport};
-use crate::pki::check::{Flaw, Pair};
-use crate::pki::cluster::Authority;
+use crate::pki::check::{Flaw, KeyMaterial};
+use crate::pki::cluster::ClusterCa;
 use crate::pki::fingerprints;
 
 /// The Secret with a certificate that looks right, and that etcd rejects from a peer.
@@ -45,7 +45,7 @@ impl Pod {
 
     fn distrusts(&self, secret: &Secret, now: Timestamp) -> bool {
         let [certificate, key] = ["tls.crt", "tls.key"].map(|key| secret.text(key).as_bytes());
-        Pair { certificate, key, authorities: self.trusted.as_bytes() }.check_client(now)
+        KeyMaterial { certificate, key, authorities: self.trusted.as_bytes() }.check_client(now)
             == Err(Flaw::Untrusted)
     }
 
@@ -168,7 +168,7 @@ impl World {
         };
         for port in Port::ALL {
             let ca =
-                Authority::create("earlier", "", None, now, Duration::from_hours(87_600)).unwrap();
+                ClusterCa::create("earlier", "", None, now, Duration::from_hours(87_600)).unwrap();
             let values = [&ca.certificate, &ca.key, &ca.links, &ca.former]
                 .map(|it| it.as_bytes().to_vec().into());
             secret.data.extend(authority_keys(port).into_iter().zip(values));

@@ -19,7 +19,10 @@ pub(super) fn validations() -> Vec<Validation> {
 }
 
 /// The names of the Etcd's members without their ordinals: `<name>-` or `<prefix>-<name>-`.
-const STEM: &str = "((has(self.spec.memberNamePrefix) ? self.spec.memberNamePrefix + '-' : '') + self.metadata.name + '-')";
+const STEM: &str = concat!(
+    "((has(self.spec.memberNamePrefix) ? self.spec.memberNamePrefix + '-' : '')",
+    " + self.metadata.name + '-')"
+);
 
 /// Returns a condition in which the variable `stem` is [`STEM`]. CEL then evaluates the stem only
 /// once, which reduces the cost.

@@ -11,7 +11,7 @@ use crate::etcd::desired::{Port, TlsSource};
 const MEMBERS: &str = "spec.etcd.bootstrapWithExistingCluster.members";
 
 /// A list of URLs, with the ids of its rules.
-struct UrlList {
+struct CelUrlList {
     /// The path of one URL.
     path: &'static str,
     syntax: &'static str,
@@ -21,22 +21,22 @@ struct UrlList {
     label: &'static str,
 }
 
-const URL_LISTS: [UrlList; 3] = [
-    UrlList {
+const URL_LISTS: [CelUrlList; 3] = [
+    CelUrlList {
         path: "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls[]",
         syntax: "bootstrap-peer-url-syntax",
         host: "bootstrap-peer-url-host",
         label: SOURCE_LABEL,
         port_is_optional: false,
     },
-    UrlList {
+    CelUrlList {
         path: "spec.etcd.bootstrapWithExistingCluster.clientEndpoints[]",
         syntax: "bootstrap-client-endpoint-syntax",
         host: "bootstrap-client-endpoint-host",
         label: SOURCE_LABEL,
         port_is_optional: true,
     },
-    UrlList {
+    CelUrlList {
         path: "spec.etcd.additionalAdvertisePeerURLs[].urls[]",
         syntax: "advertise-peer-urls",
         host: "advertise-peer-urls",
@@ -67,7 +67,7 @@ const PORT: &str =
 /// Checks that a URL has a valid host: a name that resolvers don't read as an address, an IPv4
 /// address, or an IPv6 address in brackets. Checks the port too. Kubernetes' functions don't accept
 /// IPv4-mapped IPv6 addresses, so such addresses aren't checked further.
-fn syntax(urls: &UrlList) -> Validation {
+fn syntax(urls: &CelUrlList) -> Validation {
     let port = if urls.port_is_optional { format!("(:{PORT})?") } else { format!(":{PORT}") };
     let label = urls.label;
     let shape = format!(r"^(?i:https?)://({label}(\.{label})*\.?|\[[0-9A-Fa-f:.]+\]){port}$");
@@ -94,7 +94,7 @@ fn syntax(urls: &UrlList) -> Validation {
     )
 }
 
-fn host(urls: &UrlList) -> Validation {
+fn host(urls: &CelUrlList) -> Validation {
     let local = r"^(?i)https?://(([^:]*\.)?localhost|localhost\.localdomain|ip6-localhost|ip6-loopback)\.?(:|$)";
     let bracketed = r"^[^:]+://\[[0-9A-Fa-f:.]+\]";
     let mapped =

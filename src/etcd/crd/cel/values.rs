@@ -3,7 +3,7 @@
 use super::fragments::{all_of, any_of, has, is_stored, matches, quoted, text_rule};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
-use crate::etcd::json::declaration::Check;
+use crate::etcd::json::declaration::ValueCheck;
 use crate::etcd::resource::declared::declared;
 use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT, StoreType};
 
@@ -30,28 +30,28 @@ pub(super) fn validations() -> Vec<Validation> {
 }
 
 /// Returns the rules that do what the declared check of a field does.
-fn field_validations(check: Check, path: &'static str) -> Vec<Validation> {
+fn field_validations(check: ValueCheck, path: &'static str) -> Vec<Validation> {
     match check {
-        Check::ports => vec![port(path)],
-        Check::numbers => vec![number(path)],
-        Check::quantities => vec![quantity(path)],
-        Check::storage_capacity => vec![quantity(path), too_small(path)],
-        Check::quota => vec![quantity(path), too_small(path), too_large(path)],
-        Check::durations => vec![duration(path, false)],
-        Check::durations_or_off => vec![duration(path, true)],
-        Check::durations_with_days => vec![duration_with_days(path)],
-        Check::schedules => vec![schedule(path)],
-        Check::own_schedules => vec![own_schedule(path)],
-        Check::provider => vec![provider(path)],
-        Check::container => vec![container(path)],
-        Check::endpoint_override => vec![endpoint(path)],
+        ValueCheck::ports => vec![port(path)],
+        ValueCheck::numbers => vec![number(path)],
+        ValueCheck::quantities => vec![quantity(path)],
+        ValueCheck::storage_capacity => vec![quantity(path), too_small(path)],
+        ValueCheck::quota => vec![quantity(path), too_small(path), too_large(path)],
+        ValueCheck::durations => vec![duration(path, false)],
+        ValueCheck::durations_or_off => vec![duration(path, true)],
+        ValueCheck::durations_with_days => vec![duration_with_days(path)],
+        ValueCheck::schedules => vec![schedule(path)],
+        ValueCheck::own_schedules => vec![own_schedule(path)],
+        ValueCheck::provider => vec![provider(path)],
+        ValueCheck::container => vec![container(path)],
+        ValueCheck::endpoint_override => vec![endpoint(path)],
         // The schema lists the values of these fields.
-        Check::auto_compaction_mode
-        | Check::compression_policy
-        | Check::freelist_type
-        | Check::garbage_collection_policy
-        | Check::metrics
-        | Check::traffic_distribution => Vec::new(),
+        ValueCheck::auto_compaction_mode
+        | ValueCheck::compression_policy
+        | ValueCheck::freelist_type
+        | ValueCheck::garbage_collection_policy
+        | ValueCheck::metrics
+        | ValueCheck::traffic_distribution => Vec::new(),
     }
 }
 

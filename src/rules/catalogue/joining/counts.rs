@@ -79,7 +79,7 @@ pub(super) fn bootstrap_client_endpoints(view: &View<'_>, _: &Settings, report: 
     report.add(check_length(field, &bootstrap.client_endpoints, ENTRIES_MAX));
 }
 
-/// The members of a combined cluster.
+/// The members of a shared cluster.
 struct VoterCounts {
     sources: usize,
     own: usize,

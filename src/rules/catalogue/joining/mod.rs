@@ -148,12 +148,12 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "even-voters",
         On::Object(counts::even_voters),
-        "The combined cluster will have an even number of voters.",
+        "The shared cluster will have an even number of voters.",
     ),
     warning!(
         "many-voters",
         On::Object(counts::many_voters),
-        "The combined cluster will have more than 7 voters."
+        "The shared cluster will have more than 7 voters."
     ),
     warning!(
         "nothing-joins-yet",

@@ -50,8 +50,8 @@ pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut Warni
     }
 
     let members = match combined.targets {
-        1 => "its member leaves the combined cluster".into(),
-        more => phrase!("its {} members leave the combined cluster one by one", more),
+        1 => "its member leaves the shared cluster".into(),
+        more => phrase!("its {} members leave the shared cluster one by one", more),
     };
     let rest = match view.annotation(ALLOW_QUORUM_LOSS) {
         Some("true") => {
@@ -80,7 +80,7 @@ pub(super) fn dead_members_remain(
     } else {
         phrase!("remove them with etcdctl member remove: {}", names)
     };
-    let draft = warning(NAME, "dead members remain in the combined cluster's list");
+    let draft = warning(NAME, "dead members remain in the shared cluster's list");
     warnings.announce_with_advice(draft.fix(fix));
 }
 

@@ -1,6 +1,6 @@
 //! Warnings that announce what a change does to the members and their backups.
 
-use crate::etcd::effects::Backups;
+use crate::etcd::effects::BackupEffect;
 use crate::etcd::{Effect, RESTORE};
 use crate::rules::common::effects::announce;
 use crate::rules::finding::{WarningCollector, field_warning, warning};
@@ -58,7 +58,7 @@ pub(super) fn quota_lowered(change: &Change<'_>, warnings: &mut WarningCollector
 }
 
 pub(super) fn backups_stop(change: &Change<'_>, warnings: &mut WarningCollector) {
-    if change.effects().backups == Backups::Stop {
+    if change.effects().backups == BackupEffect::Stop {
         warnings.announce(warning(
             STORE,
             "backups stop: nothing that is written from now on can be recovered",
@@ -67,7 +67,7 @@ pub(super) fn backups_stop(change: &Change<'_>, warnings: &mut WarningCollector)
 }
 
 pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) {
-    if let Backups::Move(fields) = &change.effects().backups {
+    if let BackupEffect::Move(fields) = &change.effects().backups {
         let effect =
             phrase!("moves ({} changed): an empty backup history begins", plain(fields.join(", ")));
         warnings.announce(field_warning(STORE, effect));
@@ -82,8 +82,8 @@ pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollect
 
     let problem = phrase!("the annotation {} has no effect on a running cluster", RESTORE);
     let fix = phrase!(
-        "{}: a later Etcd would go back to that moment. To go back now: etcd-warden restore {} -n \
-         {}",
+        "{}: a later Etcd would go back to that moment. To go back now: \
+         etcd-warden restore {} -n {}",
         removal("remove it from your manifest"),
         bare(change.new.name()),
         bare(change.new.namespace)

@@ -59,14 +59,14 @@ pub(super) const RULES: &[Rule] = &[
     rule!(
         "joined-hibernate",
         &[Changed(quorum::joined_hibernate)],
-        "An Etcd in a combined cluster can't be hibernated if the remaining members would have no \
+        "An Etcd in a shared cluster can't be hibernated if the remaining members would have no \
          quorum.",
     )
     .beyond_crd("CEL sees no annotations, so it can't know whether the quorum may be lost"),
     rule!(
         "joined-delete",
         &[Deleted(quorum::joined_delete)],
-        "An Etcd in a combined cluster can't be deleted if the remaining members would have no \
+        "An Etcd in a shared cluster can't be deleted if the remaining members would have no \
          quorum.",
     )
     .beyond_crd("a CRD says nothing of deletion"),
@@ -109,12 +109,12 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "leaving",
         On::Deleted(deletion::leaving),
-        "The Etcd is deleted after its members have left the combined cluster one by one.",
+        "The Etcd is deleted after its members have left the shared cluster one by one.",
     ),
     warning!(
         "dead-members-remain",
         On::Deleted(deletion::dead_members_remain),
-        "An Etcd in a combined cluster is deleted, and its voters stay in the member list.",
+        "An Etcd in a shared cluster is deleted, and its voters stay in the member list.",
     ),
     warning!(
         "deleted-mid-join",

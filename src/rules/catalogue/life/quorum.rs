@@ -1,4 +1,4 @@
-//! Hibernation, deletion and the `leave` finalizer of an Etcd whose votes a combined cluster needs.
+//! Hibernation, deletion and the `leave` finalizer of an Etcd whose votes a shared cluster needs.
 
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
@@ -64,7 +64,7 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     );
 }
 
-/// Rejects the hibernation of a part of a combined cluster if the other members would lose their
+/// Rejects the hibernation of a part of a shared cluster if the other members would lose their
 /// quorum.
 pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     let hibernates = replicas_changed(change).is_some_and(|(old, new)| old > 0 && new == 0);
@@ -90,7 +90,7 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
 }
 
-/// Rejects the deletion of a part of a combined cluster if the other members would lose their
+/// Rejects the deletion of a part of a shared cluster if the other members would lose their
 /// quorum.
 pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, report: &mut Report) {
     // Kubernetes stops at the first rejection, and would never delete a joiner in the same

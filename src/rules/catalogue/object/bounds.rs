@@ -106,7 +106,7 @@ fn check_room(view: &View<'_>) -> Option<Finding> {
 }
 
 /// A resource that is scaled.
-struct ScaledResource {
+struct BoundedResource {
     name: &'static str,
     bound: for<'b, 'a> fn(&'b Compute<'a>) -> &'b Field<IntOrText<'a>>,
     example: &'static str,
@@ -114,14 +114,14 @@ struct ScaledResource {
     reads: &'static [&'static str],
 }
 
-const SCALED_RESOURCES: [ScaledResource; 2] = [
-    ScaledResource {
+const SCALED_RESOURCES: [BoundedResource; 2] = [
+    BoundedResource {
         name: "cpu",
         bound: |bounds| &bounds.cpu,
         example: "500m",
         reads: &["../../minAllowed.cpu"],
     },
-    ScaledResource {
+    BoundedResource {
         name: "memory",
         bound: |bounds| &bounds.memory,
         example: "2Gi",
@@ -129,7 +129,7 @@ const SCALED_RESOURCES: [ScaledResource; 2] = [
     },
 ];
 
-impl ScaledResource {
+impl BoundedResource {
     fn bound_in<'b, 'a>(&self, bounds: &'b Field<Compute<'a>>) -> &'b Field<IntOrText<'a>> {
         bounds.get().map_or(&Field::Absent, self.bound)
     }

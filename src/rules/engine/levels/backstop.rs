@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Level, Levels};
+use super::{Levels, RuleLevel};
 use crate::etcd::Operator;
 use crate::etcd::crd::Enforcement;
 use crate::rules::{RULES, Settings};
@@ -116,7 +116,7 @@ pub(crate) fn still_enforced(
     settings: &Settings,
 ) -> BTreeMap<&'static str, Vec<&'static str>> {
     let lowered: Vec<&str> =
-        levels.in_use().filter(|(_, level)| *level < Level::Reject).map(|(id, _)| id).collect();
+        levels.in_use().filter(|(_, level)| *level < RuleLevel::Reject).map(|(id, _)| id).collect();
 
     let mut enforced = BTreeMap::<_, Vec<_>>::new();
     for id in RULES.iter().map(|rule| rule.id).filter(|id| lowered.contains(id)) {

@@ -7,14 +7,14 @@ mod setting;
 use std::collections::BTreeMap;
 
 use crate::rules::catalogue::{RULES, WARNINGS};
-use crate::rules::finding::{EffectiveLevels, Level};
+use crate::rules::finding::{EffectiveLevels, RuleLevel};
 pub(crate) use backstop::{list_enforcers, still_enforced};
 pub(crate) use setting::{Setting, SettingError};
 
 /// Lists all rules and warnings with their default levels.
-fn default_levels() -> impl Iterator<Item = (&'static str, Level)> {
-    let rules = RULES.iter().map(|rule| (rule.id, Level::default_of_rule(rule.id)));
-    rules.chain(WARNINGS.iter().map(|warning| (warning.id, Level::Warn)))
+fn default_levels() -> impl Iterator<Item = (&'static str, RuleLevel)> {
+    let rules = RULES.iter().map(|rule| (rule.id, RuleLevel::default_of_rule(rule.id)));
+    rules.chain(WARNINGS.iter().map(|warning| (warning.id, RuleLevel::Warn)))
 }
 
 /// The levels in all namespaces.
@@ -68,7 +68,7 @@ impl Levels {
         let pairs = all_levels(levels).zip(all_levels(&self.everywhere));
         pairs
             .filter(|((_, here), (_, elsewhere))| {
-                *here == Level::Reject && *elsewhere != Level::Reject
+                *here == RuleLevel::Reject && *elsewhere != RuleLevel::Reject
             })
             .map(|((id, _), _)| id)
             .collect()
@@ -76,13 +76,13 @@ impl Levels {
 
     /// Lists each id with every level that the id has in some namespace. A pair may occur several
     /// times.
-    pub(crate) fn in_use(&self) -> impl Iterator<Item = (&'static str, Level)> {
+    pub(crate) fn in_use(&self) -> impl Iterator<Item = (&'static str, RuleLevel)> {
         all_levels(&self.everywhere).chain(self.namespaces.values().flat_map(all_levels))
     }
 }
 
 /// Lists all rules and warnings with their levels in one namespace.
-fn all_levels(levels: &EffectiveLevels) -> impl Iterator<Item = (&'static str, Level)> {
+fn all_levels(levels: &EffectiveLevels) -> impl Iterator<Item = (&'static str, RuleLevel)> {
     default_levels().map(|(id, default)| (id, levels.changed(id).unwrap_or(default)))
 }
 

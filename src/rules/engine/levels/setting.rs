@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use super::Level;
+use super::RuleLevel;
 use crate::etcd::is_rfc1123_label;
 use crate::rules::{WITHOUT_LEVEL, ids};
 use crate::text::quoted;
@@ -19,7 +19,7 @@ pub(crate) struct Setting {
     /// `None` for every rule that would reject.
     pub(super) id: Option<&'static str>,
     /// The level.
-    pub(crate) level: Level,
+    pub(crate) level: RuleLevel,
 }
 
 /// Why a text sets no levels.
@@ -69,9 +69,9 @@ impl Setting {
 
         let level = match level {
             // The word of --enforcement.
-            "reject" | "deny" => Level::Reject,
-            "warn" => Level::Warn,
-            "off" => Level::Off,
+            "reject" | "deny" => RuleLevel::Reject,
+            "warn" => RuleLevel::Warn,
+            "off" => RuleLevel::Off,
             other => return Err(SettingError::Level(other.to_owned())),
         };
 
@@ -80,7 +80,7 @@ impl Setting {
                 return Err(SettingError::NoCheck(id));
             }
             Some(id) => Some(id),
-            None if id == WILDCARD && level == Level::Warn => None,
+            None if id == WILDCARD && level == RuleLevel::Warn => None,
             None if id == WILDCARD => return Err(SettingError::WildcardNotWarn),
             None if id.contains(WILDCARD) => return Err(SettingError::Pattern(id.to_owned())),
             None => return Err(SettingError::UnknownId(id.to_owned())),

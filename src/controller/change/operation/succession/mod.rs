@@ -22,20 +22,21 @@ mod switch;
 
 use jiff::SignedDuration;
 
-use super::kind::{Fault, Next, OperationKind, check_alone, ordinal};
+use super::kind::{Next, OpFault, OperationKind, check_alone, ordinal};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
 use crate::controller::observe::Observed;
-use crate::controller::observe::copies::Loss;
+use crate::controller::observe::copies::LostCopies;
 use crate::etcd::Operation;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::{ClusterId, RestoreRequest};
 use prepare::prepare;
 use switch::{start, switch};
 
 /// What would become of the members of others.
-const SPLIT_WARNING: &str = "which would go on as a second cluster: `etcd-warden explain \
-                             docs/restore-snapshot.md#a-shared-cluster` says what to do";
+const SPLIT_WARNING: &str = "which would continue as a second cluster: \
+                             `etcd-warden explain docs/restore-snapshot.md#a-shared-cluster` says \
+                             what to do";
 pub(super) const NO_DATA: &str = "ERR_NO_DATA";
 
 /// How long a member that may have data has to answer. An agent whose etcd keeps crashing checks
@@ -62,11 +63,11 @@ pub(super) trait Successor {
     fn member(&self) -> Option<&str>;
 
     /// Checks that the operation is possible.
-    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault>;
+    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault>;
 
     /// Returns the origin of the new cluster's keys, or why the present cluster must not be
     /// stopped.
-    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, Fault>;
+    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, OpFault>;
 }
 
 impl<S: Successor> OperationKind for S {
@@ -82,9 +83,9 @@ impl<S: Successor> OperationKind for S {
         true
     }
 
-    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
         if etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none() {
-            return Err(Fault::shared(etcd, "its source", SPLIT_WARNING));
+            return Err(OpFault::shared(etcd, "its source", SPLIT_WARNING));
         }
 
         check_alone(etcd, SPLIT_WARNING)?;
@@ -95,7 +96,8 @@ impl<S: Successor> OperationKind for S {
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
-        let has_stopped = operation.is_at(&[Stage::Stop, Stage::Switch, Stage::Start, Stage::Join]);
+        let has_stopped =
+            operation.is_at(&[OpStage::Stop, OpStage::Switch, OpStage::Start, OpStage::Join]);
         has_stopped.then(|| {
             "the members were stopped already. etcd-warden revert returns to their data \
              afterwards"
@@ -105,22 +107,22 @@ impl<S: Successor> OperationKind for S {
 
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
         match operation.stage() {
-            Some(Stage::Stop | Stage::Switch) => switch(observed, operation),
-            Some(Stage::Start | Stage::Join) => start(observed, operation),
+            Some(OpStage::Stop | OpStage::Switch) => switch(observed, operation),
+            Some(OpStage::Start | OpStage::Join) => start(observed, operation),
             _ => prepare(self, observed, operation, earlier).unwrap_or_else(|next| next),
         }
     }
 
-    fn expired(&self, observed: &Observed, wait: &str) -> Fault {
+    fn expired(&self, observed: &Observed, wait: &str) -> OpFault {
         let has_started = observed
             .succession()
-            .is_some_and(|succession| succession.operation.is_at(&[Stage::Start, Stage::Join]));
+            .is_some_and(|succession| succession.operation.is_at(&[OpStage::Start, OpStage::Join]));
         let state = if observed.is_new || has_started {
             "the new cluster is recorded, and its members keep trying"
         } else {
             "the cluster wasn't replaced"
         };
-        Fault::new(
+        OpFault::new(
             "ERR_DEADLINE_EXCEEDED",
             format!("no progress until its deadline; {state}: {wait}"),
         )
@@ -130,7 +132,7 @@ impl<S: Successor> OperationKind for S {
 /// Returns the number of pods that must keep running because a PVC was deleted after the decision
 /// to stop them.
 pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
-    if !observed.succession()?.is_stopped() || observed.check_copies(Loss::Cluster).is_ok() {
+    if !observed.succession()?.is_stopped() || observed.check_copies(LostCopies::Cluster).is_ok() {
         return None;
     }
     let pods = observed.stateful_set()?.kept_pods();

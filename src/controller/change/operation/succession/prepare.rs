@@ -5,17 +5,17 @@
 use jiff::Timestamp;
 
 use super::{ANSWER_TIMEOUT, DataOrigin, NO_DATA, SPLIT_WARNING, Successor, awake_size};
-use crate::controller::change::operation::Fault;
+use crate::controller::change::operation::OpFault;
 use crate::controller::change::operation::compat::last_entry_in_result;
 use crate::controller::change::operation::kind::{
     MEMBER_FAILED, NOT_READY, Next, StageEntry, follow_task, why_no_voter,
 };
 use crate::controller::change::size::advise_size;
-use crate::controller::observe::copies::Loss;
+use crate::controller::observe::copies::LostCopies;
 use crate::controller::observe::node::command_to_delete;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::etcd::{Operation, OperationResult};
 use crate::member::{Action, BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Volume};
 
@@ -45,21 +45,21 @@ pub(super) fn prepare(
     if operation.stage.is_none() {
         let inspects = kind.member().is_none() && matches!(origin, DataOrigin::Volumes { .. });
         let stage = if inspects {
-            StageEntry::new(Stage::Inspect, None, INSPECTION_MESSAGE.to_owned())
+            StageEntry::new(OpStage::Inspect, None, INSPECTION_MESSAGE.to_owned())
         } else {
             StageEntry::new(
-                Stage::Prepare,
+                OpStage::Prepare,
                 None,
                 "a member is chosen to prepare the new cluster".to_owned(),
             )
         };
         return Ok(Next::Enter(StageEntry { replicas: Some(replicas), ..stage }, None));
     }
-    if let Some(result) = operation.results_of(Stage::Prepare).next() {
+    if let Some(result) = operation.results_of(OpStage::Prepare).next() {
         if result.failed {
             let message =
                 format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
-            return Err(Next::Failed(Fault::new(MEMBER_FAILED, message)));
+            return Err(Next::Failed(OpFault::new(MEMBER_FAILED, message)));
         }
 
         check_complete(observed, operation, &origin).map_err(Next::Failed)?;
@@ -76,10 +76,10 @@ pub(super) fn prepare(
         }
 
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
-        let stage = StageEntry::new(Stage::Stop, None, "all members stop".to_owned());
+        let stage = StageEntry::new(OpStage::Stop, None, "all members stop".to_owned());
         return Ok(Next::Enter(StageEntry { replicas: Some(replicas.max(least)), ..stage }, None));
     }
-    if let Some(next) = follow_task(observed, operation, Stage::Prepare, &operation.occasion()) {
+    if let Some(next) = follow_task(observed, operation, OpStage::Prepare, &operation.occasion()) {
         return Ok(next);
     }
 
@@ -102,13 +102,13 @@ pub(super) fn prepare(
 fn is_unstarted_succession(operation: &Operation) -> bool {
     operation.is_active()
         && operation.replicas.is_some()
-        && !operation.is_at(&[Stage::Start, Stage::Join])
+        && !operation.is_at(&[OpStage::Start, OpStage::Join])
 }
 
 /// Checks that the chosen member hasn't lost its node or its disk. The member's replacement would
 /// wait for this operation.
-fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Fault> {
-    let has_prepared = operation.results_of(Stage::Prepare).map(|result| &result.member).next();
+fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), OpFault> {
+    let has_prepared = operation.results_of(OpStage::Prepare).map(|result| &result.member).next();
     let pod = operation.member.as_ref().or(has_prepared).and_then(|member| observed.pod_of(member));
     let Some(pod) = pod else { return Ok(()) };
 
@@ -117,34 +117,34 @@ fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Faul
     let has_lost_node = observed.is_stranded(pod) && is_old;
     if pod.has_failing_disk() || has_lost_node {
         let why = pod.waits_for().unwrap_or_default();
-        return Err(Fault::new(MEMBER_FAILED, format!("{why}; the cluster wasn't replaced")));
+        return Err(OpFault::new(MEMBER_FAILED, format!("{why}; the cluster wasn't replaced")));
     }
     Ok(())
 }
 
 /// Checks that the volumes outlast their pods. The volumes hold both the prepared data and the
 /// present data.
-pub(super) fn check_claims(observed: &Observed) -> Result<(), Fault> {
-    let Err(why) = observed.check_copies(Loss::Cluster) else { return Ok(()) };
-    Err(Fault::new(NOT_READY, format!("the cluster wasn't replaced, since {why}")))
+pub(super) fn check_claims(observed: &Observed) -> Result<(), OpFault> {
+    let Err(why) = observed.check_copies(LostCopies::Cluster) else { return Ok(()) };
+    Err(OpFault::new(NOT_READY, format!("the cluster wasn't replaced, since {why}")))
 }
 
 /// Returns the present cluster, if all its members belong to this Etcd.
-fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
+fn present_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
     let etcd = &observed.etcd;
     if let Some(related) = observed.sharing_etcd() {
-        return Err(Fault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT_WARNING));
+        return Err(OpFault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT_WARNING));
     }
     if observed.target.others.all > 0 {
-        return Err(Fault::shared(etcd, "its source, or other voters", SPLIT_WARNING));
+        return Err(OpFault::shared(etcd, "its source, or other voters", SPLIT_WARNING));
     }
 
     match &observed.record {
         Some(Ok(record)) => Ok(record.cluster),
         Some(Err(why)) => {
-            Err(Fault::new(NOT_READY, format!("the record of its cluster can't be read: {why}")))
+            Err(OpFault::new(NOT_READY, format!("the record of its cluster can't be read: {why}")))
         }
-        None if let Some(advice) = advise_size(observed) => Err(Fault::new(
+        None if let Some(advice) = advise_size(observed) => Err(OpFault::new(
             NOT_READY,
             format!("{} has no cluster yet. {}", etcd.name, advice.sentence()),
         )),
@@ -154,7 +154,7 @@ fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
                  etcd-warden.dev/restore",
                 etcd.name
             );
-            Err(Fault::new(NOT_READY, message))
+            Err(OpFault::new(NOT_READY, message))
         }
     }
 }
@@ -201,9 +201,10 @@ fn find_newest_pod<'a>(
     cluster: ClusterId,
     needed: usize,
 ) -> Result<&'a Pod, Next> {
-    let occasion = format!("{}, {}", operation.occasion(), Stage::Inspect);
+    let occasion = format!("{}, {}", operation.occasion(), OpStage::Inspect);
     let etcd = &observed.etcd;
-    if let Some(note @ Next::Note(_)) = follow_task(observed, operation, Stage::Inspect, &occasion)
+    if let Some(note @ Next::Note(_)) =
+        follow_task(observed, operation, OpStage::Inspect, &occasion)
     {
         return Err(note);
     }
@@ -211,7 +212,7 @@ fn find_newest_pod<'a>(
     let has_answered = |ordinal: u32| find_inspection(observed, operation, ordinal).is_some();
     let mut silent = observed.pods.iter().filter(|pod| can_work(pod) && !has_answered(pod.ordinal));
     if let Some(pod) = silent.find(|pod| pod.task_requested.as_ref() != Some(&occasion)) {
-        let stage = StageEntry::new(Stage::Inspect, None, INSPECTION_MESSAGE.to_owned());
+        let stage = StageEntry::new(OpStage::Inspect, None, INSPECTION_MESSAGE.to_owned());
         // An agent of an earlier release doesn't know the task, and no rollout replaces that agent
         // without a quorum.
         let task = Write::task(pod, occasion, Action::Inspect { cluster });
@@ -237,7 +238,7 @@ fn find_inspection<'o>(
     ordinal: u32,
 ) -> Option<&'o OperationResult> {
     let member = observed.etcd.member(ordinal);
-    operation.results_of(Stage::Inspect).find(|result| result.member == member)
+    operation.results_of(OpStage::Inspect).find(|result| result.member == member)
 }
 
 /// Compares the members' answers, of which `needed` must show data.
@@ -245,9 +246,9 @@ fn member_with_newest_log(
     operation: &Operation,
     cluster: ClusterId,
     needed: usize,
-) -> Result<&str, Fault> {
+) -> Result<&str, OpFault> {
     let logs = operation
-        .results_of(Stage::Inspect)
+        .results_of(OpStage::Inspect)
         .filter_map(|result| Some((last_entry_in_result(result)?, &result.member)));
     let logs: Vec<(LastEntry, &String)> = logs.collect();
     let Some(&(_, member)) =
@@ -255,7 +256,7 @@ fn member_with_newest_log(
     else {
         let message =
             format!("no member that answers has data of cluster {cluster}: restore a backup");
-        return Err(Fault::new(NO_DATA, message));
+        return Err(OpFault::new(NO_DATA, message));
     };
     if logs.len() < needed {
         let message = format!(
@@ -263,7 +264,7 @@ fn member_with_newest_log(
              so writes may be missing. To accept that, repeat it with --from {member}",
             logs.len()
         );
-        return Err(Fault::new(NO_DATA, message));
+        return Err(OpFault::new(NO_DATA, message));
     }
 
     Ok(member)
@@ -274,9 +275,9 @@ fn check_complete(
     observed: &Observed,
     operation: &Operation,
     origin: &DataOrigin,
-) -> Result<(), Fault> {
+) -> Result<(), OpFault> {
     let DataOrigin::Volumes { cluster, .. } = origin else { return Ok(()) };
-    let were_compared = operation.results_of(Stage::Inspect).next().is_some();
+    let were_compared = operation.results_of(OpStage::Inspect).next().is_some();
     if !were_compared {
         return Ok(());
     }
@@ -284,7 +285,7 @@ fn check_complete(
     let mut missed = observed.pods.iter().filter(|pod| was_missed(observed, operation, pod));
     let Some(pod) = missed.find(|pod| has_data_of(pod, *cluster)) else { return Ok(()) };
 
-    Err(Fault::new(
+    Err(OpFault::new(
         NOT_READY,
         format!("{} has returned with data: the cluster wasn't replaced", pod.name),
     ))
@@ -329,7 +330,7 @@ fn ask_to_prepare(
         restore,
     };
     let stage = StageEntry::new(
-        Stage::Prepare,
+        OpStage::Prepare,
         Some(member),
         format!("{} prepares the new cluster", pod.name),
     );

@@ -10,7 +10,7 @@ use crate::controller::observe::node::Placement;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
 use crate::etcd::Operation;
-use crate::etcd::operation::Stage;
+use crate::etcd::operation::OpStage;
 use crate::member::WaitReason;
 
 const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
@@ -28,9 +28,9 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
         |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
     if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
         let stage = if observed.is_new {
-            StageEntry::new(Stage::Start, None, format!("cluster {cluster} starts"))
+            StageEntry::new(OpStage::Start, None, format!("cluster {cluster} starts"))
         } else {
-            StageEntry::new(Stage::Switch, None, format!("cluster {cluster} is being recorded"))
+            StageEntry::new(OpStage::Switch, None, format!("cluster {cluster} is being recorded"))
         };
         return Next::Enter(stage, None);
     }
@@ -45,8 +45,9 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
     let votes = |member: &str| votes_in(observed, member, cluster);
 
-    if operation.is_at(&[Stage::Start]) {
-        let first = operation.results_of(Stage::Prepare).next().map_or("", |result| &result.member);
+    if operation.is_at(&[OpStage::Start]) {
+        let first =
+            operation.results_of(OpStage::Prepare).next().map_or("", |result| &result.member);
         if !votes(first) {
             return Next::Waits(format!(
                 "cluster {cluster} starts: {}",
@@ -54,7 +55,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
             ));
         }
         return Next::Enter(
-            StageEntry::new(Stage::Join, None, format!("cluster {cluster} serves")),
+            StageEntry::new(OpStage::Join, None, format!("cluster {cluster} serves")),
             None,
         );
     }
@@ -80,7 +81,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         "cluster {cluster} serves, and the others join it: {}",
         progress_of(observed, first)
     );
-    Next::Enter(StageEntry::new(Stage::Join, Some(first.clone()), message), None)
+    Next::Enter(StageEntry::new(OpStage::Join, Some(first.clone()), message), None)
 }
 
 fn votes_in(observed: &Observed, member: &str, cluster: &str) -> bool {

@@ -6,8 +6,8 @@ mod running;
 use std::time::{Duration, Instant};
 
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Sibling, Unseen};
-use crate::agent::decide::origin::{Checked, Evidence};
-use crate::agent::decide::restored::{Restored, Voters};
+use crate::agent::decide::origin::{CheckedLists, OwnCluster};
+use crate::agent::decide::restored::{Restored, StoredVoters};
 use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::{
     Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
@@ -253,7 +253,7 @@ impl Agent {
                 claim: self.volume.clone(),
                 learner: members.iter().any(|member| member.id == log.member && member.learner),
             },
-            voters: Voters::count(&voters),
+            voters: StoredVoters::count(&voters),
             siblings: view.siblings.iter().map(with_stamp).collect(),
         };
 
@@ -418,7 +418,7 @@ impl Agent {
 
         let removed =
             self.log().map(|log| self.world.borrow().clusters[&log.cluster].removed(log.length));
-        let evidence = Evidence::Volume {
+        let evidence = OwnCluster::Volume {
             facts: &facts,
             starts: &starts.unwrap_or_default(),
             is_removed: &|id| removed.iter().flatten().any(|removed| *removed == id),
@@ -526,21 +526,21 @@ impl Agent {
     }
 
     /// Returns the member list that the endpoints give a running member.
-    fn observe_cluster(&mut self) -> Result<Checked<Live>, Unseen> {
+    fn observe_cluster(&mut self) -> Result<CheckedLists<Live>, Unseen> {
         let log = self.log().unwrap();
         let world = &mut *self.world.borrow_mut();
         let replies = self.endpoints.ask(world, self.site);
-        self.endpoints.select(world, replies, Evidence::Member(log.member, log.cluster))
+        self.endpoints.select(world, replies, OwnCluster::Member(log.member, log.cluster))
     }
 
     /// Returns the member list of a running voter. Unlike here, the product always asks its own etcd.
-    fn list_members(&mut self, log: Log) -> Result<Checked<Live>, Unseen> {
+    fn list_members(&mut self, log: Log) -> Result<CheckedLists<Live>, Unseen> {
         if !self.world.borrow().has_broken_service {
             return self.observe_cluster();
         }
         let world = &mut *self.world.borrow_mut();
         let replies = Reply::of(world, &self.volume).into_iter().collect();
-        self.endpoints.select(world, replies, Evidence::Member(log.member, log.cluster))
+        self.endpoints.select(world, replies, OwnCluster::Member(log.member, log.cluster))
     }
 
     fn prepare_report(&mut self, facts: &Facts) {

@@ -9,10 +9,10 @@ use super::{Agent, OwnPod};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::entry::has_other_members;
 use crate::agent::decide::facts::{Data, Facts, Live, Unseen};
-use crate::agent::decide::origin::Checked;
+use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::removal::EvictionStep;
 use crate::agent::decide::running::{
-    Defragmentation, JoinFacts, Requests, RunningFacts, RunningStep, Withdrawal, decide_running,
+    Defragmentation, JoinFacts, PodRequests, RunningFacts, RunningStep, Withdrawal, decide_running,
 };
 use crate::agent::membership::leave::awaits_list;
 use crate::agent::membership::promotion::{PromotionCheck, View};
@@ -114,7 +114,7 @@ impl Agent {
         let own = self.world.borrow().clusters[&log.cluster].members(log.length);
         let is_learner = own.iter().any(|member| member.id == log.member && member.learner);
         let has_leader = self.world.borrow_mut().leader(log.cluster).is_some();
-        let mut observed: Option<Result<Checked<Live>, Unseen>> = None;
+        let mut observed: Option<Result<CheckedLists<Live>, Unseen>> = None;
         let mut join = None;
 
         let departure = loop {
@@ -186,13 +186,13 @@ impl Agent {
         self.began + self.world.borrow().now
     }
 
-    fn read_requests(&self, pod: &OwnPod) -> Requests {
+    fn read_requests(&self, pod: &OwnPod) -> PodRequests {
         let defragments = pod.task_request.as_ref().is_some_and(|request| {
             matches!(request.task, Action::Task(Task::Defragment { .. }))
                 && self.report.as_ref().unwrap().result_of(&request.occasion).is_none()
         });
         let world = self.world.borrow();
-        Requests {
+        PodRequests {
             removal: pod.removal_request.as_ref().map(|request| request.member),
             eviction: pod.eviction_request.clone(),
             defragmentation: defragments.then_some(Defragmentation::PausesClients),
@@ -253,7 +253,7 @@ impl Agent {
         &mut self,
         log: Log,
         learner: &mut Learner,
-        observed: &Result<Checked<Live>, Unseen>,
+        observed: &Result<CheckedLists<Live>, Unseen>,
     ) -> JoinFacts {
         self.report.as_mut().unwrap().role = Some(Role::Learner);
         let is_stalled = observed.is_ok() && self.world.borrow_mut().choices.choose(2) == 1;

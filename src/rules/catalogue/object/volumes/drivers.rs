@@ -7,7 +7,7 @@ use crate::rules::input::node::JsonNode;
 use crate::text::phrase::phrase;
 
 /// What a field of a source must be.
-enum Demand {
+enum FieldDemand {
     Required,
     /// Required if the named field is set, and isn't `false`.
     RequiredBy(&'static str),
@@ -23,11 +23,11 @@ enum Demand {
     Relative,
 }
 
-use Demand::{Byte, Name, Or, Reference, Relative, Required, RequiredBy, Text, Word};
+use FieldDemand::{Byte, Name, Or, Reference, Relative, Required, RequiredBy, Text, Word};
 
-const ABSOLUTE_PATH: Demand =
+const ABSOLUTE_PATH: FieldDemand =
     Text(|path| path.starts_with('/') && has_no_parent(path), "write an absolute path, without ..");
-const ISCSI_NAME: Demand = Text(
+const ISCSI_NAME: FieldDemand = Text(
     |name| {
         (name.starts_with("iqn.") && name.contains(':'))
             || name.starts_with("eui.")
@@ -36,7 +36,7 @@ const ISCSI_NAME: Demand = Text(
     "write an iSCSI name, such as iqn.2001-04.com.example:disk",
 );
 
-const DEMANDS: &[(&str, &str, Demand)] = &[
+const DEMANDS: &[(&str, &str, FieldDemand)] = &[
     ("awsElasticBlockStore", "partition", Byte),
     ("azureDisk", "cachingMode", Word(&["None", "ReadOnly", "ReadWrite"])),
     ("azureDisk", "kind", Word(&["Shared", "Dedicated", "Managed"])),
@@ -103,7 +103,11 @@ pub(super) fn check(volume: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(check_azure_disk(&volume.field("azureDisk")));
 }
 
-fn check_demand(source: &JsonNode<'_, '_>, name: &'static str, demand: &Demand) -> Option<Finding> {
+fn check_demand(
+    source: &JsonNode<'_, '_>,
+    name: &'static str,
+    demand: &FieldDemand,
+) -> Option<Finding> {
     let field = source.given(name);
 
     match demand {
