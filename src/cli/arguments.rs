@@ -77,10 +77,7 @@ fn with_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
 mod tests {
     use super::*;
     use crate::cli::command;
-
-    fn arguments(text: &str) -> Vec<OsString> {
-        text.split(' ').map(OsString::from).collect()
-    }
+    use crate::cli::tests::arguments;
 
     #[test]
     fn serve_is_the_default_command() {

@@ -34,68 +34,40 @@ pub(super) const CONTROLLER: &str = "Controller";
 
 /// The flags about the cluster itself.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = CLUSTER)]
 pub(super) struct ClusterArgs {
     /// Kubernetes cluster [default: the one that this pod runs in]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_KUBECONFIG",
-        hide_env = true,
-        value_name = "FILE",
-        help_heading = CLUSTER
-    )]
+    #[arg(long, env = "ETCD_WARDEN_KUBECONFIG", value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
     /// Namespace of the Lease, the Secret and the Service [default: the one of this pod or of the
     /// kubeconfig]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_NAMESPACE",
-        hide_env = true,
-        value_name = "NAME",
-        help_heading = CLUSTER
-    )]
+    #[arg(long, env = "ETCD_WARDEN_NAMESPACE", value_name = "NAME")]
     namespace: Option<String>,
 }
 
 /// The flags about certificates that the replicas manage themselves.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = SELF_MANAGED)]
 pub(super) struct CertificateArgs {
     /// Lease of the server that renews the CA
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_LEASE",
-        hide_env = true,
-        value_name = "NAME",
-        help_heading = SELF_MANAGED,
-        default_value = "etcd-warden"
-    )]
+    #[arg(long, env = "ETCD_WARDEN_LEASE", value_name = "NAME", default_value = "etcd-warden")]
     lease: String,
     /// Secret with the CA. It must exist, and can be empty
     #[arg(
         long,
         env = "ETCD_WARDEN_CA_SECRET",
-        hide_env = true,
         value_name = "NAME",
-        help_heading = SELF_MANAGED,
         default_value = "etcd-warden-ca"
     )]
     ca_secret: String,
     /// Service that the API server calls. The certificate is for NAME.NAMESPACE.svc
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_SERVICE",
-        hide_env = true,
-        value_name = "NAME",
-        help_heading = SELF_MANAGED,
-        default_value = "etcd-warden"
-    )]
+    #[arg(long, env = "ETCD_WARDEN_SERVICE", value_name = "NAME", default_value = "etcd-warden")]
     service: String,
     /// Name of both webhook configurations, in which the server maintains caBundle
     #[arg(
         long,
         env = "ETCD_WARDEN_WEBHOOK_CONFIGURATION",
-        hide_env = true,
         value_name = "NAME",
-        help_heading = SELF_MANAGED,
         default_value = "etcd-warden"
     )]
     webhook_configuration: String,
@@ -103,9 +75,7 @@ pub(super) struct CertificateArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_CA_LIFETIME",
-        hide_env = true,
         value_name = "DURATION",
-        help_heading = SELF_MANAGED,
         default_value = "8760h",
         value_parser = duration
     )]
@@ -114,9 +84,7 @@ pub(super) struct CertificateArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_LEAF_LIFETIME",
-        hide_env = true,
         value_name = "DURATION",
-        help_heading = SELF_MANAGED,
         default_value = "24h",
         value_parser = duration
     )]
@@ -125,9 +93,7 @@ pub(super) struct CertificateArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_CA_SETTLE_TIME",
-        hide_env = true,
         value_name = "DURATION",
-        help_heading = SELF_MANAGED,
         default_value = "1m",
         value_parser = duration
     )]
@@ -136,43 +102,28 @@ pub(super) struct CertificateArgs {
 
 /// The flags about the controller.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = CONTROLLER)]
 pub(super) struct ControllerArgs {
     /// Lease of the replica whose controller is active
     #[arg(
         long,
         env = "ETCD_WARDEN_CONTROLLER_LEASE",
-        hide_env = true,
         value_name = "NAME",
-        help_heading = CONTROLLER,
         default_value = controller::LEASE
     )]
     controller_lease: String,
     /// Image for Etcds without spec.etcd.image [default: none, they get no pods]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_ETCD_IMAGE",
-        hide_env = true,
-        value_name = "IMAGE",
-        help_heading = CONTROLLER
-    )]
+    #[arg(long, env = "ETCD_WARDEN_ETCD_IMAGE", value_name = "IMAGE")]
     etcd_image: Option<String>,
     /// Image of etcd-warden. Members copy their agent from it
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_AGENT_IMAGE",
-        hide_env = true,
-        value_name = "IMAGE",
-        help_heading = CONTROLLER
-    )]
+    #[arg(long, env = "ETCD_WARDEN_AGENT_IMAGE", value_name = "IMAGE")]
     agent_image: Option<String>,
     /// Architecture of --agent-image, if it has only one. Members then run only on such nodes
     /// [default: any node]
     #[arg(
         long,
         env = "ETCD_WARDEN_AGENT_ARCHITECTURE",
-        hide_env = true,
         value_name = "NAME",
-        help_heading = CONTROLLER,
         value_parser = ["amd64", "arm64"]
     )]
     agent_architecture: Option<String>,
@@ -182,9 +133,7 @@ pub(super) struct ControllerArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_IMAGE_PULL_SECRETS",
-        hide_env = true,
         value_name = "NAMES",
-        help_heading = CONTROLLER,
         value_delimiter = ',',
         value_parser = parse_word
     )]
@@ -194,9 +143,7 @@ pub(super) struct ControllerArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_MEMBER_USER",
-        hide_env = true,
         value_name = "MODE",
-        help_heading = CONTROLLER,
         default_value = "fixed",
         value_parser = ["fixed", "assigned"],
         hide_possible_values = true
@@ -208,9 +155,7 @@ pub(super) struct ControllerArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_INIT_RESOURCES",
-        hide_env = true,
         value_name = "SIZES",
-        help_heading = CONTROLLER,
         value_delimiter = ',',
         value_parser = parse_resource
     )]
@@ -219,9 +164,7 @@ pub(super) struct ControllerArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_CONCURRENT_UPGRADES",
-        hide_env = true,
         value_name = "NUMBER",
-        help_heading = CONTROLLER,
         default_value = "5"
     )]
     concurrent_upgrades: std::num::NonZeroUsize,
@@ -230,9 +173,7 @@ pub(super) struct ControllerArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_MEMBER_DRAIN_TIME",
-        hide_env = true,
         value_name = "DURATION",
-        help_heading = CONTROLLER,
         default_value = "5s",
         value_parser = duration_up_to::<30>
     )]
@@ -242,9 +183,7 @@ pub(super) struct ControllerArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_CLIENT_RECONNECT_TIME",
-        hide_env = true,
         value_name = "DURATION",
-        help_heading = CONTROLLER,
         default_value = "30s",
         value_parser = duration_up_to::<120>
     )]
@@ -254,15 +193,14 @@ pub(super) struct ControllerArgs {
 /// The flags about what the controller allows pods. The admission server and `lint` take them too,
 /// to warn of the rest.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = CONTROLLER)]
 pub(super) struct AllowanceArgs {
     /// Namespaces whose Etcds the controller manages, separated by commas. Other Etcds get the
     /// warning no-controller [default: all]
     #[arg(
         long,
         env = "ETCD_WARDEN_NAMESPACES",
-        hide_env = true,
         value_name = "NAMES",
-        help_heading = CONTROLLER,
         value_delimiter = ',',
         value_parser = namespace
     )]
@@ -272,9 +210,7 @@ pub(super) struct AllowanceArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_LOCAL_STORES",
-        hide_env = true,
         value_name = "MODE",
-        help_heading = CONTROLLER,
         default_value = "exclusive",
         hide_possible_values = true
     )]
@@ -283,9 +219,7 @@ pub(super) struct AllowanceArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_VOLUME_TYPES",
-        hide_env = true,
         value_name = "TYPES",
-        help_heading = CONTROLLER,
         value_delimiter = ',',
         default_values = VOLUME_TYPES,
         value_parser = parse_word
@@ -297,9 +231,7 @@ pub(super) struct AllowanceArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_SERVICE_ACCOUNTS",
-        hide_env = true,
         value_name = "NAMES",
-        help_heading = CONTROLLER,
         value_delimiter = ',',
         value_parser = parse_word
     )]

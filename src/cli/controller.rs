@@ -24,7 +24,6 @@ pub(super) struct Args {
     #[arg(
         long,
         env = "ETCD_WARDEN_PROBES_LISTEN",
-        hide_env = true,
         value_name = "ADDRESS",
         help_heading = "Listening",
         default_value = "127.0.0.1:8080",

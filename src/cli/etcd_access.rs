@@ -13,103 +13,44 @@ const CONNECTION: &str = "Connection, as for etcdctl";
 
 /// The flags.
 #[derive(Clone, Debug, clap::Args)]
+#[command(next_help_heading = CONNECTION)]
 pub(super) struct EtcdAccess {
     /// Client URLs, separated by commas [default: 127.0.0.1:2379]
-    #[arg(
-        long,
-        env = "ETCDCTL_ENDPOINTS",
-        hide_env = true,
-        value_name = "URLS",
-        value_delimiter = ',',
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_ENDPOINTS", value_name = "URLS", value_delimiter = ',')]
     endpoints: Vec<String>,
     /// Domain whose SRV records name the endpoints
-    #[arg(
-        short,
-        long,
-        env = "ETCDCTL_DISCOVERY_SRV",
-        hide_env = true,
-        value_name = "DOMAIN",
-        help_heading = CONNECTION
-    )]
+    #[arg(short, long, env = "ETCDCTL_DISCOVERY_SRV", value_name = "DOMAIN")]
     discovery_srv: Option<String>,
     /// Suffix of the service in these records
-    #[arg(
-        long,
-        env = "ETCDCTL_DISCOVERY_SRV_NAME",
-        hide_env = true,
-        value_name = "NAME",
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_DISCOVERY_SRV_NAME", value_name = "NAME")]
     discovery_srv_name: Option<String>,
     /// CA of the servers' certificates
-    #[arg(
-        long,
-        env = "ETCDCTL_CACERT",
-        hide_env = true,
-        value_name = "FILE",
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_CACERT", value_name = "FILE")]
     cacert: Option<PathBuf>,
     /// Client certificate
-    #[arg(
-        long,
-        env = "ETCDCTL_CERT",
-        hide_env = true,
-        value_name = "FILE",
-        requires = "key",
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_CERT", value_name = "FILE", requires = "key")]
     cert: Option<PathBuf>,
     /// Its key
-    #[arg(
-        long,
-        env = "ETCDCTL_KEY",
-        hide_env = true,
-        value_name = "FILE",
-        requires = "cert",
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_KEY", value_name = "FILE", requires = "cert")]
     key: Option<PathBuf>,
     /// Accepts any certificate of a server
-    #[arg(
-        long,
-        env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY",
-        hide_env = true,
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY")]
     insecure_skip_tls_verify: bool,
     /// User, as NAME or NAME:PASSWORD
-    #[arg(
-        long,
-        env = "ETCDCTL_USER",
-        hide_env = true,
-        value_name = "NAME",
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_USER", value_name = "NAME")]
     user: Option<String>,
     /// Its password. Other users of this machine can read flags, and not the variable
-    #[arg(
-        long,
-        env = "ETCDCTL_PASSWORD",
-        hide_env = true,
-        value_name = "TEXT",
-        requires = "user",
-        help_heading = CONNECTION
-    )]
+    #[arg(long, env = "ETCDCTL_PASSWORD", value_name = "TEXT", requires = "user")]
     password: Option<String>,
     /// Time for each answer
     #[arg(
         long,
         alias = "dial-timeout",
         env = "ETCDCTL_COMMAND_TIMEOUT",
-        hide_env = true,
         value_name = "DURATION",
         default_value = "5s",
         value_parser = duration,
-        overrides_with = "command_timeout",
-        help_heading = CONNECTION
+        overrides_with = "command_timeout"
     )]
     command_timeout: Duration,
 }

@@ -73,6 +73,7 @@ pub(super) fn shorten(serve: Command) -> Command {
             |argument| if common(&argument) { argument } else { argument.hide_short_help(true) },
         )
         .disable_help_flag(true)
+        .next_help_heading(None::<&str>)
         .arg(
             Arg::new("help")
                 .short('h')
@@ -86,6 +87,16 @@ pub(super) fn shorten(serve: Command) -> Command {
                 .action(ArgAction::HelpLong)
                 .help("Print all flags"),
         )
+}
+
+/// Leaves the flags' environment variables out of the help, except for those that describe a pod.
+pub(super) fn hide_variables(command: Command) -> Command {
+    let hide = |flag: Arg| {
+        let variable = flag.get_env().and_then(|name| name.to_str());
+        let is_hidden = variable.is_some_and(|name| !name.starts_with("POD_"));
+        flag.hide_env(is_hidden)
+    };
+    command.mut_args(hide).mut_subcommands(hide_variables)
 }
 
 #[cfg(test)]

@@ -8,25 +8,17 @@ const LOGS: &str = "Logs";
 
 /// The format and the level of the log.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = LOGS)]
 pub(super) struct LogArgs {
     /// Format of the log on standard error
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_LOG_FORMAT",
-        hide_env = true,
-        value_name = "FORMAT",
-        help_heading = LOGS,
-        default_value = "auto"
-    )]
+    #[arg(long, env = "ETCD_WARDEN_LOG_FORMAT", value_name = "FORMAT", default_value = "auto")]
     log_format: Format,
     /// Level of the log: error, warn, info (with rejections), debug (with every review), or a
     /// filter by module
     #[arg(
         long,
         env = "ETCD_WARDEN_LOG_LEVEL",
-        hide_env = true,
         value_name = "FILTER",
-        help_heading = LOGS,
         default_value = DEFAULT_LEVEL
     )]
     log_level: String,

@@ -253,7 +253,8 @@ fn run_boxed(work: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failur
 
 /// Returns the definition of the command line.
 fn command() -> clap::Command {
-    help::group(Cli::command().mut_subcommand("serve", help::shorten))
+    let root = help::hide_variables(Cli::command());
+    help::group(root.mut_subcommand("serve", help::shorten))
 }
 
 /// Returns the value of an environment variable.
@@ -308,7 +309,7 @@ mod tests {
         argument.get_id().as_str().starts_with("help")
     }
 
-    fn arguments(text: &str) -> Vec<OsString> {
+    pub(super) fn arguments(text: &str) -> Vec<OsString> {
         text.split(' ').map(OsString::from).collect()
     }
 
@@ -329,34 +330,23 @@ mod tests {
     /// Returns the variable that clap reads for `serve --listen`.
     fn listen_variable(read_variable: ReadVariable) -> Option<OsString> {
         let command = with_variables(command(), read_variable);
-        listen_flag(&command).get_env().map(OsString::from)
-    }
-
-    fn listen_flag(command: &clap::Command) -> &clap::Arg {
         let serve = command.find_subcommand("serve").unwrap();
-        serve.get_arguments().find(|flag| flag.get_long() == Some("listen")).unwrap()
+        let listen = serve.get_arguments().find(|flag| flag.get_long() == Some("listen"));
+        listen.unwrap().get_env().map(OsString::from)
     }
 
     #[test]
-    fn variable_with_a_value_is_used() {
-        let variable = listen_variable(|_| Some("127.0.0.1:1".into()));
-        assert_eq!(variable.unwrap(), "ETCD_WARDEN_LISTEN");
-    }
-
-    #[test]
-    fn unset_variable_stays_with_its_flag() {
-        assert_eq!(listen_variable(|_| None).unwrap(), "ETCD_WARDEN_LISTEN");
-    }
-
-    #[test]
-    fn only_the_empty_variable_is_ignored() {
-        assert_eq!(
-            listen_variable(|name| (name == "ETCD_WARDEN_LISTEN").then(OsString::new)),
-            None
-        );
-        assert!(
-            listen_variable(|name| (name != "ETCD_WARDEN_LISTEN").then(OsString::new)).is_some()
-        );
+    fn only_an_empty_variable_is_ignored() {
+        const NAME: &str = "ETCD_WARDEN_LISTEN";
+        let cases: [(&str, ReadVariable, Option<&str>); 4] = [
+            ("has a value", |_| Some("127.0.0.1:1".into()), Some(NAME)),
+            ("unset", |_| None, Some(NAME)),
+            ("empty", |name| (name == NAME).then(OsString::new), None),
+            ("others are empty", |name| (name != NAME).then(OsString::new), Some(NAME)),
+        ];
+        for (case, read_variable, expected) in cases {
+            assert_eq!(listen_variable(read_variable), expected.map(OsString::from), "{case}");
+        }
     }
 
     #[test]

@@ -13,6 +13,7 @@ pub(super) const RULES: &str = "Rules";
 
 /// The flags that change verdicts.
 #[derive(Debug, Default, clap::Args)]
+#[command(next_help_heading = RULES)]
 pub(super) struct RulesArgs {
     #[command(flatten)]
     pub(super) levels: LevelArgs,
@@ -21,9 +22,7 @@ pub(super) struct RulesArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_ALLOWED_IMAGES",
-        hide_env = true,
         value_name = "PREFIXES",
-        help_heading = RULES,
         value_delimiter = ','
     )]
     allowed_images: Vec<String>,
@@ -31,8 +30,6 @@ pub(super) struct RulesArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_DELETION_PROTECTION",
-        hide_env = true,
-        help_heading = RULES,
         value_parser = BoolishValueParser::new()
     )]
     deletion_protection: bool,
@@ -41,34 +38,25 @@ pub(super) struct RulesArgs {
     #[arg(
         long,
         env = "ETCD_WARDEN_WITH_CONTROLLER",
-        hide_env = true,
-        help_heading = RULES,
         value_parser = BoolishValueParser::new()
     )]
     with_controller: bool,
     /// User of the controller, who may remove finalizers [default: the one of this pod with
     /// --controller, otherwise no user]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_CONTROLLER_USER",
-        hide_env = true,
-        value_name = "USER",
-        help_heading = RULES
-    )]
+    #[arg(long, env = "ETCD_WARDEN_CONTROLLER_USER", value_name = "USER")]
     controller_user: Option<String>,
 }
 
 /// The flag that sets the levels of rules.
 #[derive(Debug, Default, clap::Args)]
+#[command(next_help_heading = RULES)]
 pub(super) struct LevelArgs {
     /// Sets rules and warnings to reject, warn or off, everywhere or in a namespace:
     /// `ports=warn,prod/require-tls=reject`. `dev/*=warn` lowers all rules in dev
     #[arg(
         long,
         env = "ETCD_WARDEN_RULE_LEVELS",
-        hide_env = true,
         value_name = "LEVELS",
-        help_heading = RULES,
         value_parser = parse_entries
     )]
     rule_levels: Vec<Entries>,

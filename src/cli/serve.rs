@@ -41,143 +41,11 @@ Examples:
 
 Each flag has an environment variable: --listen is ETCD_WARDEN_LISTEN, and so on. The flag wins.")]
 pub(super) struct Args {
-    /// Address for HTTPS (/validate, /mutate)
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_LISTEN",
-        hide_env = true,
-        value_name = "ADDRESS",
-        help_heading = LISTENING,
-        default_value = "127.0.0.1:9443",
-        value_parser = address
-    )]
-    listen: SocketAddr,
-    /// Address for plain HTTP (/livez, /readyz, /metrics)
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_PROBES_LISTEN",
-        hide_env = true,
-        value_name = "ADDRESS",
-        help_heading = LISTENING,
-        default_value = "127.0.0.1:8080",
-        value_parser = address
-    )]
-    probes_listen: SocketAddr,
-    /// Number of reviews above 64 KiB at the same time. Others wait, and then get 503, so that the
-    /// API server tries again
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_MAX_CONCURRENT",
-        hide_env = true,
-        value_name = "NUMBER",
-        help_heading = LISTENING,
-        default_value = "16",
-        value_parser = at_least_one
-    )]
-    max_concurrent: usize,
-    /// Number of connections at the same time. If there are more, the server closes the one that
-    /// was idle longest
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_MAX_CONNECTIONS",
-        hide_env = true,
-        value_name = "NUMBER",
-        help_heading = LISTENING,
-        default_value = "4096",
-        value_parser = at_least_one
-    )]
-    max_connections: usize,
-    /// At shutdown: how long to accept requests, because other machines still send them here
-    /// [default: 10s, or 0s if only this machine can connect]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_DRAIN_TIME",
-        hide_env = true,
-        value_name = "DURATION",
-        help_heading = LISTENING,
-        value_parser = duration
-    )]
-    drain_time: Option<Duration>,
-    /// At shutdown, after that: how long to wait for requests that are being answered
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_SHUTDOWN_GRACE",
-        hide_env = true,
-        value_name = "DURATION",
-        help_heading = LISTENING,
-        default_value = "30s",
-        value_parser = duration
-    )]
-    shutdown_grace: Duration,
+    #[command(flatten)]
+    listening: ListenArgs,
 
-    /// Source of the certificate [default: files with --tls-cert, otherwise directory]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_CERTIFICATES",
-        hide_env = true,
-        value_name = "SOURCE",
-        help_heading = TLS
-    )]
-    certificates: Option<CertificateMode>,
-    /// Certificate with its chain, in PEM. Read again if it changes
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_TLS_CERT",
-        hide_env = true,
-        value_name = "FILE",
-        help_heading = TLS
-    )]
-    tls_cert: Option<PathBuf>,
-    /// Key of the certificate, in PEM, not encrypted
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_TLS_KEY",
-        hide_env = true,
-        value_name = "FILE",
-        help_heading = TLS
-    )]
-    tls_key: Option<PathBuf>,
-    /// Directory for a CA and a certificate that the server creates itself, with --certificates
-    /// directory
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_CERTS_DIR",
-        hide_env = true,
-        value_name = "DIRECTORY",
-        help_heading = TLS,
-        default_value = "certs"
-    )]
-    certs_dir: PathBuf,
-    /// Oldest accepted version of TLS
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_TLS_MIN_VERSION",
-        hide_env = true,
-        value_name = "VERSION",
-        help_heading = TLS,
-        default_value = "1.2"
-    )]
-    tls_min_version: MinimumVersion,
-    /// CA certificates for clients, in PEM. Rejects all other clients [default: accepts every
-    /// client]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_CLIENT_CA",
-        hide_env = true,
-        value_name = "FILE",
-        help_heading = TLS
-    )]
-    client_ca: Option<PathBuf>,
-    /// Accepted names in client certificates, comma-separated [default: any]
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_CLIENT_NAMES",
-        hide_env = true,
-        value_name = "NAMES",
-        help_heading = TLS,
-        value_delimiter = ','
-    )]
-    client_names: Vec<String>,
+    #[command(flatten)]
+    tls: TlsArgs,
 
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -186,7 +54,6 @@ pub(super) struct Args {
     #[arg(
         long,
         env = "ETCD_WARDEN_STORED_ETCDS",
-        hide_env = true,
         value_name = "FILE",
         help_heading = CLUSTER
     )]
@@ -198,7 +65,6 @@ pub(super) struct Args {
     #[arg(
         long,
         env = "ETCD_WARDEN_CONTROLLER",
-        hide_env = true,
         help_heading = CONTROLLER,
         value_parser = BoolishValueParser::new()
     )]
@@ -206,72 +72,13 @@ pub(super) struct Args {
     #[command(flatten)]
     controlling: ControllerArgs,
 
-    /// Which decisions to record
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_AUDIT",
-        hide_env = true,
-        value_name = "WHICH",
-        help_heading = AUDIT,
-        default_value = "rejections"
-    )]
-    audit: AuditScope,
-    /// File for the records, one JSON object per line. - means standard output
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_AUDIT_LOG",
-        hide_env = true,
-        value_name = "FILE",
-        help_heading = AUDIT,
-        default_value = "-"
-    )]
-    audit_log: PathBuf,
-    /// Size at which the file is rotated (Ki, Mi, Gi)
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_AUDIT_MAX_SIZE",
-        hide_env = true,
-        value_name = "SIZE",
-        help_heading = AUDIT,
-        default_value = "100Mi",
-        value_parser = bytes
-    )]
-    audit_max_size: u64,
-    /// Number of rotated files to keep: FILE.1 (the newest), FILE.2 and so on
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_AUDIT_MAX_FILES",
-        hide_env = true,
-        value_name = "NUMBER",
-        help_heading = AUDIT,
-        default_value = "5"
-    )]
-    audit_max_files: u32,
-    /// Makes the server not ready while it can't write records
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_AUDIT_REQUIRED",
-        hide_env = true,
-        help_heading = AUDIT,
-        value_parser = BoolishValueParser::new()
-    )]
-    audit_required: bool,
-    /// Lets /mutate record a mistake only if no other mutating webhook repairs it. Needs the second
-    /// mutating webhook of the manifests
-    #[arg(
-        long,
-        env = "ETCD_WARDEN_AUDIT_AFTER_MUTATION",
-        hide_env = true,
-        help_heading = AUDIT,
-        value_parser = BoolishValueParser::new()
-    )]
-    audit_after_mutation: bool,
+    #[command(flatten)]
+    auditing: AuditArgs,
 
     /// What to do with a mistake: deny rejects the request, warn only warns
     #[arg(
         long,
         env = "ETCD_WARDEN_ENFORCEMENT",
-        hide_env = true,
         value_name = "HOW",
         help_heading = RULES,
         default_value = "deny"
@@ -282,7 +89,6 @@ pub(super) struct Args {
     #[arg(
         long,
         env = "ETCD_WARDEN_DOCS_URL",
-        hide_env = true,
         value_name = "URL",
         help_heading = RULES,
         value_parser = website
@@ -293,6 +99,141 @@ pub(super) struct Args {
 
     #[command(flatten)]
     logs: LogArgs,
+}
+
+/// Where the server listens, and how it shuts down.
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = LISTENING)]
+struct ListenArgs {
+    /// Address for HTTPS (/validate, /mutate)
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_LISTEN",
+        value_name = "ADDRESS",
+        default_value = "127.0.0.1:9443",
+        value_parser = address
+    )]
+    listen: SocketAddr,
+    /// Address for plain HTTP (/livez, /readyz, /metrics)
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_PROBES_LISTEN",
+        value_name = "ADDRESS",
+        default_value = "127.0.0.1:8080",
+        value_parser = address
+    )]
+    probes_listen: SocketAddr,
+    /// Number of reviews above 64 KiB at the same time. Others wait, and then get 503, so that the
+    /// API server tries again
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_MAX_CONCURRENT",
+        value_name = "NUMBER",
+        default_value = "16",
+        value_parser = at_least_one
+    )]
+    max_concurrent: usize,
+    /// Number of connections at the same time. If there are more, the server closes the one that
+    /// was idle longest
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_MAX_CONNECTIONS",
+        value_name = "NUMBER",
+        default_value = "4096",
+        value_parser = at_least_one
+    )]
+    max_connections: usize,
+    /// At shutdown: how long to accept requests, because other machines still send them here
+    /// [default: 10s, or 0s if only this machine can connect]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_DRAIN_TIME",
+        value_name = "DURATION",
+        value_parser = duration
+    )]
+    drain_time: Option<Duration>,
+    /// At shutdown, after that: how long to wait for requests that are being answered
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_SHUTDOWN_GRACE",
+        value_name = "DURATION",
+        default_value = "30s",
+        value_parser = duration
+    )]
+    shutdown_grace: Duration,
+}
+
+/// The server's certificate, and the clients that it accepts.
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = TLS)]
+struct TlsArgs {
+    /// Source of the certificate [default: files with --tls-cert, otherwise directory]
+    #[arg(long, env = "ETCD_WARDEN_CERTIFICATES", value_name = "SOURCE")]
+    certificates: Option<CertificateMode>,
+    /// Certificate with its chain, in PEM. Read again if it changes
+    #[arg(long, env = "ETCD_WARDEN_TLS_CERT", value_name = "FILE")]
+    tls_cert: Option<PathBuf>,
+    /// Key of the certificate, in PEM, not encrypted
+    #[arg(long, env = "ETCD_WARDEN_TLS_KEY", value_name = "FILE")]
+    tls_key: Option<PathBuf>,
+    /// Directory for a CA and a certificate that the server creates itself, with --certificates
+    /// directory
+    #[arg(long, env = "ETCD_WARDEN_CERTS_DIR", value_name = "DIRECTORY", default_value = "certs")]
+    certs_dir: PathBuf,
+    /// Oldest accepted version of TLS
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_TLS_MIN_VERSION",
+        value_name = "VERSION",
+        default_value = "1.2"
+    )]
+    tls_min_version: MinimumVersion,
+    /// CA certificates for clients, in PEM. Rejects all other clients [default: accepts every
+    /// client]
+    #[arg(long, env = "ETCD_WARDEN_CLIENT_CA", value_name = "FILE")]
+    client_ca: Option<PathBuf>,
+    /// Accepted names in client certificates, comma-separated [default: any]
+    #[arg(long, env = "ETCD_WARDEN_CLIENT_NAMES", value_name = "NAMES", value_delimiter = ',')]
+    client_names: Vec<String>,
+}
+
+/// What the audit log records, and where.
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = AUDIT)]
+struct AuditArgs {
+    /// Which decisions to record
+    #[arg(long, env = "ETCD_WARDEN_AUDIT", value_name = "WHICH", default_value = "rejections")]
+    audit: AuditScope,
+    /// File for the records, one JSON object per line. - means standard output
+    #[arg(long, env = "ETCD_WARDEN_AUDIT_LOG", value_name = "FILE", default_value = "-")]
+    audit_log: PathBuf,
+    /// Size at which the file is rotated (Ki, Mi, Gi)
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_MAX_SIZE",
+        value_name = "SIZE",
+        default_value = "100Mi",
+        value_parser = bytes
+    )]
+    audit_max_size: u64,
+    /// Number of rotated files to keep: FILE.1 (the newest), FILE.2 and so on
+    #[arg(long, env = "ETCD_WARDEN_AUDIT_MAX_FILES", value_name = "NUMBER", default_value = "5")]
+    audit_max_files: u32,
+    /// Makes the server not ready while it can't write records
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_REQUIRED",
+        value_parser = BoolishValueParser::new()
+    )]
+    audit_required: bool,
+    /// Lets /mutate record a mistake only if no other mutating webhook repairs it. Needs the second
+    /// mutating webhook of the manifests
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_AUDIT_AFTER_MUTATION",
+        value_parser = BoolishValueParser::new()
+    )]
+    audit_after_mutation: bool,
 }
 
 const LISTENING: &str = "Listening";
@@ -454,12 +395,12 @@ impl Args {
     /// process.
     fn review_settings(&self) -> Result<ReviewSettings, Failure> {
         Ok(ReviewSettings {
-            audited: match self.audit {
+            audited: match self.auditing.audit {
                 AuditScope::Rejections => Audited::Rejections,
                 AuditScope::All => Audited::All,
                 AuditScope::Off => Audited::Nothing,
             },
-            audits_after_mutation: self.audit_after_mutation,
+            audits_after_mutation: self.auditing.audit_after_mutation,
             enforcement: match self.enforcement {
                 Enforced::Deny => Enforcement::Deny,
                 Enforced::Warn => Enforcement::Warn,
@@ -483,39 +424,43 @@ fn log_levels(settings: &ReviewSettings) {
 
 impl Args {
     fn source(&self) -> CertificateMode {
-        let usual = if self.tls_cert.is_some() {
+        let usual = if self.tls.tls_cert.is_some() {
             CertificateMode::Files
         } else {
             CertificateMode::Directory
         };
-        self.certificates.unwrap_or(usual)
+        self.tls.certificates.unwrap_or(usual)
     }
 
     fn prints_audit_log(&self) -> bool {
-        self.audit != AuditScope::Off && self.audit_log.as_os_str() == "-"
+        self.auditing.audit != AuditScope::Off && self.auditing.audit_log.as_os_str() == "-"
     }
 }
 
 fn check_flags(args: &Args) -> Result<(), Contradiction> {
+    let Args { listening, tls, auditing, .. } = args;
     let source = args.source();
-    let files = args.tls_cert.is_some();
-    let to_stdout = args.audit_log.as_os_str() == "-";
+    let files = tls.tls_cert.is_some();
+    let to_stdout = auditing.audit_log.as_os_str() == "-";
     let contradictions = [
-        (args.tls_cert.is_some() != args.tls_key.is_some(), Contradiction::HalfAPair),
+        (tls.tls_cert.is_some() != tls.tls_key.is_some(), Contradiction::HalfAPair),
         (source == CertificateMode::Files && !files, Contradiction::FilesWithoutFiles),
         (source != CertificateMode::Files && files, Contradiction::FilesNotUsed),
-        (!args.client_names.is_empty() && args.client_ca.is_none(), Contradiction::NamesWithoutCa),
+        (!tls.client_names.is_empty() && tls.client_ca.is_none(), Contradiction::NamesWithoutCa),
         (
-            args.audit_required && (to_stdout || args.audit == AuditScope::Off),
+            auditing.audit_required && (to_stdout || auditing.audit == AuditScope::Off),
             Contradiction::RequiredWithoutFile,
         ),
         (
             args.stored_etcds.is_some() && args.cluster.is_available(),
             Contradiction::StoredWithCluster,
         ),
-        (args.audit_max_size == 0, Contradiction::NoRoom),
-        (names_nothing(&args.client_names), NamesNothing("--client-names").into()),
-        (share_a_port(args.listen, args.probes_listen), Contradiction::SamePort(args.listen)),
+        (auditing.audit_max_size == 0, Contradiction::NoRoom),
+        (names_nothing(&tls.client_names), NamesNothing("--client-names").into()),
+        (
+            share_a_port(listening.listen, listening.probes_listen),
+            Contradiction::SamePort(listening.listen),
+        ),
     ];
 
     if let Some((_, contradiction)) = contradictions.into_iter().find(|(found, _)| *found) {
@@ -546,50 +491,22 @@ fn build_config(
     rules: Arc<Rules>,
 ) -> Result<(Config, OwnFiles), pki::CertsError> {
     let source = args.source();
-    let Args {
-        listen,
-        probes_listen,
-        max_concurrent,
-        max_connections,
-        drain_time,
-        shutdown_grace,
-        tls_cert,
-        tls_key,
-        certificates: _,
-        cluster: _,
-        stored_etcds: _,
-        managed: _,
-        controller: _,
-        controlling: _,
-        certs_dir,
-        tls_min_version,
-        client_ca,
-        client_names,
-        audit,
-        audit_log,
-        audit_max_size,
-        audit_max_files,
-        audit_required,
-        audit_after_mutation: _,
-        enforcement: _,
-        docs_url: _,
-        rules: _,
-        logs: _,
-    } = args;
+    let Args { listening, tls, auditing, .. } = args;
 
-    let (source, certs) = match (source, tls_cert, tls_key) {
+    let (source, certs) = match (source, tls.tls_cert, tls.tls_key) {
         (CertificateMode::SelfManaged, ..) => {
             (Source::CertificateHandle(background.held.clone()), None)
         }
         (_, Some(certificate), Some(key)) => (Source::Files { certificate, key }, None),
-        _ => own_certificate(&certs_dir)?,
+        _ => own_certificate(&tls.certs_dir)?,
     };
-    let minimum = match tls_min_version {
+    let minimum = match tls.tls_min_version {
         MinimumVersion::V1_2 => TlsVersion::V1_2,
         MinimumVersion::V1_3 => TlsVersion::V1_3,
     };
 
-    let clients = client_ca.map(|ca| Clients { ca, names: given(client_names) });
+    let clients = tls.client_ca.map(|ca| Clients { ca, names: given(tls.client_names) });
+    let AuditArgs { audit, audit_log, audit_max_size, audit_max_files, .. } = auditing;
     let (target, format) = match (audit_log.as_os_str() == "-", output) {
         (true, StdoutUse::Terminal) => {
             (Target::Stdout, Format::Text { coloured: telemetry::colours() })
@@ -601,6 +518,7 @@ fn build_config(
         }
     };
 
+    let ListenArgs { listen, probes_listen, max_concurrent, max_connections, .. } = listening;
     let default_drain_time = if listen.ip().is_loopback() { Duration::ZERO } else { DRAIN_TIME };
     let config = Config {
         listen,
@@ -609,11 +527,11 @@ fn build_config(
         audit: (audit != AuditScope::Off).then_some(server::Audit {
             target,
             format,
-            required: audit_required,
+            required: auditing.audit_required,
         }),
         limits: Limits { max_concurrent, max_connections, ..Limits::default() },
-        drain_time: drain_time.unwrap_or(default_drain_time),
-        shutdown_grace,
+        drain_time: listening.drain_time.unwrap_or(default_drain_time),
+        shutdown_grace: listening.shutdown_grace,
         validate: rules,
         attached: background.attached.clone(),
     };

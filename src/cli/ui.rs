@@ -20,6 +20,7 @@ const SHOWN: &str = "What to show";
 /// The flags of `ui`.
 #[derive(Debug, clap::Args)]
 #[command(
+    next_help_heading = SHOWN,
     mut_arg("namespace", |flag| flag.help("Only the Etcds of this namespace [default: all]")),
     after_help = "\
 Examples:
@@ -30,22 +31,16 @@ Examples:
 )]
 pub(super) struct Args {
     /// Audit log whose rejected manifests it shows. - means standard input
-    #[arg(long, value_name = "LOG", help_heading = SHOWN)]
+    #[arg(long, value_name = "LOG")]
     audit_log: Vec<PathBuf>,
     /// URL or path of a store whose backups it shows, next to those of the Etcds
-    #[arg(long, value_name = "STORE", help_heading = SHOWN)]
+    #[arg(long, value_name = "STORE")]
     store: Option<StoreName>,
     /// Shows no Etcds, even if there is a kubeconfig
-    #[arg(long, help_heading = SHOWN, conflicts_with_all = ["namespace", "kubeconfig", "context"])]
+    #[arg(long, conflicts_with_all = ["namespace", "kubeconfig", "context"])]
     no_cluster: bool,
     /// Port at 127.0.0.1 [default: a free one]
-    #[arg(
-        long,
-        value_name = "PORT",
-        default_value = "0",
-        hide_default_value = true,
-        help_heading = SHOWN
-    )]
+    #[arg(long, value_name = "PORT", default_value = "0", hide_default_value = true)]
     port: u16,
     #[command(flatten)]
     cluster: ClusterAccess,

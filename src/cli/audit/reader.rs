@@ -15,7 +15,7 @@ const NAMED_MAX: u64 = 10;
 pub(super) struct Logs {
     /// Audit logs. Also reads their rotated files (LOG.1 and so on). - means standard input
     /// [default: the file in `ETCD_WARDEN_AUDIT_LOG`]
-    #[arg(value_name = "LOG", env = "ETCD_WARDEN_AUDIT_LOG", hide_env = true)]
+    #[arg(value_name = "LOG", env = "ETCD_WARDEN_AUDIT_LOG")]
     logs: Vec<PathBuf>,
 }
 

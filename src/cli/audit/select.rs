@@ -25,12 +25,12 @@ const SELECTION_HEADING: &str = "Which records (several values: a,b or the flag 
 /// The flags that select records. A record matches all flags, and one of the values of a repeated
 /// flag.
 #[derive(Debug, Default, clap::Args)]
+#[command(next_help_heading = SELECTION_HEADING)]
 pub(super) struct Selection {
     /// Not older than 2h or 7d, or than a time: 2026-11-29T16:00:00Z, 2026-11-29 (UTC)
     #[arg(
         long,
         value_name = "TIME",
-        help_heading = SELECTION_HEADING,
         value_parser = parse_time,
         allow_hyphen_values = true
     )]
@@ -39,54 +39,40 @@ pub(super) struct Selection {
     #[arg(
         long,
         value_name = "TIME",
-        help_heading = SELECTION_HEADING,
         value_parser = parse_time,
         allow_hyphen_values = true
     )]
     until: Option<Timestamp>,
     /// Namespace of the object. In this flag and the next four, * means any text
-    #[arg(
-        long,
-        short,
-        value_name = "NAMESPACE",
-        help_heading = SELECTION_HEADING,
-        value_delimiter = ','
-    )]
+    #[arg(long, short, value_name = "NAMESPACE", value_delimiter = ',')]
     namespace: Vec<String>,
     /// All namespaces, which is the default
-    #[arg(
-        long,
-        short = 'A',
-        conflicts_with = "namespace",
-        help_heading = SELECTION_HEADING,
-        hide = true
-    )]
+    #[arg(long, short = 'A', conflicts_with = "namespace", hide = true)]
     all_namespaces: bool,
     /// Name of the object
-    #[arg(long, value_name = "NAME", help_heading = SELECTION_HEADING, value_delimiter = ',')]
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
     name: Vec<String>,
     /// User who sent the request
-    #[arg(long, value_name = "USER", help_heading = SELECTION_HEADING)]
+    #[arg(long, value_name = "USER")]
     user: Vec<String>,
     /// Group of the user who sent the request
-    #[arg(long, value_name = "GROUP", help_heading = SELECTION_HEADING)]
+    #[arg(long, value_name = "GROUP")]
     group: Vec<String>,
     /// Rule that was broken, or warning that was given
     #[arg(
         long,
         value_name = "RULE",
-        help_heading = SELECTION_HEADING,
         value_delimiter = ',',
         value_parser = TextParser::RECORDED,
         hide_possible_values = true
     )]
     rule: Vec<String>,
     /// UID of the review, or the beginning of it
-    #[arg(long, value_name = "UID", help_heading = SELECTION_HEADING, value_delimiter = ',')]
+    #[arg(long, value_name = "UID", value_delimiter = ',')]
     uid: Vec<String>,
     /// Decision. rejected includes what the CRD rejected. found means that /mutate found mistakes,
     /// and left the rejection to the CRD or /validate
-    #[arg(long, value_name = "DECISION", help_heading = SELECTION_HEADING, value_delimiter = ',')]
+    #[arg(long, value_name = "DECISION", value_delimiter = ',')]
     decision: Vec<Decided>,
 }
 

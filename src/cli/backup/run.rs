@@ -80,12 +80,23 @@ pub(super) struct Args {
     /// File with that user's password
     #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "user")]
     password_file: Option<PathBuf>,
+    #[command(flatten)]
+    kept: KeptArgs,
+    #[command(flatten)]
+    pod: PodArgs,
+    #[command(flatten)]
+    logs: LogArgs,
+}
+
+/// When to upload, and what to keep.
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = KEPT)]
+struct KeptArgs {
     /// Time between two uploads: the longest possible loss if all members are lost at once. 0s:
     /// only full snapshots
     #[arg(
         long,
         value_name = "DURATION",
-        help_heading = KEPT,
         default_value = "20s",
         value_parser = duration
     )]
@@ -94,7 +105,6 @@ pub(super) struct Args {
     #[arg(
         long,
         value_name = "DURATION",
-        help_heading = KEPT,
         default_value = "24h",
         value_parser = duration
     )]
@@ -103,7 +113,6 @@ pub(super) struct Args {
     #[arg(
         long,
         value_name = "CRON",
-        help_heading = KEPT,
         value_parser = parse_schedule,
         conflicts_with = "full_every"
     )]
@@ -113,7 +122,6 @@ pub(super) struct Args {
     #[arg(
         long,
         value_name = "DURATION",
-        help_heading = KEPT,
         default_value = "1h",
         value_parser = duration
     )]
@@ -122,7 +130,6 @@ pub(super) struct Args {
     #[arg(
         long,
         value_name = "NUMBER",
-        help_heading = KEPT,
         default_value = "7",
         value_parser = parse_fulls
     )]
@@ -131,42 +138,37 @@ pub(super) struct Args {
     #[arg(
         long,
         value_name = "DURATION",
-        help_heading = KEPT,
         default_value = DEFAULT_WAL_RETENTION,
         value_parser = duration
     )]
     keep_log: Duration,
     /// Never deletes anything
-    #[arg(long, help_heading = KEPT)]
+    #[arg(long)]
     keep_all: bool,
-    #[command(flatten)]
-    pod: PodArgs,
-    #[command(flatten)]
-    logs: LogArgs,
 }
 
 /// The pod that the controller runs this in.
 #[derive(Debug, clap::Args)]
+#[command(next_help_heading = POD)]
 struct PodArgs {
     /// Reports to the controller, in an annotation of this pod
     #[arg(
         long,
         hide = true,
-        help_heading = POD,
         requires_all = ["pod_name", "pod_namespace", "pod_uid"]
     )]
     report: bool,
     /// File in which the controller requests snapshots
-    #[arg(long, hide = true, help_heading = POD, value_name = "FILE")]
+    #[arg(long, hide = true, value_name = "FILE")]
     requests: Option<PathBuf>,
     /// File with the key that signs the member's tokens
-    #[arg(long, hide = true, help_heading = POD, value_name = "FILE")]
+    #[arg(long, hide = true, value_name = "FILE")]
     token_key: Option<PathBuf>,
-    #[arg(long, hide = true, help_heading = POD, env = "POD_NAME")]
+    #[arg(long, hide = true, env = "POD_NAME")]
     pod_name: Option<String>,
-    #[arg(long, hide = true, help_heading = POD, env = "POD_NAMESPACE")]
+    #[arg(long, hide = true, env = "POD_NAMESPACE")]
     pod_namespace: Option<String>,
-    #[arg(long, hide = true, help_heading = POD, env = "POD_UID")]
+    #[arg(long, hide = true, env = "POD_UID")]
     pod_uid: Option<String>,
 }
 
@@ -239,8 +241,8 @@ impl Args {
     /// Connects to the member and the store, with credentials that are freshly read.
     fn backup(&self, state: &watch::Sender<State>) -> Result<Backup, ShipError> {
         let signed = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
-        let every = FullsDue::Every(signed(self.full_every));
-        let retention = Retention { fulls: self.keep, log: signed(self.keep_log) };
+        let every = FullsDue::Every(signed(self.kept.full_every));
+        let retention = Retention { fulls: self.kept.keep, log: signed(self.kept.keep_log) };
         let secrets = [&self.access.credentials, &self.access.encryption_key, &self.password_file];
 
         Ok(Backup {
@@ -249,10 +251,10 @@ impl Args {
             data: self.data_dir.clone(),
             wal: self.wal_dir.clone().unwrap_or_else(|| wal::directory(&self.data_dir)),
             store: self.access.open(&self.location()?)?,
-            period: Some(self.period).filter(|period| !period.is_zero()),
-            fulls: self.full_schedule.map_or(every, FullsDue::At),
-            retention: (!self.keep_all).then_some(retention),
-            hash_every: Some(self.hash_every).filter(|every| !every.is_zero()),
+            period: Some(self.kept.period).filter(|period| !period.is_zero()),
+            fulls: self.kept.full_schedule.map_or(every, FullsDue::At),
+            retention: (!self.kept.keep_all).then_some(retention),
+            hash_every: Some(self.kept.hash_every).filter(|every| !every.is_zero()),
             ends_with_member: self.pod.report,
             pod: self.pod.own().map(|OwnPod { namespace, name, .. }| PodName { namespace, name }),
             requests: self.pod.requests.clone(),
