@@ -36,7 +36,10 @@ impl Tunnel {
     ) -> Result<Self, RemoteError> {
         let pod = etcd.pod_name(ordinal);
         let port = etcd.desired().client_port();
-        let failed = |why: &str| port_forward_error(&pod, why);
+        let failed = |why: &str| {
+            let message = format!("can't reach {pod} by kubectl port-forward: {}", why.trim());
+            RemoteError::Member(escaped(&message))
+        };
 
         let mut command = Command::from(kubectl);
         command.args([
@@ -96,13 +99,6 @@ impl Tunnel {
             _kubectl: kubectl,
         })
     }
-}
-
-fn port_forward_error(pod: &str, why: &str) -> RemoteError {
-    RemoteError::Member(escaped(&format!(
-        "can't reach {pod} by kubectl port-forward: {}",
-        why.trim()
-    )))
 }
 
 /// Returns the factory of clients that are root at an Etcd. With the members' token key, the

@@ -193,13 +193,20 @@ impl Printer {
         written(match self {
             Self::Table(table) => table.row(short_row(&recorded.entry)),
             Self::Wide(table) => table.row(wide_row(&recorded.entry)),
-            Self::Json(out) => out
-                .write_all(recorded.without_credentials().line())
-                .and_then(|()| out.write_all(b"\n")),
-            Self::Yaml(out) => {
-                let document = document(&recorded.without_credentials())?;
-                out.write_all(b"---\n").and_then(|()| out.write_all(document.as_bytes()))
-            }
+            Self::Json(out) => out.write_all(
+                &[
+                    recorded.without_credentials().line(),
+                    b"
+",
+                ]
+                .concat(),
+            ),
+            Self::Yaml(out) => write!(
+                out,
+                "---
+{}",
+                document(&recorded.without_credentials())?
+            ),
         })
     }
 

@@ -161,14 +161,13 @@ mod tests {
     }
 
     fn printed(rows: &[Row], terminal: Option<usize>) -> String {
-        let mut out = Vec::new();
-        let mut table = Table::new(&mut out, COLUMNS, terminal);
+        let mut table = Table::new(Vec::new(), COLUMNS, terminal);
         for row in rows {
             table.row(row.clone()).unwrap();
         }
 
         table.settle().unwrap();
-        String::from_utf8(out).unwrap()
+        String::from_utf8(table.out).unwrap()
     }
 
     #[test]
@@ -213,42 +212,36 @@ mod tests {
         const COLUMNS: &[Column] =
             &[Column::new("USER").in_short(str::to_uppercase), Column::new("RULES")];
         for (terminal, shown) in [(None, "bob   ports"), (Some(80), "BOB   ports")] {
-            let mut out = Vec::new();
-            let mut table = Table::new(&mut out, COLUMNS, terminal);
+            let mut table = Table::new(Vec::new(), COLUMNS, terminal);
             table.row(vec!["bob".into(), "ports".into()]).unwrap();
             table.settle().unwrap();
-            drop(table);
-            assert!(String::from_utf8(out).unwrap().contains(shown), "{terminal:?}");
+            assert!(String::from_utf8(table.out).unwrap().contains(shown), "{terminal:?}");
         }
     }
 
     #[test]
     fn text_below_a_table_follows_an_empty_line() {
         for (rows, expected) in [(vec![row("a", "b", "c")], "c\n\nend\n"), (vec![], "end\n")] {
-            let mut out = Vec::new();
-            let mut table = Table::new(&mut out, COLUMNS, None);
+            let mut table = Table::new(Vec::new(), COLUMNS, None);
             for row in rows {
                 table.row(row).unwrap();
             }
 
             table.settle().unwrap();
             table.below("end\n").unwrap();
-            drop(table);
-            assert!(String::from_utf8(out).unwrap().ends_with(expected));
+            assert!(String::from_utf8(table.out).unwrap().ends_with(expected));
         }
     }
 
     #[test]
     fn rows_after_settle_are_printed_at_once() {
-        let mut out = Vec::new();
-        let mut table = Table::new(&mut out, COLUMNS, None);
+        let mut table = Table::new(Vec::new(), COLUMNS, None);
         table.settle().unwrap();
         table.row(row("a", "b", "c")).unwrap();
         table.settle().unwrap();
         table.row(row("longer", "b", "c")).unwrap();
-        drop(table);
         assert_eq!(
-            String::from_utf8(out).unwrap(),
+            String::from_utf8(table.out).unwrap(),
             "NAME  USER  RULES\na     b     c\nlonger  b     c\n"
         );
     }

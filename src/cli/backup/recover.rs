@@ -213,6 +213,13 @@ pub(super) fn must_be_new(file: &Path) -> Result<(), Failure> {
     )))
 }
 
+/// Moves a finished snapshot to `file`, which must still be new, and syncs its directory.
+pub(super) fn move_snapshot(snapshot: &Path, file: &Path) -> Result<(), Failure> {
+    must_be_new(file)?;
+    let moved = fs::rename(snapshot, file).and_then(|()| fs::File::open(parent(file))?.sync_all());
+    moved.map_err(|error| unwritten(file, &error))
+}
+
 pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
     Failure::Failed(format!("can't write {}: {error}", path.display()))
 }

@@ -1,7 +1,6 @@
 //! `backup salvage`: writes what is left of a damaged database or data directory to a new snapshot.
 
 use std::fmt::Write as _;
-use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use super::damage::{
     DAMAGED, USE_ANOTHER, WalArgs, announce, announce_doubts, conclude_with, describe,
     describe_lost, describe_pages, name, suspects,
 };
-use super::recover::{ToolsArgs, describe_bump, must_be_new, unwritten};
+use super::recover::{ToolsArgs, describe_bump, move_snapshot, must_be_new, unwritten};
 use super::source::find_file;
 use super::{end_progress, failed, show_progress, warn};
 use crate::backup::replay::{ReplayError, append_checksum};
@@ -155,11 +154,7 @@ async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, Failure> {
     let appended =
         tokio::task::spawn_blocking(move || append_checksum(&path)).await.map_err(failed)?;
     appended.map_err(|error| unwritten(file, &error))?;
-    must_be_new(file)?;
-
-    let moved =
-        fs::rename(&rescued.database, file).and_then(|()| File::open(parent(file))?.sync_all());
-    moved.map_err(|error| unwritten(file, &error))?;
+    move_snapshot(&rescued.database, file)?;
 
     // The lost revisions can be later than all that were read.
     Ok(next_revision(rescued.revision, Timestamp::now()).abs_diff(last_change))

@@ -1,12 +1,12 @@
 //! `backup save`: saves a member's snapshot to a file.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use futures_util::future::join_all;
 
-use super::recover::{must_be_new, unwritten};
+use super::recover::{move_snapshot, must_be_new, unwritten};
 use super::{failed, warn};
 use crate::backup::scratch::{Scratch, parent};
 use crate::cli::output::print_as_is;
@@ -50,11 +50,7 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
     let (snapshot, member) =
         fetch((&cluster, &named, &named.etcd().await?), member.as_deref(), &scratch).await?;
     snapshot.checksum().map_err(failed)?;
-    must_be_new(&file)?;
-
-    let moved =
-        fs::rename(&snapshot.database, &file).and_then(|()| File::open(parent(&file))?.sync_all());
-    moved.map_err(|error| unwritten(&file, &error))?;
+    move_snapshot(&snapshot.database, &file)?;
 
     let text = format!(
         "Saved revision {} of {member} in {}, {}.\n",

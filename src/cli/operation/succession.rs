@@ -181,11 +181,8 @@ async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
         Err(failure) => return unseen(&failure),
     };
 
-    let read = Prepared::read(
-        &store,
-        Moment { target: Target::Latest, cluster: None },
-        /* of_druid */ false,
-    );
+    let latest = Moment { target: Target::Latest, cluster: None };
+    let read = Prepared::read(&store, latest, /* of_druid */ false);
     match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
         Err(_) => unseen(&"the store doesn't answer"),
         Ok(Err(error)) => unseen(&error),
@@ -229,14 +226,8 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
              aside is deleted.\n",
             named.namespace, named.name
         );
-        return submit_confirmed(
-            &named,
-            &etcd,
-            flags,
-            &OpRequest::new("discard", json!({})),
-            &warning,
-        )
-        .await;
+        let discard = OpRequest::new("discard", json!({}));
+        return submit_confirmed(&named, &etcd, flags, &discard, &warning).await;
     }
 
     let FormerCluster { id, ended_at, .. } = find_former_cluster(&etcd, cluster)?;
@@ -247,14 +238,8 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
         named.namespace,
         named.name
     );
-    submit_confirmed(
-        &named,
-        &etcd,
-        flags,
-        &OpRequest::new("discard", json!({"cluster": id})),
-        &warning,
-    )
-    .await
+    let discard = OpRequest::new("discard", json!({"cluster": id}));
+    submit_confirmed(&named, &etcd, flags, &discard, &warning).await
 }
 
 /// Returns the former cluster with this id or, without an id, the only former cluster.

@@ -179,12 +179,7 @@ impl Args {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {
                 let later = MomentKeys::in_file(other, to.unwrap_or(Target::Latest), reader)?;
-                let written = later
-                    .state
-                    .keys
-                    .iter()
-                    .map(|(key, version)| (key.as_slice(), version.mod_revision));
-                if let Some(suspect) = describe_suspect(Some(other), written) {
+                if let Some(suspect) = describe_suspect(Some(other), later.revisions()) {
                     warn(&suspect);
                 }
                 later

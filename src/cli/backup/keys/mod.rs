@@ -141,25 +141,14 @@ impl RunningArgs {
             let named = cluster.connect(name).await?;
             let etcd = named.etcd().await?;
             let clients = as_root(&named, &etcd).await?;
-            let tunnel = Tunnel::open(
-                cluster.kubectl(),
-                &named,
-                &etcd,
-                etcdctl::ordinal(&etcd, None)?,
-                &clients,
-            )
-            .await?;
+            let ordinal = etcdctl::ordinal(&etcd, None)?;
+            let tunnel = Tunnel::open(cluster.kubectl(), &named, &etcd, ordinal, &clients).await?;
             (vec![tunnel.endpoint.clone()], Some(tunnel))
         } else {
             let dialler = self.access.dialler()?;
             let urls = self.access.urls().await?;
-            (
-                urls.iter()
-                    .map(|url| dialler.dial(url))
-                    .collect::<Result<_, _>>()
-                    .map_err(failed)?,
-                None,
-            )
+            let endpoints: Result<Vec<_>, _> = urls.iter().map(|url| dialler.dial(url)).collect();
+            (endpoints.map_err(failed)?, None)
         };
 
         let running = Running::find(endpoints).await.map_err(|faults| {

@@ -82,6 +82,11 @@ impl MomentKeys {
         Self { state: visited.content, origin: Origin::Store(visited.time) }
     }
 
+    /// Returns each key with the revision of its last write.
+    pub(super) fn revisions(&self) -> impl Iterator<Item = (&[u8], i64)> {
+        self.state.keys.iter().map(|(key, version)| (key.as_slice(), version.mod_revision))
+    }
+
     pub(super) fn to_json(&self) -> Value {
         let time = if let Origin::Store(time) = self.origin {
             Some(format!("{:.0}", time.from))

@@ -330,13 +330,7 @@ impl Args {
                 ));
             }
             Err(error @ Discontinuity::Other(_)) => {
-                let keys = read
-                    .earlier
-                    .state
-                    .keys
-                    .iter()
-                    .map(|(key, version)| (key.as_slice(), version.mod_revision));
-                let suspect = describe_suspect(opened.source.file(), keys);
+                let suspect = describe_suspect(opened.source.file(), read.earlier.revisions());
                 return Err(failed(suspect.map_or_else(
                     || error.to_string(),
                     |suspect| format!("{error}. Also, {suspect}"),
