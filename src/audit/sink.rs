@@ -120,7 +120,7 @@ impl Sink {
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
-    use std::sync::{Mutex, PoisonError, mpsc};
+    use std::sync::{Mutex, mpsc};
 
     use super::*;
 
@@ -135,8 +135,7 @@ mod tests {
 
     impl Disk {
         fn text(&self) -> String {
-            String::from_utf8(self.held.lock().unwrap_or_else(PoisonError::into_inner).clone())
-                .unwrap()
+            String::from_utf8(self.held.lock().unwrap().clone()).unwrap()
         }
     }
 
@@ -149,7 +148,7 @@ mod tests {
             if self.full.load(Ordering::SeqCst) {
                 return Err(io::ErrorKind::StorageFull.into());
             }
-            self.held.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(bytes);
+            self.held.lock().unwrap().extend_from_slice(bytes);
             Ok(bytes.len())
         }
 

@@ -319,28 +319,21 @@ mod tests {
         let content = vec![5; 2 * SEGMENT_BYTES + 9];
         let encrypted = seal(&content, 4096);
         let rejected = Err(CipherError::Rejected);
-        assert_eq!(opened(&encrypted, 4096, Some(&key(8)), "v2/x"), rejected, "another key");
-        assert_eq!(
-            opened(&encrypted, 4096, Some(&key(7)), "v2/y"),
-            rejected,
-            "another object's name"
-        );
+        let open = |bytes: &[u8], byte, name| opened(bytes, 4096, Some(&key(byte)), name);
+        assert_eq!(open(&encrypted, 8, "v2/x"), rejected, "another key");
+        assert_eq!(open(&encrypted, 7, "v2/y"), rejected, "another object's name");
         assert_eq!(opened(&encrypted, 4096, None, "v2/x"), Err(CipherError::NoKey));
 
         for length in
             [20, 40, 60, MAGIC.len() + SALT_BYTES + SEGMENT_BYTES + TAG_BYTES, encrypted.len() - 1]
         {
-            assert_eq!(
-                opened(&encrypted[..length], 4096, Some(&key(7)), "v2/x"),
-                rejected,
-                "{length}"
-            );
+            assert_eq!(open(&encrypted[..length], 7, "v2/x"), rejected, "{length}");
         }
 
         for at in [10, 50, SEGMENT_BYTES + 100, encrypted.len() - 1] {
             let mut changed = encrypted.clone();
             changed[at] ^= 1;
-            assert_eq!(opened(&changed, 4096, Some(&key(7)), "v2/x"), rejected, "{at}");
+            assert_eq!(open(&changed, 7, "v2/x"), rejected, "{at}");
         }
     }
 

@@ -329,6 +329,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::backup::testing::at_second;
 
     fn names(names: &[&str]) -> Vec<String> {
         names.iter().map(|name| (*name).to_owned()).collect()
@@ -347,7 +348,7 @@ mod tests {
             "warden/7/log/1-2-3.gz",
         ]);
 
-        let at = |second| Target::Time(Timestamp::from_second(second).unwrap());
+        let at = |second| Target::Time(at_second(second));
         let found = |target| {
             let chain = chain(&names, target)?;
             Some((
@@ -380,16 +381,15 @@ mod tests {
             "v2/Full-00000000-00000061-1300.gz",
         ]);
 
-        let at = |second| Timestamp::from_second(second).unwrap();
         for (second, expected) in [
             (1000, None),
             (1050, Some(Shortfall::Gap { after: 2 })),
             (1110, None),
             (1150, None),
             (1250, Some(Shortfall::Gap { after: 60 })),
-            (1301, Some(Shortfall::End { newest: at(1300) })),
+            (1301, Some(Shortfall::End { newest: at_second(1300) })),
         ] {
-            let target = Target::Time(at(second));
+            let target = Target::Time(at_second(second));
             assert_eq!(
                 find_shortfall(&names, &chain(&names, target).unwrap(), target),
                 expected,
@@ -448,13 +448,9 @@ mod tests {
         let mut damaged = content.clone();
         damaged[3] ^= 1;
 
-        assert!(matches!(
-            requests("v2/Incr-5-7-1", &damaged, 5, Target::Latest),
-            Err(ChangesError::Checksum)
-        ));
-        assert!(matches!(
-            requests("v2/Incr-5-7-1", b"short", 5, Target::Latest),
-            Err(ChangesError::Checksum)
-        ));
+        for content in [damaged.as_slice(), b"short"] {
+            let read = requests("v2/Incr-5-7-1", content, 5, Target::Latest);
+            assert!(matches!(read, Err(ChangesError::Checksum)));
+        }
     }
 }

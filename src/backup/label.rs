@@ -74,15 +74,15 @@ impl Label {
 mod tests {
     use super::*;
     use crate::backup::object::Object;
+    use crate::backup::testing::at_second;
 
     #[test]
     fn labels_are_names_that_older_releases_ignore() {
-        let at = |second| Timestamp::from_second(second).unwrap();
-        let unmarked = Unmarked { from: at(1), until: at(9), before: 5, after: 70 };
+        let unmarked = Unmarked { from: at_second(1), until: at_second(9), before: 5, after: 70 };
         let hash = KeyHash { revision: 640, hash: 77, compacted: 600 };
         for (label, name) in [
             (Label::TimelineOf(ClusterId(0xcdf6)), "warden/cdf8/note/timeline-of-cdf6"),
-            (Label::Replaced(at(7)), "warden/cdf8/note/replaced-7"),
+            (Label::Replaced(at_second(7)), "warden/cdf8/note/replaced-7"),
             (Label::Imported, "warden/cdf8/note/imported"),
             (Label::Unmarked(unmarked), "warden/cdf8/unmarked/5-70-1000-9000"),
             (Label::Hash(Check { index: 812, hash }), "warden/cdf8/hash/812-640-600-77"),

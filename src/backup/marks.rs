@@ -95,13 +95,10 @@ pub(super) fn revisions_at(index: u64, earlier: &Mark, later: &Mark) -> (i64, i6
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::testing::at_second;
 
     fn mark(second: i64, index: u64) -> Mark {
         Mark { time: second * 1000, index, revision: 100 + i64::try_from(index).unwrap() }
-    }
-
-    fn at_second(second: i64) -> Timestamp {
-        Timestamp::from_second(second).unwrap()
     }
 
     #[test]

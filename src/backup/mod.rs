@@ -47,6 +47,8 @@ pub mod ship;
 pub mod snapshot;
 pub mod store;
 pub(crate) mod supervisor;
+#[cfg(test)]
+mod testing;
 pub mod timeline;
 pub mod tools;
 pub(crate) mod verified;

@@ -36,10 +36,9 @@ impl Moment {
 mod tests {
     #![allow(deprecated)]
 
-    use jiff::Timestamp;
-
     use super::*;
-    use crate::backup::object::{Full, Object};
+    use crate::backup::object::Object;
+    use crate::backup::testing::{at_second, full_at};
     use crate::backup::timeline::timelines;
     use crate::member::ClusterId;
     use crate::util::moment::TimelineId;
@@ -85,22 +84,19 @@ mod tests {
 
     #[test]
     fn a_time_is_looked_for_in_all_clusters() {
-        let at = |second| Timestamp::from_second(second).unwrap();
-        let full = |cluster, taken| {
-            let taken = at(taken);
-            Object::Full(
-                ClusterId(cluster),
-                Full { at_least: 1, at_most: 1, revision: taken.as_second(), taken },
-            )
-        };
+        let full = |cluster, taken| Object::Full(ClusterId(cluster), full_at(1, taken, taken));
 
         let found = || timelines([full(1, 10), full(2, 30)]);
         let chosen = |target, cluster| {
             Moment { target, cluster }.timeline(found()).map(|timeline| timeline.cluster.0)
         };
         assert_eq!(chosen(Target::Latest, None), Some(2));
-        assert_eq!(chosen(Target::Time(at(10)), None), Some(1));
-        assert_eq!(chosen(Target::Time(at(20)), None), Some(2), "says what can be recovered");
+        assert_eq!(chosen(Target::Time(at_second(10)), None), Some(1));
+        assert_eq!(
+            chosen(Target::Time(at_second(20)), None),
+            Some(2),
+            "says what can be recovered"
+        );
         assert_eq!(chosen(Target::Revision(20), None), Some(1));
         assert_eq!(chosen(Target::Revision(30), None), Some(2));
         assert_eq!(chosen(Target::Latest, Some(ClusterId(1))), Some(1));

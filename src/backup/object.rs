@@ -181,6 +181,7 @@ pub(super) fn numbers<const N: usize>(text: &str) -> Option<[u64; N]> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::testing::at_second;
 
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);
 
@@ -208,12 +209,11 @@ mod tests {
 
     #[test]
     fn notes_are_names() {
-        let second = |second| Timestamp::from_second(second).unwrap();
         for (note, name) in [
-            (Note::FullWanted(second(1_766_224_000)), "full-wanted-1766224000"),
-            (Note::Ended(second(7)), "ended-7"),
-            (Note::Leads(second(8)), "leads-8"),
-            (Note::Verified { until: second(9), at: second(12) }, "verified-9-12"),
+            (Note::FullWanted(at_second(1_766_224_000)), "full-wanted-1766224000"),
+            (Note::Ended(at_second(7)), "ended-7"),
+            (Note::Leads(at_second(8)), "leads-8"),
+            (Note::Verified { until: at_second(9), at: at_second(12) }, "verified-9-12"),
         ] {
             let name = format!("warden/cdf818194e3a8c32/note/{name}");
             assert_eq!(note.name(CLUSTER), name);

@@ -442,37 +442,37 @@ async fn recover_of_druid(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::testing::{at_second, full_at};
     use crate::backup::timeline::Timeline;
 
     #[test]
     fn overlapping_part_says_nothing_about_the_last_entry() {
-        let (cluster, at) = (ClusterId(7 << 32), |second| Timestamp::from_second(second).unwrap());
-        let full = Full { at_least: 10, at_most: 10, revision: 10, taken: at(100) };
-        let parts =
-            [110, 111].map(|until| Part { first: 11, last: 20, until: at(until) }.name(cluster));
+        let cluster = ClusterId(7 << 32);
+        let full = full_at(10, 10, 100);
+        let parts = [110, 111]
+            .map(|until| Part { first: 11, last: 20, until: at_second(until) }.name(cluster));
         let catalog =
             Catalog::of_names([[full.name(cluster), full.snapshot_name()], parts].concat());
         let marks = [Mark { time: 110_000, index: 19, revision: 19 }];
         let time =
             Prepared::time_of_state(Target::Latest, &catalog.histories[0], &full, &marks, 20);
-        assert_eq!((time.from, time.until), (at(110), Timestamp::MAX));
+        assert_eq!((time.from, time.until), (at_second(110), Timestamp::MAX));
     }
 
     #[test]
     fn entries_between_the_last_mark_and_a_gap_have_a_period() {
-        let at = |second| Timestamp::from_second(second).unwrap();
-        let full = Full { at_least: 9, at_most: 9, revision: 9, taken: at(10) };
+        let full = full_at(9, 9, 10);
         let parts = vec![
-            Part { first: 10, last: 50, until: at(20) },
-            Part { first: 70, last: 80, until: at(30) },
+            Part { first: 10, last: 50, until: at_second(20) },
+            Part { first: 70, last: 80, until: at_second(30) },
         ];
         let timeline = Timeline { fulls: vec![full], parts, ..Timeline::empty(ClusterId(7 << 32)) };
         let history = History::new(timeline, Vec::new(), |_| true);
 
-        for (marked, until) in [(50, at(20)), (18, at(30))] {
+        for (marked, until) in [(50, at_second(20)), (18, at_second(30))] {
             let marks = [Mark { time: 20_000, index: marked, revision: 0 }];
             let period = Prepared::time_of_state(Target::Before(51), &history, &full, &marks, 50);
-            assert_eq!(period, Period { from: at(20), until });
+            assert_eq!(period, Period { from: at_second(20), until });
         }
     }
 }

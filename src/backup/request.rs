@@ -232,17 +232,18 @@ mod tests {
         Entry { r#type: 0, term: 2, index: 3, data: request.encode_to_vec() }
     }
 
-    fn put(key: &str) -> Put {
-        Put { key: key.into(), ..Put::default() }
+    fn put(key: &str) -> Request {
+        Request { put: Some(Put { key: key.into(), ..Put::default() }), ..Request::default() }
     }
 
-    fn delete(from: &str, to: &str) -> DeleteRange {
-        DeleteRange { key: from.into(), range_end: to.into() }
+    fn delete(from: &str, to: &str) -> Request {
+        let range = DeleteRange { key: from.into(), range_end: to.into() };
+        Request { delete_range: Some(range), ..Request::default() }
     }
 
     #[test]
     fn only_requests_of_the_v3_api_are_replayed() {
-        let request = Request { put: Some(put("a")), ..Request::default() };
+        let request = put("a");
         assert!(is_replayed(&entry(request.clone())));
         for about_members in [
             Request { cluster_version_set: Some(Empty {}), ..Request::default() },
@@ -252,18 +253,14 @@ mod tests {
             assert!(!is_replayed(&entry(about_members)));
         }
 
-        assert!(
-            !is_replayed(&Entry { r#type: 1, ..entry(request.clone()) }),
-            "a membership change"
-        );
-        assert!(
-            !is_replayed(&Entry { data: Vec::new(), ..entry(request.clone()) }),
-            "the start of a term"
-        );
-        assert!(
-            !is_replayed(&Entry { data: request.encode_to_vec(), ..entry(request) }),
-            "a request of the v2 API"
-        );
+        let valid = entry(request.clone());
+        for (case, entry) in [
+            ("a membership change", Entry { r#type: 1, ..valid.clone() }),
+            ("the start of a term", Entry { data: Vec::new(), ..valid.clone() }),
+            ("a request of the v2 API", Entry { data: request.encode_to_vec(), ..valid }),
+        ] {
+            assert!(!is_replayed(&entry), "{case}");
+        }
 
         let marks = end_marks_with(NO_SPACE).map(|data| Entry { data, ..Entry::default() });
         assert!(marks.iter().all(is_replayed));
@@ -271,46 +268,22 @@ mod tests {
 
     #[test]
     fn requests_are_described() {
-        let transaction = |success: Vec<operation::Request>| {
-            let operations =
-                success.into_iter().map(|request| Operation { request: Some(request) });
-            Some(Txn { success: operations.collect(), failure: Vec::new() })
-        };
+        let request = delete("a", "").delete_range.map(operation::Request::DeleteRange);
+        let txn = Some(Txn { success: vec![Operation { request }], failure: Vec::new() });
 
         for (request, text) in [
-            (
-                Request { put: Some(put("/registry/pods/shop/a")), ..Request::default() },
-                "put /registry/pods/shop/a",
-            ),
-            (Request { put: Some(put("a b")), ..Request::default() }, "put \"a b\""),
-            (Request { delete_range: Some(delete("a", "")), ..Request::default() }, "delete a"),
-            (
-                Request { delete_range: Some(delete("\0", "\0")), ..Request::default() },
-                "delete all keys",
-            ),
-            (
-                Request { delete_range: Some(delete("a", "\0")), ..Request::default() },
-                "delete all keys from a",
-            ),
-            (
-                Request { delete_range: Some(delete("/a/", "/a0")), ..Request::default() },
-                "delete all keys that begin with /a/",
-            ),
-            (
-                Request { delete_range: Some(delete("a", "c")), ..Request::default() },
-                "delete all keys from a to c",
-            ),
+            (put("/registry/pods/shop/a"), "put /registry/pods/shop/a"),
+            (put("a b"), "put \"a b\""),
+            (delete("a", ""), "delete a"),
+            (delete("\0", "\0"), "delete all keys"),
+            (delete("a", "\0"), "delete all keys from a"),
+            (delete("/a/", "/a0"), "delete all keys that begin with /a/"),
+            (delete("a", "c"), "delete all keys from a to c"),
             (
                 Request { compaction: Some(Compaction { revision: 7 }), ..Request::default() },
                 "compact revisions before 7",
             ),
-            (
-                Request {
-                    txn: transaction(vec![operation::Request::DeleteRange(delete("a", ""))]),
-                    ..Request::default()
-                },
-                "delete a, on a condition",
-            ),
+            (Request { txn, ..Request::default() }, "delete a, on a condition"),
             (Request::default(), "change users, roles or authentication"),
         ] {
             assert_eq!(Description::of(&entry(request)).unwrap().text, text);
@@ -327,8 +300,7 @@ mod tests {
     #[test]
     fn keys_are_found_by_their_beginning() {
         let concerns = |from: &str, to: &str, prefix: &str| {
-            let request = Request { delete_range: Some(delete(from, to)), ..Request::default() };
-            Description::of(&entry(request)).unwrap().concerns(prefix.as_bytes())
+            Description::of(&entry(delete(from, to))).unwrap().concerns(prefix.as_bytes())
         };
         for (from, to, prefix, expected) in [
             ("/a/b", "", "/a/", true),

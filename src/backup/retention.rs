@@ -219,27 +219,16 @@ mod tests {
     use super::super::object::Part;
     use super::super::timeline::{Target, timelines};
     use super::*;
+    use crate::backup::testing::{at_second, full_at};
 
     const CLUSTER: ClusterId = ClusterId(7);
     const HOUR: i64 = 3600;
-
-    fn at_second(second: i64) -> Timestamp {
-        Timestamp::from_second(second).unwrap()
-    }
 
     /// A snapshot in every hour, and a part of the log in every half.
     fn day() -> Vec<Object> {
         let fulls = (0..24).map(|hour| {
             let index = u64::try_from(hour * 100).unwrap();
-            Object::Full(
-                CLUSTER,
-                Full {
-                    at_least: index,
-                    at_most: index + 3,
-                    revision: 1,
-                    taken: at_second(hour * HOUR),
-                },
-            )
+            Object::Full(CLUSTER, Full { at_most: index + 3, ..full_at(index, 1, hour * HOUR) })
         });
 
         let parts = (0..48).map(|half| {
@@ -341,7 +330,7 @@ mod tests {
     #[test]
     fn replaced_timeline_keeps_its_last_state_for_30_days() {
         let (new, replaced) = (ClusterId(1 << 40), 25 * HOUR);
-        let successor = Full { at_least: 1, at_most: 1, revision: 9, taken: at_second(replaced) };
+        let successor = full_at(1, 9, replaced);
         let label = Label::Replaced(at_second(replaced)).name(CLUSTER);
         let left = |days: i64, more: Vec<String>| {
             let mut all = [names(&day()), more].concat();

@@ -240,12 +240,9 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::backup::testing::{at_second, full_at};
 
     const CLUSTER: ClusterId = ClusterId(7);
-
-    fn at_second(second: i64) -> Timestamp {
-        Timestamp::from_second(second).unwrap()
-    }
 
     fn full(at_least: u64, at_most: u64, taken: i64) -> Object {
         Object::Full(CLUSTER, Full { at_least, at_most, revision: 1, taken: at_second(taken) })
@@ -330,12 +327,7 @@ mod tests {
     #[test]
     fn cluster_with_the_newest_backup_comes_last() {
         let (old, new) = (ClusterId(9), ClusterId(3));
-        let taken = |cluster, taken| {
-            Object::Full(
-                cluster,
-                Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) },
-            )
-        };
+        let taken = |cluster, taken| Object::Full(cluster, full_at(1, 1, taken));
         let timelines = timelines([taken(new, 50), taken(old, 40)]);
         assert_eq!(
             timelines.iter().map(|timeline| timeline.cluster).collect::<Vec<_>>(),
@@ -373,8 +365,7 @@ mod tests {
     #[test]
     fn cluster_that_was_there_first_and_goes_on_is_a_rival() {
         let of = |cluster, first, newest, notes: &[Note]| {
-            let full =
-                |taken| Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) };
+            let full = |taken| full_at(1, 1, taken);
             let cluster = ClusterId(cluster);
             Timeline {
                 fulls: vec![full(first), full(newest)],

@@ -86,12 +86,10 @@ pub(super) fn name_enforcers(violations: &mut [Finding], settings: &Settings) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lint::tests::linted;
 
     #[test]
     fn typo_is_merged_with_the_missing_field_unless_dotted() {
-        use crate::diagnostics::Source;
-        use crate::lint::{Lint, Stored};
-
         for (key, rules) in
             [("etcdd", &["required"][..]), ("etcd.image", &["required", "unknown-field"])]
         {
@@ -99,8 +97,7 @@ mod tests {
                 "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: a}}\n\
                  spec: {{replicas: 3, labels: {{}}, backup: {{}}, {key}: x}}"
             );
-            let findings =
-                Lint::default().text(Source::new("a", text), &Stored::default()).report.findings;
+            let findings = linted(&text).report.findings;
             let errors = findings.iter().filter(|finding| finding.level == Level::Error);
             assert_eq!(errors.map(|error| error.rule.as_str()).collect::<Vec<_>>(), rules, "{key}");
         }

@@ -232,8 +232,7 @@ fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::diagnostics::Source;
-    use crate::lint::Stored;
+    use crate::lint::tests::linted;
 
     /// Returns the help for an Etcd with this name, and with this line in `spec.etcd`.
     fn remedies(name: &str, line: &str) -> Vec<String> {
@@ -241,8 +240,7 @@ mod tests {
             "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: {name}}}\n\
              spec:\n  replicas: 1\n  labels: {{}}\n  backup: {{}}\n  etcd:\n    {line}\n"
         );
-        let linted = Lint::default().text(Source::new("x.yaml", text), &Stored::default());
-        linted.report.findings.into_iter().filter_map(|finding| finding.help).collect()
+        linted(&text).report.findings.into_iter().filter_map(|finding| finding.help).collect()
     }
 
     #[test]
@@ -270,7 +268,7 @@ mod tests {
              spec: {{replicas: 1, labels: {{}}, backup: {{}}, etcd: {{}}, annotations: {{{}}}}}\n",
             annotations.join(", ")
         );
-        let linted = Lint::default().text(Source::new("x.yaml", text), &Stored::default());
+        let linted = linted(&text);
         assert_eq!((linted.report.findings.len(), linted.counts.left_out), (2001, 100));
     }
 
@@ -310,8 +308,7 @@ mod tests {
                  spec:\n  replicas: 1\n  labels: {{}}\n  backup: {{}}\n  etcd:\n    clientService: \
                  {{{labels}}}\n"
             );
-            let linted =
-                Lint::default().text(Source::new("x.yaml", text.as_str()), &Stored::default());
+            let linted = linted(&text);
             let places =
                 linted.report.findings.iter().map(|finding| finding.place.unwrap().span.of(&text));
             assert_eq!(places.collect::<Vec<_>>(), [underlined], "{text}");

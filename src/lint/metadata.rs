@@ -24,8 +24,7 @@ pub(super) fn find_wrong_types(etcd: Part<'_>) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::diagnostics::Source;
-    use crate::lint::{Lint, Stored};
+    use crate::lint::tests::linted;
 
     /// Returns rule, field and help of the findings in an Etcd with this metadata, and with this in
     /// its spec.
@@ -34,8 +33,7 @@ mod tests {
             "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {metadata}\nspec: \
              {{replicas: 1, labels: {{}}, backup: {{}}, {spec}}}\n"
         );
-        let linted = Lint::default().text(Source::new("x.yaml", text), &Stored::default());
-        let findings = linted.report.findings.into_iter().map(|finding| {
+        let findings = linted(&text).report.findings.into_iter().map(|finding| {
             format!(
                 "{} {}: {}",
                 finding.rule,

@@ -2,8 +2,13 @@
 
 use super::*;
 
-fn linted(text: &str) -> Linted {
+pub(super) fn linted(text: &str) -> Linted {
     Lint::default().text(Source::new("x.yaml", text), &Stored::default())
+}
+
+fn linted_update(new: &str, old: &str) -> Linted {
+    let (stored, _) = Lint::default().stored(Source::new("old", old));
+    Lint::default().text(Source::new("x.yaml", new), &stored)
 }
 
 /// Returns level, rule and line of each finding.
@@ -124,9 +129,8 @@ fn malformed_comment_finding_shows_the_syntax() {
 #[test]
 fn comment_cannot_allow_a_stored_violation() {
     let wrong = etcd("  storageCapacity: -1Gi # etcd-warden: allow(quantities)\n  replicas: 3\n");
-    let (stored, _) = Lint::default().stored(Source::new("old", wrong.clone()));
     let new = wrong.replace("replicas: 3", "replicas: 5");
-    let linted = Lint::default().text(Source::new("x.yaml", new), &stored);
+    let linted = linted_update(&new, &wrong);
     let rules: Vec<&str> =
         linted.report.findings.iter().map(|finding| finding.rule.as_str()).collect();
     assert_eq!(rules, ["quantities", "allow"]);
@@ -296,9 +300,8 @@ fn foreign_secret_is_rejected_if_namespace_is_known() {
 
 #[test]
 fn update_is_compared_with_the_stored_object() {
-    let stored = |text: &str| Lint::default().stored(Source::new("old", text)).0;
     let validate = |new: &str, old: &str| {
-        let linted = Lint::default().text(Source::new("x.yaml", new), &stored(old));
+        let linted = linted_update(new, old);
         let rules =
             linted.report.findings.iter().map(|finding| (finding.level, finding.rule.clone()));
         rules.collect::<Vec<_>>()
@@ -339,10 +342,7 @@ fn status_and_finalizers_come_from_the_stored_object() {
     let new = etcd("  replicas: 2\n").replace("etcd: {}", join);
     let edited = new.replace("http://a:2", "http://b:2");
     let rules = |old: &str| {
-        let linted = Lint::default().text(
-            Source::new("x.yaml", edited.as_str()),
-            &Lint::default().stored(Source::new("old", old)).0,
-        );
+        let linted = linted_update(&edited, old);
         linted.report.findings.iter().map(|finding| finding.rule.clone()).collect::<Vec<_>>()
     };
 

@@ -152,6 +152,11 @@ fn events() -> Vec<KubernetesEvent> {
     serde_json::from_value(all).unwrap()
 }
 
+fn no_leader() -> Waiting {
+    let since = STARTED.to_owned();
+    Waiting { why: WaitReason::Unhealthy, message: "no leader".to_owned(), since }
+}
+
 fn shown(overview: &Overview, ages: Ages) -> String {
     lines(overview, ages).into_iter().map(|line| line.text + "\n").collect()
 }
@@ -210,12 +215,7 @@ fn quorum_is_shown_only_if_proved() {
     let sound = report(0, Role::Leader);
     assert!(votes_line(&sound).ends_with("; there is quorum"));
 
-    let waiting = Waiting {
-        why: WaitReason::Unhealthy,
-        message: "no leader".to_owned(),
-        since: STARTED.to_owned(),
-    };
-    let without_leader = Report { waiting: Some(waiting), ..sound.clone() };
+    let without_leader = Report { waiting: Some(no_leader()), ..sound.clone() };
     assert!(votes_line(&without_leader).ends_with("no member here proves that there is quorum"));
 
     let mut alone = sound;
@@ -226,12 +226,7 @@ fn quorum_is_shown_only_if_proved() {
 
 #[test]
 fn report_from_before_an_outage_proves_no_quorum() {
-    let waiting = Waiting {
-        why: WaitReason::Unhealthy,
-        message: "no leader".to_owned(),
-        since: STARTED.to_owned(),
-    };
-    let survivor = Report { waiting: Some(waiting), ..report(0, Role::Voter) };
+    let survivor = Report { waiting: Some(no_leader()), ..report(0, Role::Voter) };
     for has_noticed in [false, true] {
         let mut other = report(1, Role::Leader);
         other.members[0].unhealthy = has_noticed;
@@ -294,6 +289,12 @@ fn status_of(etcd: &Etcd, pods: &[Pod]) -> String {
     lines.into_iter().map(|line| line.text + "\n").collect()
 }
 
+fn complete_join(etcd: &mut Etcd) {
+    let members = etcd.spec.source().unwrap().members.clone();
+    etcd.status.bootstrap_with_existing_cluster =
+        Some(crate::etcd::OwnedSnapshot { joined_at: STARTED.to_owned(), members });
+}
+
 fn set_condition(etcd: &mut Etcd, kind: &str, status: &str, reason: &str) {
     let [kind, status, reason] = [kind, status, reason].map(str::to_owned);
     let first = etcd.status.conditions[0].clone();
@@ -310,9 +311,7 @@ fn each_step_of_a_move_names_the_next_command() {
     };
     assert_shows(&etcd, "step 2", "--for=condition=BootstrappedWithExistingCluster");
 
-    let members = etcd.spec.source().unwrap().members.clone();
-    etcd.status.bootstrap_with_existing_cluster =
-        Some(crate::etcd::OwnedSnapshot { joined_at: STARTED.to_owned(), members });
+    complete_join(&mut etcd);
     assert_shows(&etcd, "step 3", "kubectl patch etcd/c2 -n shop");
 
     etcd.spec.etcd.bootstrap_with_existing_cluster = None;
@@ -339,9 +338,7 @@ fn missing_comparison_is_shown_already_during_the_join() {
 #[test]
 fn missing_comparison_is_decided_before_the_source_is_dropped() {
     let mut etcd = joining();
-    let members = etcd.spec.source().unwrap().members.clone();
-    etcd.status.bootstrap_with_existing_cluster =
-        Some(crate::etcd::OwnedSnapshot { joined_at: STARTED.to_owned(), members });
+    complete_join(&mut etcd);
     set_condition(&mut etcd, "MembersAgree", "Unknown", "NotCompared");
 
     let text = status_of(&etcd, &half_joined());

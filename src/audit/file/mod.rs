@@ -282,4 +282,4 @@ impl Medium for AppendOnly {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -11,7 +11,7 @@ fn open(path: &Path, rotation: Rotation) -> Result<Box<dyn Medium>, OpenError> {
     Target::File(path.to_owned(), rotation).open()
 }
 
-fn in_directory() -> (tempfile::TempDir, PathBuf) {
+pub(in crate::audit) fn in_directory() -> (tempfile::TempDir, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("audit.log");
     (directory, path)

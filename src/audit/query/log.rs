@@ -386,6 +386,7 @@ fn open_newer_files(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::audit::file::tests::in_directory;
     use crate::audit::query::item::tests::recorded;
     use std::fs::OpenOptions;
     use std::io::Write;
@@ -418,12 +419,6 @@ mod tests {
         }
 
         found
-    }
-
-    fn in_directory() -> (tempfile::TempDir, PathBuf) {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("audit.log");
-        (directory, path)
     }
 
     fn old(path: &Path, number: u32) -> PathBuf {

@@ -216,6 +216,7 @@ mod tests {
     #[test]
     fn open_sorts_files_by_number() {
         let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
         for name in [
             "a.log",
             "a.log.1",
@@ -226,23 +227,19 @@ mod tests {
             "a.log.2.gz",
             "b.log.1",
         ] {
-            fs::write(directory.path().join(name), name).unwrap();
+            fs::write(path(name), name).unwrap();
         }
 
-        assert_eq!(
-            names(&directory.path().join("a.log")),
-            ["a.log.10", "a.log.2", "a.log.1", "a.log"]
-        );
-        assert_eq!(names(&directory.path().join("a.log.2")), ["a.log.2"]);
-        fs::remove_file(directory.path().join("a.log")).unwrap();
-        assert_eq!(names(&directory.path().join("a.log")), ["a.log.10", "a.log.2", "a.log.1"]);
-        assert!(names(&directory.path().join("c.log")).is_empty());
+        assert_eq!(names(&path("a.log")), ["a.log.10", "a.log.2", "a.log.1", "a.log"]);
+        assert_eq!(names(&path("a.log.2")), ["a.log.2"]);
+        fs::remove_file(path("a.log")).unwrap();
+        assert_eq!(names(&path("a.log")), ["a.log.10", "a.log.2", "a.log.1"]);
+        assert!(names(&path("c.log")).is_empty());
 
-        fs::write(directory.path().join("a.log-20261129"), "").unwrap();
-        fs::write(directory.path().join("a.log.html"), "").unwrap();
-        let others =
-            ["a.log-20261129", "a.log.01", "a.log.2.gz"].map(|name| directory.path().join(name));
-        assert_eq!(passed_over(&directory.path().join("a.log")).unwrap(), others);
+        fs::write(path("a.log-20261129"), "").unwrap();
+        fs::write(path("a.log.html"), "").unwrap();
+        let others = ["a.log-20261129", "a.log.01", "a.log.2.gz"].map(path);
+        assert_eq!(passed_over(&path("a.log")).unwrap(), others);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use crate::backup::history::TimelineId;
 use crate::backup::label::Label;
 use crate::backup::marks::Unmarked;
 use crate::backup::object::Part;
+use crate::backup::testing::{at_second, full_at};
 use crate::long::by_depth;
 use crate::member::ClusterId;
 
@@ -12,25 +13,18 @@ const FIRST: TimelineId = TimelineId { cluster: ClusterId(7 << 32), number: 1 };
 const REWOUND: TimelineId = TimelineId { number: 2, ..FIRST };
 const RECOVERED: TimelineId = TimelineId { cluster: ClusterId(9 << 32), number: 1 };
 
-fn at_second(second: i64) -> Timestamp {
-    Timestamp::from_second(second).unwrap()
-}
+type Planned = Result<(Option<TimelineId>, Vec<u64>), String>;
 
 /// Returns the names of a description and its snapshot. The revision is the index.
 fn full(id: TimelineId, index: u64, taken: i64) -> Vec<String> {
-    let full = Full {
-        at_least: index,
-        at_most: index,
-        revision: index.cast_signed(),
-        taken: at_second(taken),
-    };
+    let full = full_at(index, index.cast_signed(), taken);
     let label = (id.number > 1).then(|| Label::TimelineOf(id.cluster).name(id.directory()));
     [full.name(id.directory()), full.snapshot_name()].into_iter().chain(label).collect()
 }
 
 /// Does the same for a cluster whose revision was raised by its recovery.
 fn recovered(index: u64, taken: i64) -> Vec<String> {
-    let full = Full { at_least: index, at_most: index, revision: 1 << 40, taken: at_second(taken) };
+    let full = full_at(index, 1 << 40, taken);
     vec![full.name(RECOVERED.directory()), full.snapshot_name()]
 }
 
@@ -39,24 +33,14 @@ fn part(id: TimelineId, first: u64, last: u64, until: i64) -> Vec<String> {
 }
 
 fn unmarked(from: i64, until: i64) -> Vec<String> {
-    vec![
-        Label::Unmarked(Unmarked {
-            from: at_second(from),
-            until: at_second(until),
-            before: 20,
-            after: 30,
-        })
-        .name(FIRST.directory()),
-    ]
+    let unmarked =
+        Unmarked { from: at_second(from), until: at_second(until), before: 20, after: 30 };
+    vec![Label::Unmarked(unmarked).name(FIRST.directory())]
 }
 
 /// Returns the timeline and the indices of the snapshots that a recovery tries. etcd-druid's have
 /// no timeline.
-fn planned(
-    names: &[Vec<String>],
-    target: Target,
-    cluster: Option<ClusterId>,
-) -> Result<(Option<TimelineId>, Vec<u64>), String> {
+fn planned(names: &[Vec<String>], target: Target, cluster: Option<ClusterId>) -> Planned {
     match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }, false) {
         Ok(RecoveryPlan::Wal { history, fulls }) => {
             Ok((Some(history.id), fulls.iter().map(|full| full.at_least).collect()))
@@ -64,6 +48,10 @@ fn planned(
         Ok(RecoveryPlan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
         Err(refusal) => Err(refusal.to_string()),
     }
+}
+
+fn latest_of(names: &[Vec<String>], id: TimelineId) -> Planned {
+    planned(names, Target::Latest, Some(id.selector()))
 }
 
 #[track_caller]
@@ -179,24 +167,15 @@ fn replaced_timeline_is_never_the_newest_state() {
     // Only its snapshot is left.
     names[3] = full(REWOUND, 5, 400)[1..2].to_vec();
     refuses(&names, Target::Latest, "its successor is missing");
-    assert_eq!(
-        planned(&names, Target::Latest, Some(FIRST.selector())),
-        Ok((Some(FIRST), vec![10]))
-    );
+    assert_eq!(latest_of(&names, FIRST), Ok((Some(FIRST), vec![10])));
 }
 
 #[test]
 fn cluster_that_began_empty_hides_no_other_one() {
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(RECOVERED, 8, 300)];
     refuses(&names, Target::Latest, "which may have begun empty");
-    assert_eq!(
-        planned(&names, Target::Latest, Some(FIRST.selector())),
-        Ok((Some(FIRST), vec![10]))
-    );
-    assert_eq!(
-        planned(&names, Target::Latest, Some(RECOVERED.selector())),
-        Ok((Some(RECOVERED), vec![8]))
-    );
+    assert_eq!(latest_of(&names, FIRST), Ok((Some(FIRST), vec![10])));
+    assert_eq!(latest_of(&names, RECOVERED), Ok((Some(RECOVERED), vec![8])));
     names[2] = recovered(8, 300);
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![8])));
 }

@@ -3,15 +3,13 @@
 
 use serde_json::{Value, json};
 
-use super::{pair, planned, shop};
+use super::{Stored, kind, pair, planned, shop, undo};
 use crate::backup::keys::encryption::Encryption;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::layout::Layout;
 use crate::backup::keys::object::Object;
 use crate::backup::keys::plan::Options;
-use crate::backup::keys::state::{Keys, Version};
-
-type Stored = (Vec<u8>, Version);
+use crate::backup::keys::state::Keys;
 
 const IDENTITY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
@@ -48,14 +46,6 @@ fn read(stored: &[Stored]) -> Vec<String> {
         .iter()
         .map(|(key, _)| keys[key].object.as_deref().map(describe).unwrap_or_default())
         .collect()
-}
-
-fn undo(from: &[Stored], live: &[Stored], filter: &Filter) -> Vec<String> {
-    planned(from, live, filter, &Options::default())
-}
-
-fn kind(word: &str) -> Filter {
-    Filter { kinds: vec![word.to_owned()], ..Filter::default() }
 }
 
 #[test]

@@ -11,7 +11,9 @@ use crate::text::printable;
 
 mod layouts;
 
-fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
+type Stored = (Vec<u8>, Version);
+
+fn pair(key: &str, value: &[u8], revision: i64) -> Stored {
     let key = if key.starts_with('/') { key.to_owned() } else { format!("/registry/{key}") };
     let (key, value) = (key.into_bytes(), value.to_vec());
     let version = Version::from_pair(Pair {
@@ -26,7 +28,7 @@ fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
 
 /// An object whose UID is its key, unless `more` has another.
 #[allow(clippy::needless_pass_by_value, reason = "objects are written where they are used")]
-fn object(key: &str, more: Value) -> (Vec<u8>, Version) {
+fn object(key: &str, more: Value) -> Stored {
     let namespace = key
         .split('/')
         .find(|segment| ["shop", "other"].contains(segment) && !key.starts_with("namespaces"));
@@ -53,19 +55,19 @@ fn object(key: &str, more: Value) -> (Vec<u8>, Version) {
     pair(key, value.to_string().as_bytes(), revision)
 }
 
-fn plain(key: &str) -> (Vec<u8>, Version) {
+fn plain(key: &str) -> Stored {
     object(key, json!({}))
 }
 
-fn owned(key: &str, owner: &str) -> (Vec<u8>, Version) {
+fn owned(key: &str, owner: &str) -> Stored {
     object(key, json!({"metadata": {"ownerReferences": [{"uid": owner, "controller": true}]}}))
 }
 
-fn service(key: &str, address: &str, port: i32) -> (Vec<u8>, Version) {
+fn service(key: &str, address: &str, port: i32) -> Stored {
     object(key, json!({"spec": {"clusterIPs": [address], "ports": [{"nodePort": port}]}}))
 }
 
-fn terminating(key: &str) -> (Vec<u8>, Version) {
+fn terminating(key: &str) -> Stored {
     object(key, json!({"metadata": {"deletionTimestamp": "2026-12-20T10:00:00Z"}}))
 }
 
@@ -74,12 +76,7 @@ fn shop() -> Filter {
 }
 
 /// Returns `KEY` for each write, and `KEY: REASON` for the others.
-fn planned(
-    from: &[(Vec<u8>, Version)],
-    live: &[(Vec<u8>, Version)],
-    filter: &Filter,
-    options: &Options,
-) -> Vec<String> {
+fn planned(from: &[Stored], live: &[Stored], filter: &Filter, options: &Options) -> Vec<String> {
     let (mut from, mut live): (Keys, Keys) =
         (from.iter().cloned().collect(), live.iter().cloned().collect());
     Layout::apply(&mut [&mut from, &mut live], filter.is_about_objects());
@@ -98,15 +95,18 @@ fn planned(
     lines.collect()
 }
 
+fn undo(from: &[Stored], live: &[Stored], filter: &Filter) -> Vec<String> {
+    planned(from, live, filter, &Options::default())
+}
+
+fn kind(word: &str) -> Filter {
+    Filter { kinds: vec![word.to_owned()], ..Filter::default() }
+}
+
 #[track_caller]
-fn refuses(from: &[(Vec<u8>, Version)], live: &[(Vec<u8>, Version)], words: &str) {
+fn refuses(from: &[Stored], live: &[Stored], words: &str) {
     let namespace = [plain("namespaces/shop")];
-    let lines = planned(
-        &[&namespace, from].concat(),
-        &[&namespace, live].concat(),
-        &shop(),
-        &Options::default(),
-    );
+    let lines = undo(&[&namespace, from].concat(), &[&namespace, live].concat(), &shop());
     assert!(lines.iter().all(|line| line.contains(": ")), "{lines:#?}");
     assert!(lines.iter().any(|line| line.contains(words)), "{lines:#?}");
 }
@@ -132,7 +132,7 @@ fn owners_come_first_and_the_namespace_last() {
         "a.example/children/shop/child",
         "namespaces/shop",
     ];
-    assert_eq!(planned(&from, &[], &shop(), &Options::default()), expected);
+    assert_eq!(undo(&from, &[], &shop()), expected);
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn what_would_do_harm_or_not_last_is_refused() {
     );
 }
 
-fn volume(policy: &str, phase: &str) -> (Vec<u8>, Version) {
+fn volume(policy: &str, phase: &str) -> Stored {
     let claim = json!({"namespace": "shop", "name": "data", "uid": CLAIM});
     object(
         "persistentvolumes/disk",
@@ -196,17 +196,16 @@ const CLAIM: &str = "persistentvolumeclaims/shop/data";
 fn volume_returns_only_after_its_own_claim() {
     let claim = object(CLAIM, json!({"spec": {"volumeName": "disk"}}));
     let from = [claim.clone(), volume("Delete", "Bound")];
-    let (options, volumes) =
-        (Options::default(), Filter { kinds: vec!["pv".to_owned()], ..Filter::default() });
-    assert_eq!(planned(&from, &[], &shop(), &options), [CLAIM, "persistentvolumes/disk"]);
+    let volumes = kind("pv");
+    assert_eq!(undo(&from, &[], &shop()), [CLAIM, "persistentvolumes/disk"]);
     assert!(
-        planned(&from, &[], &volumes, &options)[0]
+        undo(&from, &[], &volumes)[0]
             .contains("select it too. Without it, Kubernetes could delete its disk")
     );
 
     refuses(&from, &[object(CLAIM, json!({"metadata": {"uid": "new"}}))], "has another UID");
     for doomed in [terminating(CLAIM), owned(CLAIM, "gone")] {
-        assert!(planned(&from, &[doomed], &volumes, &options)[0].contains("is being deleted"));
+        assert!(undo(&from, &[doomed], &volumes)[0].contains("is being deleted"));
     }
 
     refuses(&[claim.clone(), volume("Delete", "Released")], &[], "was already being deleted");
@@ -222,10 +221,7 @@ fn volume_returns_only_after_its_own_claim() {
         "data-db-0, which isn't brought back",
     );
     refuses(&[claim], &[], "persistentvolumes/disk, which was already gone");
-    assert_eq!(
-        planned(&[volume("Retain", "Released")], &[], &volumes, &options),
-        ["persistentvolumes/disk"]
-    );
+    assert_eq!(undo(&[volume("Retain", "Released")], &[], &volumes), ["persistentvolumes/disk"]);
 }
 
 #[test]
@@ -240,9 +236,7 @@ fn what_the_garbage_collector_would_take_is_refused() {
         object("things/shop/c", json!({"metadata": {"ownerReferences": owners}})),
     ];
 
-    assert!(
-        planned(&from, &[], &shop(), &Options::default())[2].ends_with("--controllers-restarted")
-    );
+    assert!(undo(&from, &[], &shop())[2].ends_with("--controllers-restarted"));
     let restarted = Options { controllers_restarted: true, ..Options::default() };
     assert_eq!(planned(&from, &[], &shop(), &restarted)[2], "things/shop/c");
 }
@@ -333,10 +327,7 @@ fn encrypted_object_needs_a_key_that_is_in_use() {
         "--api-server-key old",
     );
 
-    assert_eq!(
-        planned(&from, &[sealed("secrets/other/b", "old")], &shop(), &Options::default()),
-        ["secrets/shop/a"]
-    );
+    assert_eq!(undo(&from, &[sealed("secrets/other/b", "old")], &shop()), ["secrets/shop/a"]);
 
     let trusting = Options { encryption_keys: vec!["old".to_owned()], ..Options::default() };
     assert_eq!(planned(&from, &[], &shop(), &trusting), ["secrets/shop/a"]);
