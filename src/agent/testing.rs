@@ -1,56 +1,16 @@
 //! Provides facts for tests: `main-0` is one of three members in namespace `shop`, its volume is
 //! empty, and no cluster answers.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::member::{
-    ClusterId, Config, Endpoints, EtcdSettings, MemberId, Owner, Scheme, Source, WaitReason,
-};
+pub(crate) use crate::member::testing::config;
+use crate::member::{ClusterId, MemberId, WaitReason};
 
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Unseen};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 
 /// The cluster that tests use.
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xc1);
-
-/// Returns a configuration of `main`, with a source cluster if `source` names members.
-pub(crate) fn config(replicas: u32, source: &[(&str, &str)]) -> Config {
-    let members: BTreeMap<_, _> =
-        source.iter().map(|(name, url)| ((*name).to_owned(), vec![(*url).to_owned()])).collect();
-    Config {
-        owner: Owner {
-            name: "main".to_owned(),
-            namespace: "shop".to_owned(),
-            uid: "uid-1".to_owned(),
-            member_name_prefix: None,
-        },
-        replicas,
-        endpoints: Endpoints {
-            peer_scheme: Scheme::Http,
-            peer_port: 2380,
-            client_scheme: Scheme::Http,
-            client_port: 2379,
-            readiness_port: 9095,
-            additional_peer_urls: BTreeMap::new(),
-            skip_client_san_verification: false,
-        },
-        etcd: EtcdSettings {
-            quota_bytes: 8 << 30,
-            snapshot_count: 10_000,
-            metrics: "basic".to_owned(),
-            enable_grpc_gateway: false,
-            auto_compaction_mode: "periodic".to_owned(),
-            auto_compaction_retention: "30m".to_owned(),
-            freelist_type: "array".to_owned(),
-        },
-        source: (!members.is_empty())
-            .then(|| Source { members, client_endpoints: vec!["http://source-1:2379".to_owned()] }),
-        ending: false,
-        remaining: None,
-        departed: BTreeMap::new(),
-    }
-}
 
 /// Returns the facts of `main-0` before its first start.
 pub(crate) fn facts() -> Facts {
@@ -102,6 +62,11 @@ pub(crate) fn voter(id: u64, name: &str, peer_urls: &[&str]) -> Member {
         unhealthy: None,
         release: "3.6.16".parse().ok(),
     }
+}
+
+/// Returns a learner that is like a `voter` otherwise.
+pub(crate) fn learner(id: u64, name: &str, peer_urls: &[&str]) -> Member {
+    Member { learner: true, ..voter(id, name, peer_urls) }
 }
 
 /// Returns a voter of the source cluster.

@@ -26,18 +26,11 @@ struct Attempt {
 }
 
 fn attempts() -> impl Strategy<Value = Vec<Attempt>> {
-    let attempt = (200_u64..4000, 0_u64..3000, 0_u64..20_000, 0_u64..3000, any::<bool>()).prop_map(
-        |(pause, read, write, answer, answer_lost)| Attempt {
-            pause,
-            read,
-            write,
-            answer,
-            answer_lost,
-        },
-    );
+    let attempt = (200_u64..4000, 0_u64..3000, 0_u64..20_000, 0_u64..3000, any::<bool>());
 
     // Most writes are quick: if all were slow, no candidate would lead.
-    let quick = (200_u64..2500, 0_u64..200, 0_u64..200, 0_u64..200, Just(false)).prop_map(
+    let quick = (200_u64..2500, 0_u64..200, 0_u64..200, 0_u64..200, Just(false));
+    let either = prop_oneof![1 => attempt, 4 => quick].prop_map(
         |(pause, read, write, answer, answer_lost)| Attempt {
             pause,
             read,
@@ -46,7 +39,7 @@ fn attempts() -> impl Strategy<Value = Vec<Attempt>> {
             answer_lost,
         },
     );
-    proptest::collection::vec(prop_oneof![1 => attempt, 4 => quick], 40)
+    proptest::collection::vec(either, 40)
 }
 
 /// A candidate in the simulation.

@@ -275,43 +275,13 @@ impl Config {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
 
     fn config() -> Config {
-        Config {
-            owner: Owner {
-                name: "main".to_owned(),
-                namespace: "shop".to_owned(),
-                uid: "u".to_owned(),
-                member_name_prefix: None,
-            },
-            replicas: 2,
-            endpoints: Endpoints {
-                peer_scheme: Scheme::Https,
-                peer_port: 2380,
-                client_scheme: Scheme::Http,
-                client_port: 2379,
-                readiness_port: 9095,
-                additional_peer_urls: BTreeMap::from([(
-                    "main-1".to_owned(),
-                    vec!["https://10.0.0.7:2380".to_owned()],
-                )]),
-                skip_client_san_verification: false,
-            },
-            etcd: EtcdSettings {
-                quota_bytes: 8 << 30,
-                snapshot_count: 10_000,
-                metrics: "basic".to_owned(),
-                enable_grpc_gateway: false,
-                auto_compaction_mode: "periodic".to_owned(),
-                auto_compaction_retention: "30m".to_owned(),
-                freelist_type: "array".to_owned(),
-            },
-            source: None,
-            ending: false,
-            remaining: None,
-            departed: BTreeMap::new(),
-        }
+        let mut config = crate::member::testing::config(2, &[]);
+        config.endpoints.peer_scheme = Scheme::Https;
+        config.endpoints.additional_peer_urls =
+            [("main-1".to_owned(), vec!["https://10.0.0.7:2380".to_owned()])].into();
+        config
     }
 
     #[test]

@@ -34,6 +34,8 @@ pub(crate) mod security;
 pub(crate) mod stamp;
 mod starts;
 pub(crate) mod succession;
+#[cfg(test)]
+pub(crate) mod testing;
 mod usage;
 pub(crate) mod users;
 

@@ -147,10 +147,16 @@ fn too_few_healthy_voters(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::testing::{facts, live, others, voter};
+    use crate::agent::testing::{facts, learner, live, others};
 
     fn wait_reason(live: &Live) -> Option<WaitReason> {
         blocker_of_add(&facts(), live).map(|blocked| blocked.why)
+    }
+
+    fn voters_with(count: u64, release: &str) -> Vec<Member> {
+        (1..=count)
+            .map(|number| Member { release: release.parse().ok(), ..others(number) })
+            .collect()
     }
 
     #[test]
@@ -168,11 +174,8 @@ mod tests {
     #[test]
     fn add_to_three_voters_with_one_down_waits() {
         for release in ["3.5.29", "3.5.30"] {
-            let mut members = vec![others(1), others(2), others(3)];
+            let mut members = voters_with(3, release);
             members[2].healthy_for = None;
-            for member in &mut members {
-                member.release = release.parse().ok();
-            }
             assert_eq!(wait_reason(&live(members)), Some(WaitReason::Unhealthy), "{release}");
         }
     }
@@ -180,10 +183,7 @@ mod tests {
     #[test]
     fn add_to_five_voters_with_one_down_needs_new_release() {
         for (release, expected) in [("3.5.29", Some(WaitReason::Unhealthy)), ("3.5.30", None)] {
-            let mut members: Vec<Member> = (1..=5).map(others).collect();
-            for member in &mut members {
-                member.release = release.parse().ok();
-            }
+            let mut members = voters_with(5, release);
             (members[4].healthy_for, members[4].release) = (None, None);
             assert_eq!(wait_reason(&live(members)), expected, "{release}");
         }
@@ -195,10 +195,7 @@ mod tests {
             for (voters, lost, may_leave) in
                 [(5, 2, true), (7, 3, true), (4, 2, false), (5, 3, false)]
             {
-                let mut members: Vec<Member> = (1..=voters).map(others).collect();
-                for member in &mut members {
-                    member.release = release.parse().ok();
-                }
+                let mut members = voters_with(voters, release);
                 for member in &mut members[..lost] {
                     (member.healthy_for, member.release) = (None, None);
                 }
@@ -215,8 +212,7 @@ mod tests {
 
     #[test]
     fn add_with_foreign_learner_names_removal_command() {
-        let mut learner = voter(0xbeef, "", &["http://stale:2380"]);
-        learner.learner = true;
+        let learner = learner(0xbeef, "", &["http://stale:2380"]);
         let blocked = blocker_of_add(&facts(), &live(vec![others(1), learner])).unwrap();
         assert_eq!(blocked.why, WaitReason::OtherLearner);
         assert!(blocked.message.contains("etcdctl member remove beef"), "{}", blocked.message);
@@ -224,8 +220,7 @@ mod tests {
 
     #[test]
     fn add_with_own_learner_waits() {
-        let mut learner = voter(7, "", &["http://main-1.main-peer.shop.svc:2380"]);
-        learner.learner = true;
+        let learner = learner(7, "", &["http://main-1.main-peer.shop.svc:2380"]);
         let blocked = blocker_of_add(&facts(), &live(vec![others(1), learner])).unwrap();
         assert!(!blocked.message.contains("etcdctl"), "{}", blocked.message);
     }

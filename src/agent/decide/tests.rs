@@ -2,10 +2,10 @@
 
 use crate::agent::decide::acceptance::SETTLED;
 use crate::agent::decide::facts::{ControllerView, Data, Live, Member, Sibling, Unseen};
-use crate::agent::decide::record::{MembershipState, RecordState};
+use crate::agent::decide::record::{MembershipState, Record, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
-use crate::agent::testing::{CLUSTER, config, facts, live, others, record, voter};
+use crate::agent::testing::{CLUSTER, config, facts, learner, live, others, record, voter};
 use crate::member::{ClusterId, RemovalRequest, SeenStarts, Volume};
 
 const OWN_URL: &str = "http://main-0.main-peer.shop.svc:2380";
@@ -59,6 +59,10 @@ fn saved(membership: MembershipState) -> RecordState {
     RecordState::Record(Box::new(record(membership)))
 }
 
+fn saved_by_main_1(membership: MembershipState) -> RecordState {
+    RecordState::Record(Box::new(Record { pod: "main-1".to_owned(), ..record(membership) }))
+}
+
 fn running() -> RecordState {
     saved(MembershipState::Running { id: OWN, cluster: CLUSTER })
 }
@@ -66,6 +70,10 @@ fn running() -> RecordState {
 /// Its pod has just started, so that it doesn't answer.
 fn own_voter() -> Member {
     Member { healthy_for: None, ..voter(OWN.0, "main-0", &[OWN_URL]) }
+}
+
+fn own_learner() -> Member {
+    Member { learner: true, ..own_voter() }
 }
 
 /// A member of a running cluster of three.
@@ -95,9 +103,10 @@ fn permit(attempt: u32) -> BootstrapPermit {
     }
 }
 
-fn siblings(volumes: [Option<Volume>; 2]) -> Vec<Sibling> {
+fn set_siblings(facts: &mut Facts, volumes: [Option<Volume>; 2]) {
     let pods = ["main-1", "main-2"].into_iter().zip(volumes);
-    pods.map(|(pod, volume)| Sibling { pod: pod.to_owned(), volume, why: None }).collect()
+    controller_view(facts).siblings =
+        pods.map(|(pod, volume)| Sibling { pod: pod.to_owned(), volume, why: None }).collect();
 }
 
 fn data_of(member: u64, cluster: ClusterId) -> Volume {
@@ -189,9 +198,7 @@ fn member_never_leaves_by_an_id_of_another_etcd() {
 /// other.
 #[test]
 fn running_member_of_a_namesake_stays() {
-    let mut facts = restarted();
-    (facts.data, facts.record) = (Data::None, RecordState::None);
-    controller_view(&mut facts).formed = Some(CLUSTER);
+    let mut facts = lost_disk();
     let own = Member { healthy_for: Some(Duration::from_secs(7)), ..own_voter() };
     facts.cluster = Ok(live(vec![others(1), others(2), own]));
     waits(&facts, "runs_elsewhere", WaitReason::Collision, &["main-0 (a0", "under another name"]);
@@ -203,11 +210,9 @@ fn running_member_of_a_namesake_stays() {
 
 #[test]
 fn member_that_is_not_wanted_does_not_join() {
-    let mut facts = restarted();
-    (facts.data, facts.record) = (Data::None, RecordState::None);
+    let mut facts = lost_disk();
     facts.cluster = Ok(live(vec![others(1), others(2)]));
     facts.ordinal = 2;
-    controller_view(&mut facts).formed = Some(CLUSTER);
     decides(&facts, "add", &Step::Add);
     facts.config.remaining = Some(2);
     waits(&facts, "ending", WaitReason::Terminating, &["reduced to 2 members"]);
@@ -248,8 +253,7 @@ fn removal_request_for_other_member_id_is_ignored() {
 #[test]
 fn removal_request_for_unstarted_joiner_is_followed() {
     let mut facts = joiner();
-    let mut own = voter(OWN.0, "", &[OWN_URL]);
-    own.learner = true;
+    let own = learner(OWN.0, "", &[OWN_URL]);
     facts.cluster = Ok(live(vec![others(1), own]));
     controller_view(&mut facts).starts_seen = seen(0);
     controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
@@ -289,8 +293,7 @@ fn missing_or_unreadable_record_starts_existing_data() {
         controller_view(&mut facts).formed = Some(CLUSTER);
         decides(&facts, "own_data", &Step::Start);
         controller_view(&mut facts).starts_seen = Vec::new();
-        controller_view(&mut facts).siblings =
-            siblings([Some(data_of(1, CLUSTER)), Some(data_of(2, CLUSTER))]);
+        set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), Some(data_of(2, CLUSTER))]);
         decides(&facts, "former_cluster", &Step::Start);
     }
 }
@@ -307,7 +310,7 @@ fn starts_of_earlier_member_id_are_ignored() {
 fn rolled_back_volume_without_quorum_waits() {
     let mut facts = Facts { cluster: unseen(), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
-    controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), None]);
+    set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), None]);
     let words = ["PVC of pod main-0", "3 times", "4 times in all", "must not vote"];
     waits(&facts, "rolled_back", WaitReason::RolledBack, &words);
 
@@ -320,8 +323,7 @@ fn rolled_back_volume_without_quorum_waits() {
 fn rollback_of_all_volumes_explains_recovery() {
     let mut facts = Facts { cluster: unseen(), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
-    controller_view(&mut facts).siblings =
-        siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
+    set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     controller_view(&mut facts).siblings[0].why = Some(WaitReason::RolledBack);
     let words = ["all volumes of this Etcd", "kubectl delete etcd main -n shop", "keeps the PVCs"];
     waits(&facts, "rolled_back", WaitReason::RolledBack, &words);
@@ -330,19 +332,13 @@ fn rollback_of_all_volumes_explains_recovery() {
 #[test]
 fn swapped_claims_wait_and_name_both_pods() {
     let mut facts = restarted();
-    let mut foreign = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
-    foreign.pod = "main-1".to_owned();
-    facts.record = RecordState::Record(Box::new(foreign));
+    facts.record = saved_by_main_1(MembershipState::Running { id: OWN, cluster: CLUSTER });
     waits(&facts, "another_members_data", WaitReason::ForeignData, &["main-0", "main-1"]);
 }
 
 #[test]
 fn record_of_other_pod_without_log_is_forgotten() {
-    let of_another = |state| {
-        let mut record = record(state);
-        record.pod = "main-1".to_owned();
-        Facts { record: RecordState::Record(Box::new(record)), ..facts() }
-    };
+    let of_another = |state| Facts { record: saved_by_main_1(state), ..facts() };
     decides(
         &of_another(MembershipState::Bootstrapping { token: "uid-1/1".to_owned() }),
         "never_had_a_log",
@@ -356,15 +352,12 @@ fn record_of_other_pod_without_log_is_forgotten() {
 /// shows which pod added it.
 #[test]
 fn unstarted_entry_of_other_pod_is_removed() {
-    let mut added = voter(7, "", &["http://main-1.main-peer.shop.svc:2380"]);
-    added.learner = true;
+    let added = learner(7, "", &["http://main-1.main-peer.shop.svc:2380"]);
     for state in [
         MembershipState::Asked { cluster: CLUSTER },
         MembershipState::Prepared { id: MemberId(7), cluster: CLUSTER },
     ] {
-        let mut record = record(state);
-        record.pod = "main-1".to_owned();
-        let mut facts = Facts { record: RecordState::Record(Box::new(record)), ..joiner() };
+        let mut facts = Facts { record: saved_by_main_1(state), ..joiner() };
         decides(&facts, "never_had_a_log", &Step::Forget);
         facts.cluster.as_mut().unwrap().members.push(added.clone());
         decides(&facts, "never_had_a_log", &Step::RemoveStray(MemberId(7)));
@@ -382,8 +375,7 @@ fn unstarted_entry_of_other_pod_is_removed() {
 #[test]
 fn unstarted_entry_is_removed_after_patience() {
     let mut facts = joiner();
-    let mut added = voter(7, "", &[OWN_URL]);
-    (added.learner, added.listed_for) = (true, facts.patience / 2);
+    let added = Member { listed_for: facts.patience / 2, ..learner(7, "", &[OWN_URL]) };
     facts.cluster.as_mut().unwrap().members.push(added);
 
     let words = ["a learner that hasn't started (7", "if it hasn't started after 300 s"];
@@ -397,9 +389,7 @@ fn unstarted_entry_is_removed_after_patience() {
 /// The other pod has joined again, on the volume that it got instead.
 #[test]
 fn swapped_claim_of_removed_member_can_be_deleted() {
-    let mut foreign = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
-    foreign.pod = "main-1".to_owned();
-    let record = RecordState::Record(Box::new(foreign));
+    let record = saved_by_main_1(MembershipState::Running { id: OWN, cluster: CLUSTER });
     let facts = Facts { record, cluster: Ok(live(vec![others(1)])), ..restarted() };
     let words = ["main-1", "was removed", "delete the PVC and the pod"];
     waits(&facts, "another_members_data", WaitReason::ForeignData, &words);
@@ -419,7 +409,7 @@ fn swapped_claim_without_record_is_found_by_member_list() {
 #[test]
 fn cloned_claim_is_found_by_member_id_of_sibling() {
     let mut facts = Facts { record: RecordState::None, cluster: unseen(), ..restarted() };
-    controller_view(&mut facts).siblings = siblings([Some(data_of(OWN.0, CLUSTER)), None]);
+    set_siblings(&mut facts, [Some(data_of(OWN.0, CLUSTER)), None]);
     waits(&facts, "another_members_data", WaitReason::ForeignData, &["main-1"]);
 }
 
@@ -436,8 +426,7 @@ fn restart_needs_neither_api_server_nor_quorum() {
 #[test]
 fn recorded_rollback_waits_without_api_server() {
     let mut facts = Facts { cluster: unseen(), ..restarted() };
-    controller_view(&mut facts).starts_seen =
-        vec![SeenStarts { member: OWN, starts: 4, committed: 0 }];
+    controller_view(&mut facts).starts_seen = seen(4);
     let note = note_of_rollback(&facts).unwrap();
     facts.record = RecordState::Record(Box::new(note));
 
@@ -495,8 +484,7 @@ fn removal_without_answer_is_repeated() {
 fn data_with_removed_member_id_is_set_aside() {
     let added = MemberId(0xa1);
     let record = saved(MembershipState::Running { id: added, cluster: CLUSTER });
-    let mut entry = voter(added.0, "", &[OWN_URL]);
-    entry.learner = true;
+    let entry = learner(added.0, "", &[OWN_URL]);
 
     let mut facts =
         Facts { record, cluster: Ok(live(vec![others(1), others(2), entry])), ..restarted() };
@@ -527,32 +515,34 @@ fn data_of_unrecorded_cluster_waits() {
 #[test]
 fn volumes_of_different_clusters_wait() {
     let mut facts = Facts { data: log_of_own(), ..facts() };
-    controller_view(&mut facts).siblings =
-        siblings([Some(data_of(1, OTHER_CLUSTER)), Some(data_of(2, OTHER_CLUSTER))]);
+    set_siblings(&mut facts, [Some(data_of(1, OTHER_CLUSTER)), Some(data_of(2, OTHER_CLUSTER))]);
     waits(&facts, "another_clusters_data", WaitReason::ForeignData, &["c1", "c2"]);
 }
 
 #[test]
 fn recreated_etcd_starts_on_kept_volumes() {
     let mut facts = Facts { data: log_of_own(), ..facts() };
-    controller_view(&mut facts).siblings =
-        siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
+    set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     decides(&facts, "former_cluster", &Step::Start);
+}
+
+/// A pod on the volume of an earlier Etcd's member.
+fn of_earlier_etcd() -> Facts {
+    let mut former = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
+    former.etcd = "uid-0".to_owned();
+    Facts { data: log_of_own(), record: RecordState::Record(Box::new(former)), ..facts() }
 }
 
 #[test]
 fn single_volume_of_earlier_etcd_waits() {
-    let mut former = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
-    former.etcd = "uid-0".to_owned();
-    let facts =
-        Facts { data: log_of_own(), record: RecordState::Record(Box::new(former)), ..facts() };
+    let facts = of_earlier_etcd();
     waits(&facts, "former_cluster", WaitReason::DataLost, &["1 of 2"]);
 }
 
 #[test]
 fn one_of_three_kept_volumes_waits() {
     let mut facts = Facts { data: log_of_own(), ..facts() };
-    controller_view(&mut facts).siblings = siblings([None, Some(Volume::Empty)]);
+    set_siblings(&mut facts, [None, Some(Volume::Empty)]);
     waits(&facts, "former_cluster", WaitReason::DataLost, &["1 of 2", "main-1 not heard of"]);
 }
 
@@ -580,14 +570,7 @@ fn bootstrap_without_log_is_repeated_while_permit_is_valid() {
 /// created again.
 #[test]
 fn joined_member_without_quorum_starts_if_peer_lists_it() {
-    let mut former = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
-    former.etcd = "uid-0".to_owned();
-    let mut facts = Facts {
-        config: config(3, SOURCE),
-        data: log_of_own(),
-        record: RecordState::Record(Box::new(former)),
-        ..facts()
-    };
+    let mut facts = Facts { config: config(3, SOURCE), ..of_earlier_etcd() };
 
     let words = ["rejected", "holds member a0 of cluster c1 already", "at its peer URL"];
     waits(&facts, "former_cluster", WaitReason::Unreachable, &words);
@@ -607,11 +590,9 @@ fn joined_member_without_quorum_starts_if_peer_lists_it() {
 
 #[test]
 fn damaged_data_of_learner_is_set_aside() {
-    let mut own = own_voter();
-    own.learner = true;
     let facts = Facts {
         data: Data::Unreadable("crc".to_owned()),
-        cluster: Ok(live(vec![own, others(1)])),
+        cluster: Ok(live(vec![own_learner(), others(1)])),
         ..restarted()
     };
     decides(&facts, "useless_data", &Step::SetAside);
@@ -654,7 +635,7 @@ fn empty_volume_of_recorded_cluster_ignores_permit() {
 fn loss_of_all_volumes_is_reported() {
     let mut facts = facts();
     controller_view(&mut facts).formed = Some(CLUSTER);
-    controller_view(&mut facts).siblings = siblings([Some(Volume::Empty), Some(Volume::Empty)]);
+    set_siblings(&mut facts, [Some(Volume::Empty), Some(Volume::Empty)]);
     waits(&facts, "unreachable", WaitReason::DataLost, &["every member", "backup"]);
 }
 
@@ -668,8 +649,7 @@ fn join_of_unrecorded_cluster_waits() {
 #[test]
 fn prepared_member_starts_without_second_add() {
     let prepared = saved(MembershipState::Prepared { id: OWN, cluster: CLUSTER });
-    let mut own = voter(OWN.0, "", &[OWN_URL]);
-    own.learner = true;
+    let own = learner(OWN.0, "", &[OWN_URL]);
     let mut facts = Facts { record: prepared, cluster: Ok(live(vec![others(1), own])), ..joiner() };
     decides(&facts, "own_entry_prepared", &Step::StartExisting(OWN));
 
@@ -682,9 +662,8 @@ fn prepared_member_starts_without_second_add() {
 
 #[test]
 fn learner_without_data_removes_its_entry() {
-    let mut own = own_voter();
-    own.learner = true;
-    let facts = Facts { record: running(), cluster: Ok(live(vec![others(1), own])), ..joiner() };
+    let facts =
+        Facts { record: running(), cluster: Ok(live(vec![others(1), own_learner()])), ..joiner() };
     decides(&facts, "own_entry_learner", &Step::RemoveOwn(OWN));
 }
 
@@ -737,8 +716,7 @@ fn voter_without_data_waits_for_settled_voters() {
 /// The learner's promotion may wait for the very voter whose data is lost.
 #[test]
 fn voter_without_data_leaves_then_waits_for_other_learner() {
-    let mut learner = voter(0xb, "", &["http://main-1.main-peer.shop.svc:2380"]);
-    learner.learner = true;
+    let learner = learner(0xb, "", &["http://main-1.main-peer.shop.svc:2380"]);
     let cluster = Ok(live(vec![own_voter(), others(1), others(2), learner]));
     let mut facts = Facts { cluster, ..lost_disk() };
     decides(&facts, "own_entry_voter", &Step::RemoveOwn(OWN));
@@ -766,8 +744,7 @@ fn collision_with_peer_url_of_source_member_waits() {
 
 #[test]
 fn learner_beyond_replicas_is_removed() {
-    let mut stray = voter(0xd, "", &["http://main-7.main-peer.shop.svc:2380"]);
-    stray.learner = true;
+    let stray = learner(0xd, "", &["http://main-7.main-peer.shop.svc:2380"]);
     let cluster = Ok(live(vec![others(1), stray]));
     decides(&Facts { cluster, ..joiner() }, "stray_learner", &Step::RemoveStray(MemberId(0xd)));
 }
@@ -791,9 +768,7 @@ fn join_while_etcd_is_deleted_waits() {
 
     // A member that was added already removes its entry.
     controller_view(&mut facts).starts_seen = seen(0);
-    let mut learner = own_voter();
-    learner.learner = true;
-    facts.cluster = Ok(live(vec![others(1), learner]));
+    facts.cluster = Ok(live(vec![others(1), own_learner()]));
     decides(&facts, "own_entry_learner", &Step::RemoveOwn(OWN));
 }
 
@@ -825,7 +800,7 @@ fn unreachable_cluster_with_lost_volume_is_reported() {
         "no volume is known to have data"
     );
 
-    controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), None]);
+    set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), None]);
     waits(&facts, "unreachable", WaitReason::DataLost, &["etcd-warden recover main -n shop"]);
 
     // The member's own record shows that it gave up its entry to join again.
@@ -839,8 +814,7 @@ fn permit_used_by_others_joins_only_their_bootstrap() {
     let (cluster, own) = (permit(1).cluster().unwrap(), permit(1).member("main-0").unwrap());
     let mut facts = facts();
     controller_view(&mut facts).permit = Some(permit(1));
-    controller_view(&mut facts).siblings =
-        siblings([Some(data_of(1, cluster)), Some(Volume::Empty)]);
+    set_siblings(&mut facts, [Some(data_of(1, cluster)), Some(Volume::Empty)]);
     decides(&facts, "form", &Step::Bootstrap(permit(1)));
     let entry = Member { id: own, ..own_voter() };
     facts.cluster = Ok(Live { cluster, ..live(vec![entry.clone(), others(1), others(2)]) });
@@ -905,8 +879,7 @@ fn permit_of_other_etcd_is_ignored() {
 fn permit_is_ignored_if_sibling_has_other_data() {
     let mut facts = facts();
     controller_view(&mut facts).permit = Some(permit(1));
-    controller_view(&mut facts).siblings =
-        siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
+    set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     waits(
         &facts,
         "awaits_permit",

@@ -193,7 +193,7 @@ pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Block
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::testing::{live, others, voter};
+    use crate::agent::testing::{learner, live, others};
 
     const OWN: MemberId = MemberId(7);
 
@@ -207,21 +207,28 @@ mod tests {
     }
 
     fn cluster(voters: u64) -> Live {
-        let mut own = voter(OWN.0, "main-0", &["http://main-0:2380"]);
-        own.learner = true;
+        let own = learner(OWN.0, "main-0", &["http://main-0:2380"]);
         live((1..=voters).map(others).chain([own]).collect())
+    }
+
+    fn view<'a>(
+        live: &'a Live,
+        learner: &'a StatusResponse,
+        leader: &'a StatusResponse,
+    ) -> View<'a> {
+        View {
+            own: OWN,
+            live,
+            learner,
+            leader: Some(leader),
+            unreached: Vec::new(),
+            rejected: None,
+        }
     }
 
     fn rejected(live: &Live, change: impl FnOnce(&mut View<'_>)) -> Option<WaitReason> {
         let (learner, leader) = (status(950), status(1000));
-        let mut view = View {
-            own: OWN,
-            live,
-            learner: &learner,
-            leader: Some(&leader),
-            unreached: Vec::new(),
-            rejected: None,
-        };
+        let mut view = view(live, &learner, &leader);
         change(&mut view);
         blocker(&view).map(|blocked| blocked.why)
     }
@@ -229,14 +236,7 @@ mod tests {
     #[test]
     fn learner_is_promoted_after_two_good_observations() {
         let (live, learner, leader) = (cluster(3), status(950), status(1000));
-        let view = View {
-            own: OWN,
-            live: &live,
-            learner: &learner,
-            leader: Some(&leader),
-            unreached: Vec::new(),
-            rejected: None,
-        };
+        let view = view(&live, &learner, &leader);
 
         let (mut promotion, start) = (PromotionCheck::default(), Instant::now());
         assert_eq!(promotion.blocker(&view, start).unwrap().why, WaitReason::CatchingUp);
@@ -247,14 +247,7 @@ mod tests {
     #[test]
     fn failed_condition_restarts_the_waiting_time() {
         let (live, behind, learner, leader) = (cluster(3), status(1), status(950), status(1000));
-        let view = |learner| View {
-            own: OWN,
-            live: &live,
-            learner,
-            leader: Some(&leader),
-            unreached: Vec::new(),
-            rejected: None,
-        };
+        let view = |learner| view(&live, learner, &leader);
 
         let (mut promotion, start) = (PromotionCheck::default(), Instant::now());
         assert!(promotion.blocker(&view(&learner), start).is_some());

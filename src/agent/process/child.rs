@@ -348,13 +348,15 @@ mod tests {
         assert!(error.contains("--etcd-image"), "{error}");
     }
 
+    async fn run_to_exit(commands: &str) -> Ended {
+        let (directory, _) = script(&format!("{VERSION_LINE}\n{commands}"));
+        let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
+        Child::start(&binary, Path::new("/none")).unwrap().ended().await
+    }
+
     #[tokio::test]
     async fn exit_is_explained_by_its_output() {
-        let (directory, _) = script(&format!(
-            "{VERSION_LINE}\necho 'panic: tocommit(8) is out of range' >&2\nexit 2"
-        ));
-        let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
-        let ended = Child::start(&binary, Path::new("/none")).unwrap().ended().await;
+        let ended = run_to_exit("echo 'panic: tocommit(8) is out of range' >&2\nexit 2").await;
         assert_eq!(ended.why, WaitReason::DataLost);
         assert!(ended.message.contains("exit status: 2"), "{ended:?}");
         assert!(ended.message.contains("tocommit(8)"), "{ended:?}");
@@ -362,10 +364,7 @@ mod tests {
 
     #[tokio::test]
     async fn kill_is_not_explained_by_its_output() {
-        let (directory, _) =
-            script(&format!("{VERSION_LINE}\necho 'crc mismatch' >&2\nkill -9 $$"));
-        let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
-        let ended = Child::start(&binary, Path::new("/none")).unwrap().ended().await;
+        let ended = run_to_exit("echo 'crc mismatch' >&2\nkill -9 $$").await;
         assert_eq!(ended.why, WaitReason::EtcdCrashLooping);
         assert!(ended.message.contains("memory"), "{ended:?}");
         assert!(!ended.message.contains("crc"), "{ended:?}");

@@ -8,7 +8,7 @@ use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::Minor;
-use crate::member::{Listed, Role, Volume};
+use crate::member::{Listed, Role};
 
 /// Checks that a pod which is deleted now would be created again, and that no other pod is being
 /// replaced.
@@ -144,8 +144,7 @@ fn may_spec_be_wrong(observed: &Derived) -> bool {
 /// must start with the template, and another minor version corrects nothing.
 fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
-    let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
-    let is_candidate = pod.outdated.is_some() && is_waiting(pod) && has_data;
+    let is_candidate = pod.outdated.is_some() && is_waiting(pod) && pod.has_data();
     if !is_candidate || !has_lost_quorum(observed) {
         return false;
     }

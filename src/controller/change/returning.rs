@@ -86,11 +86,10 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     }
 
     let is_lost = |pod: &&Pod| AbsenceCause::find(observed, pod) == AbsenceCause::NodeOrDisk;
-    let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
 
     // A new volume is no larger, so a replacement only helps if the member's own data takes the
     // space.
-    let frees_room = has_data && pod.usage.lacks_room;
+    let frees_room = pod.has_data() && pod.usage.lacks_room;
     if !is_lost(&pod) && !frees_room {
         return None;
     }

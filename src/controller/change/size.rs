@@ -81,9 +81,7 @@ fn stored_replicas(observed: &Derived) -> Option<u32> {
 /// Returns how many pods the PVCs of a former Etcd need, if no present pod can read the former
 /// member list.
 fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
-    let reads_data =
-        |pod: &Pod| pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
-    if observed.cluster_record().is_some() || observed.pods.iter().any(reads_data) {
+    if observed.cluster_record().is_some() || observed.pods.iter().any(Pod::has_data) {
         return None;
     }
     earlier_claims(observed).last().map(|(ordinal, _)| ordinal + 1)

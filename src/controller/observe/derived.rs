@@ -19,7 +19,7 @@ use crate::controller::render::{
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::RESTORE;
 use crate::etcd::raw::{at, items_of};
-use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts, Volume};
+use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts};
 
 /// The inputs, the facts that are derived from them, and the target that the mechanisms shape.
 /// Dereferences to [`Inputs`].
@@ -244,9 +244,7 @@ fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, RecordError>> {
 
 /// Whether the status, or a pod's volume, shows a member.
 fn shows_members(inputs: &Inputs) -> bool {
-    let has_data =
-        |pod: &Pod| pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
-    !inputs.etcd.status.members.is_empty() || inputs.pods.iter().any(has_data)
+    !inputs.etcd.status.members.is_empty() || inputs.pods.iter().any(Pod::has_data)
 }
 
 /// Reads the settings with which the members are registered, from the members' present

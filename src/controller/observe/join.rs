@@ -17,7 +17,6 @@ use super::membership::{has_only_own_members, lists_no_source_member};
 use super::pod::Pod;
 use crate::controller::kind::Kind;
 use crate::controller::render::source_endpoints;
-use crate::etcd::raw::at;
 use crate::etcd::{ConditionType, OwnedBootstrap, OwnedSnapshot};
 use crate::member::{ClusterId, Config, Report, SOURCES_LEFT_KEY, Volume};
 
@@ -93,8 +92,7 @@ impl Derived {
     /// so the ConfigMap remembers it for a time without a member list.
     fn has_only_etcds_left(&self) -> bool {
         let config_map = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name));
-        let is_recorded =
-            config_map.is_some_and(|map| at(&map.object, "data").get(SOURCES_LEFT_KEY).is_some());
+        let is_recorded = config_map.is_some_and(|map| map.has_key(SOURCES_LEFT_KEY));
         self.is_joined() && (is_recorded || lists_no_source_member(self))
     }
 

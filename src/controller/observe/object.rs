@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::controller::kind::Kind;
 use crate::controller::render::{BELONGS_TO, annotation};
+use crate::etcd::raw::at;
 
 /// An object that exists in the API server.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +50,11 @@ impl LiveObject {
     /// pods.
     pub(in crate::controller) fn kept_pods(&self) -> u32 {
         if self.is_terminating { 0 } else { self.replicas().unwrap_or_default() }
+    }
+
+    /// Whether a ConfigMap has this key.
+    pub(in crate::controller) fn has_key(&self, key: &str) -> bool {
+        at(&self.object, "data").get(key).is_some()
     }
 
     /// Whether the object was created for the Etcd with this UID.

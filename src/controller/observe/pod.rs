@@ -317,6 +317,11 @@ impl Pod {
         self.stamp.shortage.is_some() && self.wait_reason() == Some(WaitReason::Unhealthy)
     }
 
+    /// Whether the agent reports a member's data on the pod's volume.
+    pub(in crate::controller) fn has_data(&self) -> bool {
+        self.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }))
+    }
+
     /// Returns the reason for which the agent reports to wait.
     pub(crate) fn wait_reason(&self) -> Option<WaitReason> {
         Some(self.report()?.waiting.as_ref()?.why)

@@ -111,8 +111,7 @@ fn used_permit_blocks_next_attempt() {
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
 
-    let ConditionState { message, .. } = world.condition("Ready");
-    assert!(message.contains("main-0 is about to start"), "{message}");
+    world.assert_message_has("Ready", "main-0 is about to start");
 
     // The attempt failed: the volume is still empty, and the agent waits for a permit again.
     report_mut(&mut world.pods[0]).waiting = waits(WaitReason::AwaitingBootstrap);
@@ -128,10 +127,10 @@ fn no_attempt_begins_before_earlier_permits_are_revoked() {
     world.pods[1].claim = Some(claim("another"));
     let decision = world.decide();
     assert_eq!(decision.status.bootstrap_attempt, Some(1));
-    assert!(matches!(
-        &decision.writes[..],
+    assert_writes!(
+        decision.writes,
         [Write::RevokeBootstrap(_), Write::RevokeBootstrap(_), Write::RevokeBootstrap(_)]
-    ));
+    );
 
     world.revoke();
     let decision = world.decide();
@@ -239,8 +238,7 @@ fn members_lost_with_their_disks_block_new_cluster() {
     );
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
 
-    let message = world.condition("Ready").message;
-    assert!(message.contains("the PVCs of main-0, main-1 were replaced"), "{message}");
+    world.assert_message_has("Ready", "the PVCs of main-0, main-1 were replaced");
 }
 
 #[test]
@@ -257,7 +255,7 @@ fn attempt_is_valid_only_for_its_volumes() {
     );
     world.pods[1].claim = None;
     assert_eq!(given(&world.settle()), []);
-    assert!(world.condition("Ready").message.contains("the PVC of main-1 is not seen yet"));
+    world.assert_message_has("Ready", "the PVC of main-1 is not seen yet");
 }
 
 /// The claims were replaced before the members had a quorum.
@@ -322,11 +320,7 @@ fn used_permit_is_never_granted_again() {
 
     // The permit was granted for another cluster. The next attempt gets a number above all known
     // ones.
-    let steps = world.settle();
-    assert!(
-        matches!(&steps[..], [Write::RevokeBootstrap(pod)] if pod.name == "main-0"),
-        "{steps:?}"
-    );
+    assert_writes!(world.settle(), [Write::RevokeBootstrap(pod)] if pod.name == "main-0");
 
     world.pods[0].permit = None;
     assert_eq!(world.decide().status.bootstrap_attempt, Some(5));
@@ -417,8 +411,7 @@ fn no_empty_cluster_begins_in_place_of_a_backup_that_is_not_named_well() {
     ] {
         let mut world = restoring(moment, &store);
         assert_eq!(world.settle(), []);
-        let message = world.condition("Ready").message;
-        assert!(message.contains(words), "{message}");
+        world.assert_message_has("Ready", words);
     }
 }
 

@@ -59,7 +59,7 @@ fn with_two_sources() -> World {
     spec["etcd"]["bootstrapWithExistingCluster"]["members"] =
         json!([member("src-0"), member("src-1")]);
     let mut world = World::running(&spec);
-    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&MEMBERS));
+    world.set_members(&MEMBERS);
     world
 }
 
@@ -75,6 +75,21 @@ fn compared(kept: &[&str], verdict: Verdict, groups: &[&[u64]]) -> World {
     world.find_members_equal();
     answer(&mut world.pods[2], verdict, groups);
     world
+}
+
+/// Returns a joined Etcd without source members in its spec, whose status shows this difference.
+fn differing(groups: &[&[u64]]) -> World {
+    let mut world = compared(&[], Verdict::Different, groups);
+    world.settle();
+    world
+}
+
+/// Returns a member of a StatefulSet of two that the Etcd may stop.
+fn replaced_source(ordinal: u64) -> SourceSet {
+    let metadata =
+        json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
+    let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
+    SourceSet { member: format!("src-{ordinal}"), ordinal, object }
 }
 
 #[test]
@@ -141,8 +156,7 @@ fn difference_blocks_no_repair_and_no_cancellation() {
         (|world| world.etcd.is_terminating = true, "main-2"),
     ];
     for (change, leaves) in changes {
-        let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
-        world.settle();
+        let mut world = differing(SRC_0_DIFFERS);
         change(&mut world);
         assert_eq!(world.next_to_go().as_deref(), Some(leaves));
     }
@@ -150,8 +164,7 @@ fn difference_blocks_no_repair_and_no_cancellation() {
 
 #[test]
 fn difference_lasts_until_the_members_are_found_equal() {
-    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
-    world.settle();
+    let mut world = differing(SRC_0_DIFFERS);
     world.pods[2].set_task(None);
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(3));
     world.make();
@@ -164,12 +177,7 @@ fn difference_lasts_until_the_members_are_found_equal() {
 #[test]
 fn stateful_set_stops_no_held_member_on_the_way() {
     let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
-    let metadata =
-        json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
-    let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
-    let set =
-        |ordinal| SourceSet { member: format!("src-{ordinal}"), ordinal, object: object.clone() };
-    world.source_sets = vec![set(0), set(1)];
+    world.source_sets = vec![replaced_source(0), replaced_source(1)];
     world.allow("src-0");
 
     assert_eq!(world.next_to_go(), None);
@@ -208,22 +216,20 @@ fn member_with_an_alias_is_known_by_its_url_alone() {
 
 const SOURCE_DIFFERS: &[&[u64]] = &[&[3, 4], &[0, 1, 2]];
 
-fn set_unhealthy(world: &mut World, member: usize, unhealthy: bool) {
+pub(super) fn set_unhealthy(world: &mut World, member: usize, unhealthy: bool) {
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members[member].unhealthy = unhealthy);
 }
 
 #[test]
 fn source_that_one_pod_cannot_reach_is_not_dead() {
-    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
-    world.settle();
+    let mut world = differing(SOURCE_DIFFERS);
     report_mut(&mut world.pods[0]).members[3].unhealthy = true;
     assert_eq!(world.next_to_go(), None);
 }
 
 #[test]
 fn eviction_is_revoked_when_a_held_source_is_back() {
-    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
-    world.settle();
+    let mut world = differing(SOURCE_DIFFERS);
     set_unhealthy(&mut world, 3, true);
     world.settle();
     world.pods[0].eviction_requested = Some(MemberId(3));
@@ -243,12 +249,8 @@ fn join_without_a_hash_of_one_source_is_not_green() {
 
 #[test]
 fn difference_does_not_hide_the_advice_for_no_hash() {
-    let mut world = compared(&[], Verdict::Different, &[&[3], &[0, 1, 2]]);
-    world.settle();
-    world
-        .pods
-        .iter_mut()
-        .for_each(|pod| report_mut(pod).members.retain(|member| member.name != "src-0"));
+    let mut world = differing(&[&[3], &[0, 1, 2]]);
+    unlist(&mut world, "src-0");
     answer(&mut world.pods[2], Verdict::NoHash, &[&[0, 1, 2]]);
     world.settle();
     let stalled = world.condition("Stalled");
@@ -272,8 +274,7 @@ fn differing_own_voter_can_be_replaced() {
     let cases: [(&str, &[&[u64]]); 2] =
         [("main-1", &[&[1], &[0, 2, 3, 4]]), ("main-2", &[&[2], &[0, 1, 3, 4]])];
     for (member, groups) in cases {
-        let mut world = compared(&[], Verdict::Different, groups);
-        world.settle();
+        let mut world = differing(groups);
         world.request("a", &json!({"replaceMember": {"member": member}}));
         let next = world.next_to_go();
         assert_eq!(next.as_deref(), Some(member), "{:?}", world.operation("a"));
@@ -282,8 +283,7 @@ fn differing_own_voter_can_be_replaced() {
 
 #[test]
 fn rollout_goes_on_during_a_difference() {
-    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
-    world.settle();
+    let mut world = differing(SOURCE_DIFFERS);
     world.pods[1].revision = "old".to_owned();
     let writes = world.settle();
     assert!(writes.iter().any(|write| matches!(write, Write::ReplacePod { .. })), "{writes:?}");
@@ -292,10 +292,7 @@ fn rollout_goes_on_during_a_difference() {
 #[test]
 fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
     let mut world = compared(&["src-1"], Verdict::Different, SRC_0_DIFFERS);
-    let metadata =
-        json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
-    let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
-    world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+    world.source_sets = vec![replaced_source(0)];
     world.allow("src-0,src-1");
 
     let next = world.next_to_go();
@@ -313,15 +310,14 @@ pub(super) fn go_down(world: &mut World, member: usize) {
 
 #[test]
 fn dead_or_stopped_source_stays_during_a_difference() {
-    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
-    world.settle();
+    let mut world = differing(SOURCE_DIFFERS);
     let object = json!({"metadata": {"name": "src", "namespace": "shop"}, "spec": {"replicas": 1}});
     world.source_sets = vec![SourceSet { member: "src-1".to_owned(), ordinal: 1, object }];
     go_down(&mut world, 4);
     world.pass(3600);
 
     assert_eq!(world.next_to_go(), None);
-    assert!(world.condition("Stalled").message.contains(ALLOW_SOURCE_REMOVAL));
+    world.assert_message_has("Stalled", ALLOW_SOURCE_REMOVAL);
     world.allow("src-1");
     assert_eq!(world.next_to_go().unwrap(), "src-1");
 }
@@ -422,8 +418,7 @@ fn equal_keys_do_not_end_a_difference_of_the_hashes() {
 
 #[test]
 fn healthy_voter_stays_while_its_successor_could_not_join() {
-    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
-    world.settle();
+    let mut world = differing(SRC_0_DIFFERS);
     go_down(&mut world, 4);
     world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
     assert_eq!(world.next_to_go(), None);
@@ -440,8 +435,7 @@ fn cancellation_goes_on_once_a_source_is_dead() {
 
 #[test]
 fn cancellation_goes_on_once_a_down_source_is_named() {
-    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
-    world.settle();
+    let mut world = differing(SRC_0_DIFFERS);
     go_down(&mut world, 4);
     world.allow("src-1");
     world.etcd.is_terminating = true;
@@ -470,8 +464,7 @@ fn request_is_answered_after_a_dead_source_has_left() {
 
 #[test]
 fn advised_command_keeps_the_names_that_are_allowed() {
-    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
-    world.settle();
+    let mut world = differing(SOURCE_DIFFERS);
     world.allow("src-0");
     go_down(&mut world, 4);
     world.settle();
@@ -503,8 +496,7 @@ fn dead_source_leaves_while_a_member_waits_for_that() {
 
 #[test]
 fn named_source_leaves_while_a_member_waits_for_that() {
-    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
-    world.settle();
+    let mut world = differing(SRC_0_DIFFERS);
     go_down(&mut world, 4);
     await_rejoin(&mut world);
     world.allow("src-1");
@@ -571,10 +563,7 @@ fn source_is_not_dead_while_a_member_that_reached_it_has_just_failed() {
 #[test]
 fn member_that_was_stopped_as_equal_leaves_after_an_edit() {
     let mut world = compared(&[], Verdict::Equal, ALL_EQUAL);
-    let metadata =
-        json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
-    let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
-    world.source_sets = vec![SourceSet { member: "src-1".to_owned(), ordinal: 1, object }];
+    world.source_sets = vec![replaced_source(1)];
     assert_eq!(world.next_to_go().unwrap(), "src-1");
 
     world.source_sets[0].object["spec"]["replicas"] = json!(1);

@@ -26,9 +26,7 @@ fn pvc_that_is_newer_than_the_mount_is_another_one() {
 fn voter_stays_while_another_etcd_has_deleted_pvcs() {
     for (endangered, leaves) in [(&["old-0"][..], true), (&["old-0", "old-1"], false)] {
         let mut world = mounted();
-        for pod in &mut world.pods {
-            report_mut(pod).members = list(&["main-0", "main-1", "main-2", "old-0", "old-1"]);
-        }
+        world.set_members(&["main-0", "main-1", "main-2", "old-0", "old-1"]);
 
         let endangered = endangered.iter().map(ToString::to_string).collect();
         world.related_etcds = vec![RelatedEtcd { endangered, ..RelatedEtcd::default() }];
@@ -64,10 +62,10 @@ fn silent_pods_on_deleted_pvcs_cannot_be_evicted() {
 fn deletion_first_corrects_the_retention_policy() {
     let mut world = mounted();
     world.etcd.is_terminating = true;
-    let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    set.object["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] = "Delete".into();
-    assert!(matches!(world.decide().writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]));
-    assert!(matches!(world.settle()[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    let set = world.first_mut(Kind::StatefulSet);
+    set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] = "Delete".into();
+    assert_writes!(world.decide().writes, [Write::Apply { kind: Kind::StatefulSet, .. }]);
+    assert_writes!(world.settle(), [Write::Delete { kind: Kind::StatefulSet, .. }]);
 }
 
 #[test]
@@ -76,7 +74,7 @@ fn deletion_waits_while_a_pvc_has_an_owner() {
     world.etcd.is_terminating = true;
     world.claims.insert("main-0".to_owned(), Claim { has_owner: true, ..claim("main-0") });
     assert_eq!(world.settle(), []);
-    assert!(world.condition("Stalled").message.contains("kubectl patch pvc main-main-0 -n shop"));
+    world.assert_message_has("Stalled", "kubectl patch pvc main-main-0 -n shop");
 }
 
 #[test]
@@ -86,7 +84,7 @@ fn needed_copy_stays_while_its_member_is_down() {
     world.pods[2].is_ready = false;
     report_mut(&mut world.pods[0]).members[2].unhealthy = true;
 
-    assert!(matches!(world.clone().settle()[..], [Write::RequestEviction(..)]));
+    assert_writes!(world.clone().settle(), [Write::RequestEviction(..)]);
     world.pods[0].claim = None;
     assert_eq!(world.settle(), []);
 }

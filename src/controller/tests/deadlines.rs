@@ -53,7 +53,7 @@ fn open_adoption_does_not_stop_the_deadline() {
     for seconds in [0, 0, 600] {
         world.pass(seconds);
         let outcome = world.decide();
-        assert!(matches!(outcome.writes[..], [Write::Adopt(..)]), "{:?}", outcome.writes);
+        assert_writes!(outcome.writes, [Write::Adopt(..)]);
         world.etcd.status = outcome.status;
         world.waits = outcome.waits;
     }
@@ -75,7 +75,7 @@ fn deletion_names_the_lost_node_that_it_waits_for() {
     world.pods[2].node = Some("node-2".to_owned());
     world.pods[2].placement = Placement::Lost;
     assert_eq!(after(&mut world, 2), "NoProgress");
-    assert!(world.condition("Stalled").message.contains("kubectl taint node node-2"));
+    world.assert_message_has("Stalled", "kubectl taint node node-2");
 }
 
 #[test]

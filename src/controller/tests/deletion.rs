@@ -4,8 +4,7 @@ use super::*;
 
 #[test]
 fn hibernated_etcd_keeps_its_members_in_status() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     assert_eq!(world.settle(), []);
 
     world.pods.clear();
@@ -59,10 +58,8 @@ fn standalone_etcd_is_deleted_pods_first() {
 
 /// Returns an Etcd whose members have all joined another cluster. It is being deleted, and the
 /// members know that.
-fn joined() -> World {
-    let mut world = World::running(&joining());
-    world.record("9");
-    world.settle();
+pub(super) fn joined() -> World {
+    let mut world = World::settled(&joining());
     world.etcd.is_terminating = true;
     world.make();
     world
@@ -74,15 +71,12 @@ fn joined_etcd_whose_sources_left_keeps_its_members() {
     let mut world = joined();
     assert!(world.etcd.status.condition("SourcesLeft").is_none());
     world.etcd.is_terminating = false;
-    for pod in &mut world.pods {
-        report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
-    }
+    world.set_members(&["main-0", "main-1", "main-2"]);
 
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
     world.etcd.is_terminating = true;
-    let is_deletion = |step: &Write| matches!(step, Write::Delete { kind: Kind::StatefulSet, .. });
-    assert!(matches!(&world.settle()[..], [step] if is_deletion(step)));
+    assert_writes!(world.settle(), [Write::Delete { kind: Kind::StatefulSet, .. }]);
 
     // Without pods, no report shows it any more.
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
@@ -99,8 +93,7 @@ fn members_leave_only_after_joins_have_stopped() {
     let report = report_mut(&mut world.pods[1]);
     (report.volume, report.id, report.cluster, report.role) = (empty, None, None, None);
     (report_mut(&mut world.pods[0]).role, world.pods[0].is_ready) = (learner, false);
-    (world.pods[2].is_running, world.pods[2].report_state, world.pods[2].is_ready) =
-        (false, ReportState::Missing, false);
+    stop(&mut world.pods[2], ReportState::Missing);
 
     for at in [0, 1] {
         report_mut(&mut world.pods[at]).members = list(&["main-0", "src-0"]);
@@ -111,9 +104,10 @@ fn members_leave_only_after_joins_have_stopped() {
     world.make();
     world.etcd.is_terminating = true;
 
-    assert!(matches!(&world.decide().writes[..], [Write::Apply {
-            kind: Kind::ConfigMap, name, ..
-        }] if name == "main-config"));
+    assert_writes!(
+        world.decide().writes,
+        [Write::Apply { kind: Kind::ConfigMap, name, .. }] if name == "main-config"
+    );
 
     world.make();
     assert_eq!(world.decide().writes, []);
@@ -144,7 +138,7 @@ fn members_leave_only_after_joins_have_stopped() {
     assert_eq!(world.decide().writes, [], "it may join again");
 
     report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Terminating);
-    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(world.decide().writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
 }
 
 fn asked_to_leave(world: &World) -> Option<String> {
@@ -173,15 +167,13 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
         );
 
         // The pod keeps running, without etcd.
-        world.pods[at].is_ready = false;
-        let report = report_mut(&mut world.pods[at]);
-        (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
+        leave(&mut world.pods[at]);
         order.push(name);
         world.etcd.status = world.decide().status;
     }
 
     assert_eq!(order, ["main-2", "main-1", "main-0"]);
-    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(world.decide().writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
 }
 
 /// A pod was lost together with its volume, and no other pod can tell whose member the unnamed
@@ -198,13 +190,9 @@ fn unnamed_member_waits_for_missing_pod() {
         .collect();
 
     assert_eq!(world.decide().writes, []);
-    assert!(
-        world.condition("Left").message.contains("main-2 has no pod"),
-        "{:?}",
-        world.condition("Left")
-    );
+    world.assert_message_has("Left", "main-2 has no pod");
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(1));
-    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(world.decide().writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
 }
 
 /// Its volume was exchanged right after it had reported its id for the first time, before the
@@ -237,18 +225,14 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     world.etcd.status = world.decide().status;
     assert_eq!(world.etcd.status.members.len(), 1);
     report_mut(&mut world.pods[2]).id = Some(MemberId(0x102));
-    let steps = world.decide().writes;
-    assert!(
-        matches!(
-            &steps[..],
-            [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]
-        ),
-        "{steps:?}"
+    assert_writes!(
+        world.decide().writes,
+        [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]
     );
 
     report_mut(&mut world.pods[2]).id = None;
     report_mut(&mut world.pods[2]).left = true;
-    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(world.decide().writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
 }
 
 /// Its join failed at that moment, and it added itself again before it learned that no member joins
@@ -265,13 +249,9 @@ fn member_with_new_id_is_asked_to_leave_again() {
         *member = MemberId(0x104);
     }
 
-    let steps = world.decide().writes;
-    assert!(
-        matches!(
-            &steps[..],
-            [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x104) })]
-        ),
-        "{steps:?}"
+    assert_writes!(
+        world.decide().writes,
+        [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x104) })]
     );
 }
 
@@ -290,7 +270,7 @@ fn self_removed_member_is_skipped_once_it_is_unlisted() {
     report_mut(&mut world.pods[2]).members = list(&["main-0", "main-1"]);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
     (0..3).for_each(|at| report_mut(&mut world.pods[at]).left = true);
-    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(world.decide().writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
 
     // An agent with an empty volume and no member list may still have a member, under an id that it
     // doesn't know. If the list shows the name with another id, that member belongs to another
@@ -321,8 +301,7 @@ fn self_removed_member_is_skipped_once_it_is_unlisted() {
 fn member_removed_by_others_leaves_at_once() {
     let mut world = joined();
     world.pods[0].is_ready = false;
-    let report = report_mut(&mut world.pods[0]);
-    (report.role, report.waiting) = (None, waits(WaitReason::Removed));
+    lose_role(&mut world.pods[0], WaitReason::Removed);
     for at in [1, 2] {
         report_mut(&mut world.pods[at]).members.retain(|member| member.name != "main-0");
     }
@@ -333,7 +312,7 @@ fn member_removed_by_others_leaves_at_once() {
     report_mut(&mut world.pods[0]).left = true;
     world.etcd.status = world.decide().status;
     assert_eq!(world.decide().writes, []);
-    assert!(world.condition("Left").message.contains("main-1 is not ready"));
+    world.assert_message_has("Left", "main-1 is not ready");
     world.pods[1].is_ready = true;
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
 
@@ -341,11 +320,11 @@ fn member_removed_by_others_leaves_at_once() {
     // doesn't come back once its pod is gone.
     (1..3).for_each(|at| report_mut(&mut world.pods[at]).left = true);
     world.etcd.status.members = joined().etcd.status.members;
-    let lost = Report { waiting: waits(WaitReason::Terminating), ..super::report(0) };
+    let lost = Report { waiting: waits(WaitReason::Terminating), ..report(0) };
     let mut members = list(&["src-0"]);
     members[0].id = MemberId(0x50);
     world.pods[0] = pod(0, Report { members, ..lost });
-    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(world.decide().writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
     world.etcd.status = world.decide().status;
     world.pods.clear();
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
@@ -388,7 +367,7 @@ fn hibernated_members_wake_up_to_leave() {
     // The controller also applies them if the pods exist but may not report yet.
     world.objects.retain(|object| object.kind != Kind::Role);
     world.pods[1].report_state = ReportState::Missing;
-    assert!(matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::Role, .. }]));
+    assert_writes!(world.decide().writes, [Write::Apply { kind: Kind::Role, .. }]);
 }
 
 #[test]
@@ -405,8 +384,7 @@ fn unsafe_leave_waits_and_names_the_reason() {
     let cases: [(&str, Change); 5] = [
         ("main-0 can't start its container etcd: ErrImagePull", |world| {
             for pod in &mut world.pods {
-                (pod.is_running, pod.is_ready, pod.report_state) =
-                    (false, false, ReportState::Stale);
+                stop(pod, ReportState::Stale);
                 pod.trouble =
                     Some("can't start its container etcd: ErrImagePull: no such image".to_owned());
             }
@@ -451,14 +429,11 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     let mut world = joined();
     allow_quorum_loss(&mut world);
     // One member is down. It may come back, and the others don't have to wait for it.
-    (world.pods[1].is_ready, world.pods[1].is_running, world.pods[1].report_state) =
-        (false, false, ReportState::Stale);
+    stop(&mut world.pods[1], ReportState::Stale);
     for name in ["main-2", "main-0"] {
         assert_eq!(asked_to_leave(&world).as_deref(), Some(name));
         let at = world.pods.iter().position(|pod| pod.name == name).unwrap();
-        let report = report_mut(&mut world.pods[at]);
-        (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
-        world.pods[at].is_ready = false;
+        leave(&mut world.pods[at]);
         world.etcd.status = world.decide().status;
     }
     assert_eq!(world.decide().writes, []);
@@ -472,16 +447,10 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     let mut further = world.clone();
     report_mut(&mut further.pods[2]).committed = Some(77);
     let written = further.decide();
-    assert!(
-        matches!(&written.writes[..], [Write::Apply { kind: Kind::ConfigMap, .. }]),
-        "{written:?}"
-    );
+    assert_writes!(written.writes, [Write::Apply { kind: Kind::ConfigMap, .. }]);
     assert_eq!(written.status.condition("Left"), world.etcd.status.condition("Left"));
     let later = at("2026-11-29T20:11:00Z");
-    assert!(
-        matches!(&later.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]),
-        "{later:?}"
-    );
+    assert_writes!(later.writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
     let message = given_up(&later);
     assert!(message.contains("main-1 (1) stay"), "{message}");
     assert!(!message.contains("main-0"), "{message}");
@@ -506,15 +475,13 @@ fn hibernated_members_are_given_up_if_allowed() {
     allow_quorum_loss(&mut world);
 
     let decision = world.decide();
-    assert!(matches!(&decision.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(decision.writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
     assert!(given_up(&decision).contains("main-0 (0), main-1 (1), main-2 (2)"));
 }
 
 #[test]
 fn quorum_loss_annotation_is_used_once() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&three());
     allow_quorum_loss(&mut world);
 
     assert_eq!(world.settle(), [], "nobody has used it yet");
@@ -533,9 +500,7 @@ fn members_without_pods_are_given_up_with_namespace() {
     world.pods.remove(1);
     for (at, name) in [(1, "main-2"), (0, "main-0")] {
         assert_eq!(asked_to_leave(&world).as_deref(), Some(name));
-        let report = report_mut(&mut world.pods[at]);
-        (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
-        world.pods[at].is_ready = false;
+        leave(&mut world.pods[at]);
     }
 
     assert_eq!(world.decide().writes, []);
@@ -551,7 +516,7 @@ fn deleted_namespace_never_waits_without_a_way_out() {
         let mut world = joined();
         world.namespace_ends = true;
         for pod in &mut world.pods {
-            (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
+            stop(pod, ReportState::Missing);
             pod.node = node.map(str::to_owned);
         }
 
@@ -565,14 +530,12 @@ fn deleted_namespace_never_waits_without_a_way_out() {
 fn pod_without_member_does_not_block_others() {
     let cases: [(&str, Change); 3] = [
         ("no node", |world| {
-            let pod = &mut world.pods[2];
-            (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
-            pod.trouble = Some("can't be scheduled: 0/1 nodes are available".to_owned());
+            stop(&mut world.pods[2], ReportState::Missing);
+            world.pods[2].trouble = Some("can't be scheduled: 0/1 nodes are available".to_owned());
         }),
         ("no image", |world| {
-            let pod = &mut world.pods[2];
-            (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
-            pod.trouble =
+            stop(&mut world.pods[2], ReportState::Missing);
+            world.pods[2].trouble =
                 Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
         }),
         ("no volume that it may write", |world| {
@@ -604,32 +567,22 @@ fn pod_without_member_does_not_block_others() {
 #[test]
 fn stuck_pod_is_replaced_after_spec_is_corrected() {
     let mut world = joined();
-    let stuck = &mut world.pods[2];
-    (stuck.is_running, stuck.is_ready, stuck.report_state) = (false, false, ReportState::Stale);
-    stuck.trouble =
+    stop(&mut world.pods[2], ReportState::Stale);
+    world.pods[2].trouble =
         Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
     assert_eq!(world.decide().writes, []);
-    let ConditionState { message, .. } = world.condition("Left");
-    assert!(
-        message.contains("main-2 can't start its container etcd: ImagePullBackOff"),
-        "{message}"
-    );
+    world.assert_message_has("Left", "main-2 can't start its container etcd: ImagePullBackOff");
 
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
-    assert!(matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]));
+    assert_writes!(world.decide().writes, [Write::Apply { kind: Kind::StatefulSet, .. }]);
     world.make();
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
-    assert!(
-        matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2")
-    );
+    assert_writes!(world.decide().writes, [Write::ReplacePod { pod, .. }] if pod.name == "main-2");
     // The pod is also replaced if its agent runs and reports that it can't run etcd.
     world.pods[2] = voter(2);
     (world.pods[2].is_ready, world.pods[2].revision) = (false, "main-old".to_owned());
-    let report = report_mut(&mut world.pods[2]);
-    (report.role, report.waiting) = (None, waits(WaitReason::Configuration));
-    assert!(
-        matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2")
-    );
+    lose_role(&mut world.pods[2], WaitReason::Configuration);
+    assert_writes!(world.decide().writes, [Write::ReplacePod { pod, .. }] if pod.name == "main-2");
     // The member comes back and leaves. The others leave without being replaced first.
     world.pods[2] = voter(2);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
@@ -641,7 +594,7 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
     (world.pods[2].is_ready, world.pods[2].is_running) = (false, false);
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
     let Reconciled { writes, untried, .. } = world.decide();
-    assert!(matches!(&writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]), "{writes:?}");
+    assert_writes!(writes, [Write::Apply { kind: Kind::StatefulSet, .. }]);
     assert_eq!(untried.len(), 2, "the next template and the present one");
 
     world.trials = untried
@@ -668,11 +621,8 @@ fn clusters_outlive_crd_until_deletion_is_confirmed() {
         world.definition_ends = true;
         assert_eq!(world.decide().writes, []);
 
-        let ConditionState { status, message, .. } = world.condition("Left");
-        assert_eq!(status, "False");
-        assert!(message.contains(
-            "annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true"
-        ));
+        let advice = "annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true";
+        world.assert_condition("Left", "False", advice);
 
         world.definition_ends = false;
         assert_ne!(world.decide().writes, []);

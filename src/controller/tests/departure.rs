@@ -7,11 +7,8 @@ use crate::member::{Action, Eviction, EvictionRequest, Task, TaskResult};
 
 /// Returns an Etcd of three members of which the spec wants one, and whose members know that.
 fn shrinking() -> World {
-    let mut world = World::running(&three());
-    world.record("9");
-    for pod in &mut world.pods {
-        report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
-    }
+    let mut world = World::recorded(&three());
+    world.set_members(&["main-0", "main-1", "main-2"]);
 
     assert_eq!(world.settle(), []);
     world.etcd.spec.replicas = 1;
@@ -28,8 +25,7 @@ fn unlist(world: &mut World, id: MemberId) {
 }
 
 fn replicas(world: &World) -> u64 {
-    let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    set.object["spec"]["replicas"].as_u64().unwrap()
+    world.first(Kind::StatefulSet)["spec"]["replicas"].as_u64().unwrap()
 }
 
 #[test]
@@ -45,9 +41,7 @@ fn members_leave_before_their_pods_go() {
         world.pods[at].removal_requested = Some(request.member);
         assert_eq!(world.decide().writes, [], "one at a time");
 
-        world.pods[at].is_ready = false;
-        let report = report_mut(&mut world.pods[at]);
-        (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
+        leave(&mut world.pods[at]);
         unlist(&mut world, request.member);
         order.push(pod.name.clone());
         world.settle();
@@ -61,7 +55,7 @@ fn members_leave_before_their_pods_go() {
     assert_eq!((replicas(&world), world.etcd.status.members.len()), (1, 1));
     assert_eq!(scaling(&world).reason, "NoScaleOperation");
 
-    let config = Config::read(world.object_text("main-config", Config::KEY)).unwrap();
+    let config = world.config().unwrap();
     assert_eq!((config.replicas, config.remaining), (1, None));
     assert_eq!(config.departed.keys().collect::<Vec<_>>(), ["main-1", "main-2"]);
 
@@ -75,10 +69,7 @@ fn members_leave_before_their_pods_go() {
 
 #[test]
 fn departure_is_in_the_configuration_until_it_is_withdrawn() {
-    let departed = |world: &World| {
-        let config = Config::read(world.object_text("main-config", Config::KEY)).unwrap();
-        config.departed.into_keys().collect::<Vec<_>>()
-    };
+    let departed = |world: &World| world.config().unwrap().departed.into_keys().collect::<Vec<_>>();
     let mut world = shrinking();
     let [Write::RequestRemoval(_, request)] = &world.settle()[..] else {
         panic!("no member is to leave")
@@ -97,12 +88,8 @@ fn departure_is_in_the_configuration_until_it_is_withdrawn() {
 
 #[test]
 fn scale_out_is_complete_when_the_new_member_votes() {
-    let mut world = World::running(&three());
-    world.record("9");
-    let list_all = |world: &mut World, names: &[&str]| {
-        world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(names));
-    };
-    list_all(&mut world, &["main-0", "main-1", "main-2"]);
+    let mut world = World::recorded(&three());
+    world.set_members(&["main-0", "main-1", "main-2"]);
     world.settle();
     world.etcd.spec.replicas = 4;
     world.settle();
@@ -124,7 +111,7 @@ fn scale_out_is_complete_when_the_new_member_votes() {
 
     world.pods[3].is_ready = true;
     report_mut(&mut world.pods[3]).role = Some(Role::Voter);
-    list_all(&mut world, &["main-0", "main-1", "main-2", "main-3"]);
+    world.set_members(&["main-0", "main-1", "main-2", "main-3"]);
     world.settle();
 
     assert_eq!(scaling(&world).reason, "NoScaleOperation");
@@ -165,11 +152,7 @@ fn dead_member_is_removed_by_one_that_remains() {
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting: None });
     unlist(&mut world, evicted);
 
-    let steps = world.settle();
-    assert!(
-        matches!(&steps[..], [Write::RequestRemoval(pod, _)] if pod.name == "main-2"),
-        "{steps:?}"
-    );
+    assert_writes!(world.settle(), [Write::RequestRemoval(pod, _)] if pod.name == "main-2");
 
     // That of the dead member goes when the last one does: pods can only be removed from the end.
     assert_eq!(replicas(&world), 3);
@@ -196,16 +179,12 @@ fn requests_are_taken_back_when_members_are_wanted_again() {
 fn pod_without_a_member_goes_once_no_agent_can_add_one() {
     let mut world = shrinking();
     for pod in &mut world.pods[1..] {
-        (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
+        stop(pod, ReportState::Missing);
     }
 
     world.etcd.status.members.truncate(1);
     report_mut(&mut world.pods[0]).members.truncate(1);
-    let steps = world.decide().writes;
-    assert!(
-        matches!(&steps[..], [Write::Apply { name, .. }] if name == "main-config"),
-        "{steps:?}"
-    );
+    assert_writes!(world.decide().writes, [Write::Apply { name, .. }] if name == "main-config");
     assert_eq!(world.settle(), []);
     assert_eq!(replicas(&world), 1);
 }
@@ -256,7 +235,7 @@ fn cluster_that_is_being_formed_keeps_its_size() {
     let (mut world, _) = World::with_the_word();
     world.etcd.spec.replicas = 1;
     assert_eq!(world.settle(), []);
-    let config = Config::read(world.object_text("main-config", Config::KEY)).unwrap();
+    let config = world.config().unwrap();
     assert_eq!((replicas(&world), config.remaining), (3, None));
 }
 
@@ -270,9 +249,7 @@ fn before_there_is_a_cluster_the_size_is_free() {
 
 /// Returns an Etcd that has joined a cluster, and whose spec no longer names that cluster.
 fn after_migration() -> World {
-    let mut world = World::running(&joining());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&joining());
     assert!(world.etcd.status.bootstrap_with_existing_cluster.is_some());
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
     world
@@ -295,8 +272,9 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
         Some(Eviction { member: request.member, waiting: None });
     unlist(&mut world, request.member);
     world.make();
-    assert!(
-        matches!(&world.settle()[..], [Write::RevokeRequests(pod), Write::RevokeTask(_)] if pod.name == "main-0")
+    assert_writes!(
+        world.settle(),
+        [Write::RevokeRequests(pod), Write::RevokeTask(_)] if pod.name == "main-0"
     );
 
     world.pods[0].eviction_requested = None;
@@ -316,10 +294,7 @@ fn endpoints_of_a_source_that_has_left_go_with_the_next_change() {
     let set = world.objects[at].clone();
     assert!(set.object.to_string().contains("http://10.0.0.1:2379"));
 
-    world
-        .pods
-        .iter_mut()
-        .for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "main-2"]));
+    world.set_members(&["main-0", "main-1", "main-2"]);
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
 
@@ -339,19 +314,16 @@ fn source_stays_while_a_member_is_unhealthy() {
     let mut world = after_migration();
     world.pods[2].is_ready = false;
     assert_eq!(world.settle(), []);
-    assert!(
-        scaling(&world)
-            .message
-            .contains("the removal of src-0 waits for a comparison of all voters: main-2"),
-        "{:?}",
-        scaling(&world)
+    world.assert_message_has(
+        "ScaleOperationComplete",
+        "the removal of src-0 waits for a comparison of all voters: main-2",
     );
 
     // A dead member of the source doesn't keep itself from being removed.
     world.pods[2].is_ready = true;
     comparison::go_down(&mut world, 3);
     world.pass(310);
-    assert!(matches!(&world.settle()[..], [Write::RequestEviction(..)]));
+    assert_writes!(world.settle(), [Write::RequestEviction(..)]);
 }
 
 /// The record of the join names them, and a person may still need them.
@@ -368,9 +340,8 @@ fn listed_source_members_stay() {
 fn replacing(members: &[&str]) -> World {
     let mut spec = joining();
     spec["replicas"] = json!(members.len() - 1);
-    let mut world = World::running(&spec);
-    world.record("9");
-    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(members));
+    let mut world = World::recorded(&spec);
+    world.set_members(members);
     world.settle();
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
 
@@ -418,7 +389,7 @@ fn leadership_is_requested_once_before_a_source_member_stops() {
 
         report_mut(&mut world.pods[0]).tasks =
             vec![TaskResult { kind, occasion, message: "ended".to_owned(), failed }];
-        assert!(matches!(world.settle()[..], [Write::RevokeRequests(_)]));
+        assert_writes!(world.settle(), [Write::RevokeRequests(_)]);
 
         world.pods[0].task_requested = None;
         assert!(matches!(world.settle()[..], [Write::StopSource(..)]), "{:?}", scaling(&world));

@@ -38,7 +38,7 @@ fn nothing_restarts_while_a_member_defragments() {
 fn nothing_restarts_while_a_member_leaves() {
     let mut world = at_rest(&three());
     world.etcd.spec.replicas = 2;
-    assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+    assert_writes!(world.settle(), [Write::RequestRemoval(..)]);
 
     world.pods[2].removal_requested = Some(MemberId(2));
     world.request("restart", &json!({"restart": {}}));
@@ -125,10 +125,10 @@ fn full_with_a_lost_disk() -> World {
 fn remedies_of_a_full_database_wait_for_no_joiner() {
     let mut world = full_with_a_lost_disk();
     world.request("restart", &json!({"restart": {}}));
-    assert!(matches!(&world.settle()[..], [Write::RequestTask(pod, _)] if pod.name == "main-1"));
+    assert_writes!(world.settle(), [Write::RequestTask(pod, _)] if pod.name == "main-1");
 
-    let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    let present = set.object["spec"]["template"]["metadata"]["annotations"][CONFIG_HASH].clone();
+    let set = world.first(Kind::StatefulSet);
+    let present = set["spec"]["template"]["metadata"]["annotations"][CONFIG_HASH].clone();
     world.pods[1].revision = "main-old".to_owned();
     for (hash, restarts) in [(present, false), (json!("of a lower quota"), true)] {
         world.pods[1].outdated = Some(json!({"metadata": {"annotations": {CONFIG_HASH: hash}}}));

@@ -9,9 +9,7 @@ fn shared_with(others: usize) -> World {
     let mut world = at_rest(&three());
     let names =
         ["main-0", "main-1", "main-2", "other-0", "other-1", "other-2", "other-3", "other-4"];
-    for pod in &mut world.pods {
-        report_mut(pod).members = list(&names[..3 + others]);
-    }
+    world.set_members(&names[..3 + others]);
 
     assert_eq!(world.settle(), []);
     world

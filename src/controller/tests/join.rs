@@ -9,7 +9,7 @@ const OWN: [&str; 3] = ["main-0", "main-1", "main-2"];
 
 fn set_list(world: &mut World, others: &[&str]) {
     let names = [&OWN, others].concat();
-    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&names));
+    world.set_members(&names);
 }
 
 fn complete(world: &mut World) {
@@ -22,9 +22,7 @@ fn drop_source(world: &mut World) {
 }
 
 fn joined() -> World {
-    let mut world = World::running(&joining());
-    complete(&mut world);
-    world
+    World::settled(&joining())
 }
 
 /// The source in the configuration of the pods.
@@ -233,8 +231,7 @@ fn alarm_of_a_source_member_names_its_quota_and_is_cleared_when_it_leaves() {
         pod.stamp.quotas.insert(MemberId(3), 16 << 20);
     }
     world.settle();
-    let message = world.condition("Writable").message;
-    assert!(message.contains("src-0, whose own quota is 16"), "{message}");
+    world.assert_message_has("Writable", "src-0, whose own quota is 16");
 
     for operation in &mut world.etcd.status.operations {
         "Succeeded".clone_into(&mut operation.state);
@@ -245,8 +242,7 @@ fn alarm_of_a_source_member_names_its_quota_and_is_cleared_when_it_leaves() {
     assert!(!message.contains("Raise spec.etcd.quota"), "{message}");
 
     set_list(&mut world, &[]);
-    let writes = world.settle();
-    assert!(matches!(writes[..], [Write::RequestTask(..)]), "{writes:?}");
+    assert_writes!(world.settle(), [Write::RequestTask(..)]);
 }
 
 #[test]

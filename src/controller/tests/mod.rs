@@ -51,6 +51,15 @@ use crate::member::{
     Volume, WaitReason, Waiting,
 };
 
+/// Asserts that the writes match a pattern, and shows them otherwise.
+macro_rules! assert_writes {
+    ($writes:expr, $pattern:pat $(if $guard:expr)?) => {{
+        let writes = &$writes;
+        assert!(matches!(&writes[..], $pattern $(if $guard)?), "{writes:?}");
+    }};
+}
+use assert_writes;
+
 const UID: &str = "5d1c";
 const TEMPLATE: &str = "main-new";
 
@@ -162,6 +171,27 @@ fn report_mut(pod: &mut Pod) -> &mut Report {
     }
 }
 
+/// Lets the agent report that it runs no etcd, and why.
+fn lose_role(pod: &mut Pod, why: WaitReason) {
+    let report = report_mut(pod);
+    report.role = None;
+    report.waiting = waits(why);
+}
+
+/// Lets the member leave. Its pod keeps running.
+fn leave(pod: &mut Pod) {
+    pod.is_ready = false;
+    report_mut(pod).left = true;
+    lose_role(pod, WaitReason::Removed);
+}
+
+/// Stops the pod's container.
+fn stop(pod: &mut Pod, report_state: ReportState) {
+    pod.is_running = false;
+    pod.is_ready = false;
+    pod.report_state = report_state;
+}
+
 impl World {
     fn new(spec: &Value) -> Self {
         let etcd = etcd(spec);
@@ -197,6 +227,25 @@ impl World {
         world.pods = (0..world.etcd.spec.replicas).map(voter).collect();
         world.make();
         world
+    }
+
+    /// Creates a running cluster that is recorded as cluster 9.
+    fn recorded(spec: &Value) -> Self {
+        let mut world = Self::running(spec);
+        world.record("9");
+        world
+    }
+
+    /// Creates a recorded cluster whose status is stored.
+    fn settled(spec: &Value) -> Self {
+        let mut world = Self::recorded(spec);
+        world.settle();
+        world
+    }
+
+    /// Lets every pod report this member list.
+    fn set_members(&mut self, names: &[&str]) {
+        self.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(names));
     }
 
     /// Replaces the objects with those that the controller renders now. Keeps the record of the
@@ -235,8 +284,7 @@ impl World {
     /// Gives it the objects of an Etcd whose hibernation was granted.
     fn hibernate(&mut self) {
         self.etcd.spec.replicas = 0;
-        let set = self.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
-        set.object["spec"]["replicas"] = 0.into();
+        self.first_mut(Kind::StatefulSet)["spec"]["replicas"] = 0.into();
         self.make();
     }
 
@@ -297,13 +345,16 @@ impl World {
         decide(self.clone())
     }
 
+    fn first(&self, kind: Kind) -> &Value {
+        &self.objects.iter().find(|object| object.kind == kind).unwrap().object
+    }
+
+    fn first_mut(&mut self, kind: Kind) -> &mut Value {
+        &mut self.objects.iter_mut().find(|object| object.kind == kind).unwrap().object
+    }
+
     fn budget(&mut self) -> &mut Value {
-        &mut self
-            .objects
-            .iter_mut()
-            .find(|object| object.kind == Kind::PodDisruptionBudget)
-            .unwrap()
-            .object
+        self.first_mut(Kind::PodDisruptionBudget)
     }
 
     /// Creates an `EtcdOpsTask`, a second after the last one.
@@ -362,6 +413,19 @@ impl World {
         let found = status.condition(kind).unwrap_or_else(|| panic!("no {kind}")).clone();
         ConditionState { status: found.status, reason: found.reason, message: found.message }
     }
+
+    #[track_caller]
+    fn assert_message_has(&self, kind: &str, words: &str) {
+        let condition = self.condition(kind);
+        assert!(condition.message.contains(words), "{words:?} is not in {condition:?}");
+    }
+
+    #[track_caller]
+    fn assert_condition(&self, kind: &str, status: &str, words: &str) {
+        let condition = self.condition(kind);
+        assert_eq!(condition.status, status, "{condition:?}");
+        self.assert_message_has(kind, words);
+    }
 }
 
 /// A condition without its type and its times.
@@ -381,11 +445,14 @@ struct OperationState<'a> {
 
 /// Returns a recorded cluster of three, in which nothing is to be done.
 fn at_rest(spec: &Value) -> World {
-    let mut world = World::running(spec);
-    world.record("9");
+    at_rest_among(spec, &["main-0", "main-1", "main-2"])
+}
+
+fn at_rest_among(spec: &Value, voters: &[&str]) -> World {
+    let mut world = World::recorded(spec);
     for pod in &mut world.pods {
         pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
-        report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
+        report_mut(pod).members = list(voters);
     }
 
     assert_eq!(world.settle(), []);

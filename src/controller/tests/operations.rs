@@ -21,9 +21,7 @@ fn carried_out(world: &mut World) -> (Vec<String>, Option<ActionRequest>) {
         let kind = request.task.kind().to_owned();
         report_mut(&mut world.pods[at]).tasks =
             vec![TaskResult { kind, occasion, message, failed: false }];
-        assert!(
-            matches!(&world.settle()[..], [Write::RevokeRequests(done)] if done.name == pod.name)
-        );
+        assert_writes!(world.settle(), [Write::RevokeRequests(done)] if done.name == pod.name);
 
         world.pods[at].task_requested = None;
         asked.push(pod.name.clone());
@@ -75,17 +73,9 @@ fn full_databases_are_defragmented_before_a_person_is_asked() {
     }
 
     world.etcd.status = world.decide().status;
-    assert!(
-        world.condition("Writable").message.contains("main-1 is asked to defragment"),
-        "{:?}",
-        world.condition("Writable")
-    );
+    world.assert_message_has("Writable", "main-1 is asked to defragment");
     assert_eq!(carried_out(&mut world).0, ["main-1", "main-2", "main-0"]);
-    assert!(
-        world.condition("Writable").message.contains("Raise spec.etcd.quota"),
-        "{:?}",
-        world.condition("Writable")
-    );
+    world.assert_message_has("Writable", "Raise spec.etcd.quota");
 
     // A person has deleted keys, and doesn't wait for the next hour.
     annotate(&mut world, DEFRAGMENT, "2026-11-29T20:09:00Z");
@@ -154,7 +144,7 @@ fn operation_is_stored_before_any_member_is_asked() {
         );
     }
 
-    assert!(matches!(&world.settle()[..], [Write::RequestTask(..)]));
+    assert_writes!(world.settle(), [Write::RequestTask(..)]);
     let stored = &world.etcd.status.operations[0];
     assert_eq!(
         (stored.member.as_deref(), stored.deadline.as_deref()),
@@ -197,7 +187,7 @@ fn cancelled_operation_ends_after_the_member_at_work() {
     let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
     report_mut(&mut world.pods[1]).tasks =
         vec![TaskResult { kind, occasion, message, failed: false }];
-    assert!(matches!(&world.settle()[..], [Write::RevokeRequests(_)]));
+    assert_writes!(world.settle(), [Write::RevokeRequests(_)]);
     assert_eq!(world.operation("a").state, "Cancelled");
 }
 
@@ -237,7 +227,7 @@ fn request_of_a_silent_member_is_revoked_at_the_deadline() {
     assert_eq!(world.settle(), []);
 
     world.pass(1);
-    assert!(matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-1"));
+    assert_writes!(world.settle(), [Write::RevokeRequests(pod)] if pod.name == "main-1");
 }
 
 #[test]
@@ -261,9 +251,7 @@ fn history_is_short_and_forgets_nothing_that_would_repeat() {
 fn replacement_goes_on_once_the_removal_has_begun() {
     let mut world = world();
     world.request("a", &json!({"replaceMember": {"member": "main-1", "newVolume": true}}));
-    assert!(
-        matches!(&world.settle()[..], [Write::RequestEviction(pod, _)] if pod.name == "main-1")
-    );
+    assert_writes!(world.settle(), [Write::RequestEviction(pod, _)] if pod.name == "main-1");
 
     world.pods[1].eviction_requested = Some(MemberId(1));
     (world.pods[1].is_ready, world.pods[1].is_running) = (false, false);

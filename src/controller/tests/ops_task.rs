@@ -110,7 +110,7 @@ fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
         assert_eq!(task.update(&world, true), None);
 
         answer(&mut world, 1, &request.occasion, failed);
-        assert!(matches!(&world.reconcile().writes[..], [Write::RequestSnapshot(_, None)]));
+        assert_writes!(world.reconcile().writes, [Write::RequestSnapshot(_, None)]);
         task.update(&world, true);
         let state = if failed { OpState::Failed } else { OpState::Succeeded };
         assert_eq!(
@@ -200,8 +200,7 @@ fn members_that_are_about_to_hibernate_take_a_snapshot() {
 
 /// Returns a backed up cluster, in which nothing is to be done.
 fn backed_up_world() -> World {
-    let mut world = World::running(&backed_up());
-    world.record("9");
+    let mut world = World::recorded(&backed_up());
     for pod in &mut world.pods {
         pod.backup = Some(BackupReport::default());
         report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
@@ -215,8 +214,7 @@ fn backed_up_world() -> World {
 
 /// Returns the number of pods and the image of the StatefulSet.
 fn set(world: &World) -> (u64, &str) {
-    let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    let spec = &set.object["spec"];
+    let spec = &world.first(Kind::StatefulSet)["spec"];
     (
         spec["replicas"].as_u64().unwrap(),
         spec["template"]["spec"]["containers"][0]["image"].as_str().unwrap(),
@@ -319,10 +317,5 @@ fn no_snapshot_is_taken_while_another_minor_cannot_read_a_log() {
     report_mut(&mut world.pods[1]).holds_v2 = Some(true);
     world.etcd.spec.etcd.image = Some("etcd:v3.7.1".to_owned());
     assert_eq!(world.settle(), []);
-    assert!(
-        world
-            .condition("AllMembersUpdated")
-            .message
-            .contains("the log of main-1 holds what etcd 3.5 wrote")
-    );
+    world.assert_message_has("AllMembersUpdated", "the log of main-1 holds what etcd 3.5 wrote");
 }

@@ -1,5 +1,6 @@
 //! Tests that repairs work while something else is broken, and cost neither the quorum nor data.
 
+use super::comparison::set_unhealthy;
 use super::*;
 use crate::controller::observe::node::Placement;
 use crate::member::Eviction;
@@ -8,15 +9,7 @@ const EARLIER: &str = "2026-11-29T20:05:00Z";
 
 /// Returns an Etcd whose members are the first of these voters.
 fn among(replicas: u32, voters: &[&str]) -> World {
-    let mut world = World::running(&json!({"replicas": replicas}));
-    world.record("9");
-    for pod in &mut world.pods {
-        pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
-        report_mut(pod).members = list(voters);
-    }
-
-    assert_eq!(world.settle(), []);
-    world
+    at_rest_among(&json!({"replicas": replicas}), voters)
 }
 
 fn five() -> World {
@@ -31,23 +24,16 @@ fn silence_node(world: &mut World, at: usize) {
     pod.placement = Placement::Lost;
 }
 
-fn list_as_unhealthy(world: &mut World, at: usize) {
-    for pod in &mut world.pods {
-        report_mut(pod).members[at].unhealthy = true;
-    }
-}
-
 fn lose_node(world: &mut World, at: usize) {
     silence_node(world, at);
-    list_as_unhealthy(world, at);
+    set_unhealthy(world, at, true);
 }
 
 fn stop_etcd(world: &mut World, at: usize, why: WaitReason) {
     let pod = &mut world.pods[at];
     pod.is_ready = false;
-    report_mut(pod).role = None;
-    report_mut(pod).waiting = waits(why);
-    list_as_unhealthy(world, at);
+    lose_role(pod, why);
+    set_unhealthy(world, at, true);
 }
 
 fn break_link(world: &mut World, from: usize, to: u64) {
@@ -98,7 +84,7 @@ fn broken_link_excuses_no_dead_voter() {
     break_link(&mut world, 0, 1);
     outdate(&mut world, 0);
     assert!(restarts(&mut world.clone(), "main-0"));
-    list_as_unhealthy(&mut world, 2);
+    set_unhealthy(&mut world, 2, true);
     assert!(!restarts(&mut world, "main-0"), "two of four voters would be left");
 }
 
@@ -238,7 +224,7 @@ fn full_disk_on_a_deleted_pvc_keeps_its_pod() {
 fn unanswered_request_frees_evictions_but_no_restart() {
     let mut world = at_rest(&three());
     world.etcd.spec.replicas = 2;
-    assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+    assert_writes!(world.settle(), [Write::RequestRemoval(..)]);
 
     world.pods[2].removal_requested = Some(MemberId(2));
     outdate(&mut world, 1);
@@ -258,7 +244,7 @@ fn replacement_is_cancelled_only_while_its_member_is_listed() {
     for (has_left, state) in [(false, "Cancelled"), (true, "InProgress")] {
         let mut world = at_rest(&three());
         world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
-        assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+        assert_writes!(world.settle(), [Write::RequestRemoval(..)]);
 
         world.pods[1].removal_requested = Some(MemberId(1));
         world.tasks = Some(Vec::new());
@@ -281,9 +267,7 @@ fn member_without_room_discards_only_while_others_serve() {
     let mut world = at_rest(&three());
     stop_etcd(&mut world, 0, WaitReason::Space);
     world.request("a", &json!({"discard": {}}));
-    assert!(
-        matches!(&world.clone().settle()[..], [Write::RequestTask(pod, _)] if pod.name == "main-0")
-    );
+    assert_writes!(world.clone().settle(), [Write::RequestTask(pod, _)] if pod.name == "main-0");
     world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
     assert_eq!(world.settle(), []);
 }
@@ -306,7 +290,7 @@ fn advised_replacement_goes_on_after_an_earlier_removal() {
     carry_out_eviction(&mut world);
 
     assert_eq!(world.settle(), []);
-    assert!(world.condition("Stalled").message.contains("--delete-volume"));
+    world.assert_message_has("Stalled", "--delete-volume");
     request_new_volume(&mut world, 2);
     assert!(deletes_by_force(&mut world), "{:?}", world.operation("new"));
 }
@@ -331,11 +315,7 @@ fn full_disk_grows_although_a_lost_volume_does_not() {
 
 #[test]
 fn deleted_joiner_has_a_way_past_a_lost_node() {
-    let mut world = World::running(&joining());
-    world.record("9");
-    world.settle();
-    world.etcd.is_terminating = true;
-    world.make();
+    let mut world = deletion::joined();
     lose_node(&mut world, 2);
 
     let is_removed = evicts(&mut world);
@@ -382,7 +362,7 @@ fn new_volume_is_advised_only_if_the_scheduler_is_clear() {
 fn crash_just_after_a_removal_fails_no_replacement() {
     let mut world = at_rest(&three());
     world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
-    assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+    assert_writes!(world.settle(), [Write::RequestRemoval(..)]);
     let pod = &mut world.pods[1];
     pod.removal_requested = Some(MemberId(1));
     pod.is_ready = false;
@@ -440,8 +420,7 @@ fn scale_in_onto_a_dead_disk_is_first_taken_back() {
 
     world.settle();
 
-    let message = world.condition("Stalled").message;
-    assert!(message.contains("kubectl scale etcd main -n shop --replicas=3"), "{message}");
+    world.assert_message_has("Stalled", "kubectl scale etcd main -n shop --replicas=3");
 }
 
 #[test]
@@ -616,9 +595,7 @@ fn restart_during_a_scale_in_does_not_take_it_back() {
 /// Leaves a pod without a node, for these reasons of the scheduler.
 fn unschedule(world: &mut World, at: usize, reasons: &str) {
     let pod = &mut world.pods[at];
-    pod.is_ready = false;
-    pod.is_running = false;
-    pod.report_state = ReportState::Missing;
+    stop(pod, ReportState::Missing);
     pod.placement = Placement::Unschedulable;
     pod.trouble = Some(format!("can't be scheduled: 0/2 nodes are available: {reasons}."));
 }
@@ -648,8 +625,7 @@ fn only_member_without_room_is_advised_to_request_less() {
 
     let advice = &world.etcd.status.recommendations[0];
     assert!(advice.action.contains("spec.etcd.resources"), "{advice:?}");
-    let message = world.condition("Stalled").message;
-    assert!(message.contains("lower the memory"), "{message}");
+    world.assert_message_has("Stalled", "lower the memory");
 }
 
 #[test]

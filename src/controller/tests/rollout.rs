@@ -13,8 +13,7 @@ fn replaced(world: &mut World) -> Option<String> {
 
 #[test]
 fn pods_are_replaced_one_at_a_time_and_the_leader_last() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     let mut order = Vec::new();
     while let Some(name) = replaced(&mut world) {
@@ -79,14 +78,11 @@ fn rollout_waits_if_quorum_is_at_risk() {
             report_mut(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned());
         }),
         ("has not been seen by its controller", |world| {
-            let set =
-                world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
-            set.object["metadata"]["generation"] = 2.into();
+            world.first_mut(Kind::StatefulSet)["metadata"]["generation"] = 2.into();
         }),
     ];
     for (expected, hinder) in cases {
-        let mut world = World::running(&three());
-        world.record("9");
+        let mut world = World::recorded(&three());
         world.etcd.status = world.decide().status;
         world.make();
         world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
@@ -102,24 +98,21 @@ fn rollout_waits_if_quorum_is_at_risk() {
 
 #[test]
 fn changed_ca_restarts_members_one_by_one() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     for at in [0, 2] {
         report_mut(&mut world.pods[at]).ca_changed = true;
     }
 
-    let steps = world.settle();
-    assert!(
-        matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("its CA")),
-        "{steps:?}"
+    assert_writes!(
+        world.settle(),
+        [Write::ReplacePod { pod, because }]
+            if pod.name == "main-2" && because.contains("its CA")
     );
 }
 
 #[test]
 fn leader_with_changed_ca_is_restarted_last() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&three());
     report_mut(&mut world.pods[0]).ca_changed = true;
 
     assert_eq!(replaced(&mut world), None);
@@ -139,10 +132,7 @@ fn leader_with_changed_ca_is_restarted_last() {
     // The wait is limited: a member that has started since the Secret changed has no change to
     // report.
     let later = World { now: "2026-11-29T20:13:01Z".parse().unwrap(), ..world.clone() }.decide();
-    assert!(
-        matches!(&later.writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-0"),
-        "{later:?}"
-    );
+    assert_writes!(later.writes, [Write::ReplacePod { pod, .. }] if pod.name == "main-0");
 
     for at in [1, 2] {
         report_mut(&mut world.pods[at]).ca_changed = true;
@@ -155,8 +145,7 @@ fn leader_with_changed_ca_is_restarted_last() {
 
 #[test]
 fn member_that_reaches_no_other_is_replaced_first() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     report_mut(&mut world.pods[1]).members[0].unhealthy = true;
 
@@ -172,11 +161,9 @@ fn member_that_reaches_no_other_is_replaced_first() {
 
 #[test]
 fn stopped_pod_is_replaced_while_others_are_unhealthy() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.pods[1].is_ready = false;
-    (world.pods[2].is_running, world.pods[2].report_state, world.pods[2].is_ready) =
-        (false, ReportState::Stale, false);
+    stop(&mut world.pods[2], ReportState::Stale);
     world.pods[2].revision = "main-old".to_owned();
     assert_eq!(replaced(&mut world).as_deref(), Some("main-2"));
 }
@@ -185,19 +172,12 @@ fn stopped_pod_is_replaced_while_others_are_unhealthy() {
 #[test]
 fn broken_member_is_replaced_first() {
     let broken: [Change; 3] = [
-        |world| {
-            let report = report_mut(&mut world.pods[1]);
-            (report.role, report.waiting) = (None, waits(WaitReason::Configuration));
-        },
-        |world| {
-            let report = report_mut(&mut world.pods[1]);
-            (report.role, report.waiting) = (None, waits(WaitReason::EtcdCrashLooping));
-        },
+        |world| lose_role(&mut world.pods[1], WaitReason::Configuration),
+        |world| lose_role(&mut world.pods[1], WaitReason::EtcdCrashLooping),
         |_| {},
     ];
     for (at, hinder) in broken.iter().enumerate() {
-        let mut world = World::running(&three());
-        world.record("9");
+        let mut world = World::recorded(&three());
         world.etcd.status = world.decide().status;
         world.make();
         hinder(&mut world);
@@ -213,26 +193,21 @@ fn broken_member_is_replaced_first() {
         assert_eq!(replaced(&mut world).is_some(), at < 2, "{at}");
     }
     // The current spec may be the reason why etcd doesn't run.
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     for at in [1, 2] {
-        let report = report_mut(&mut world.pods[at]);
-        (report.role, report.waiting) = (None, waits(WaitReason::EtcdCrashLooping));
+        lose_role(&mut world.pods[at], WaitReason::EtcdCrashLooping);
         world.pods[at].is_ready = false;
     }
     (0..2).for_each(|at| world.pods[at].revision = "main-old".to_owned());
     assert_eq!(replaced(&mut world), None, "main-2 is as the spec wants it, and down");
     // An unhealthy member isn't upgraded by more than one minor version either.
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     report_mut(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned());
     (world.pods[1].is_ready, world.pods[1].revision) = (false, "main-old".to_owned());
     assert_eq!(replaced(&mut world), None);
 
-    let mut alone = World::running(&json!({"replicas": 1}));
-    alone.record("9");
-    let report = report_mut(&mut alone.pods[0]);
-    (report.role, report.waiting) = (None, waits(WaitReason::EtcdCrashLooping));
+    let mut alone = World::recorded(&json!({"replicas": 1}));
+    lose_role(&mut alone.pods[0], WaitReason::EtcdCrashLooping);
     (alone.pods[0].is_ready, alone.pods[0].revision) = (false, "main-old".to_owned());
     assert_eq!(replaced(&mut alone).as_deref(), Some("main-0"));
 }
@@ -251,15 +226,11 @@ fn pod_with_permit_is_replaced_only_if_etcd_fails() {
 /// member would be lost.
 #[test]
 fn image_is_kept_until_next_one_can_read_all_logs() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.etcd.status = world.decide().status;
     let image = |world: &World| {
-        let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-        set.object["spec"]["template"]["spec"]["containers"][0]["image"]
-            .as_str()
-            .unwrap()
-            .to_owned()
+        let pod = &world.first(Kind::StatefulSet)["spec"]["template"]["spec"];
+        pod["containers"][0]["image"].as_str().unwrap().to_owned()
     };
     world.etcd.spec.etcd.image = Some("etcd:v3.7.3".to_owned());
     let report_v2_entries = |pods: &mut [Pod], holds: [Option<bool>; 3]| {
@@ -287,16 +258,15 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     let awake = std::mem::take(&mut world.pods);
     world.hibernate();
     assert_eq!(image(&world), "etcd:v3.6.4");
-    assert!(world.condition("AllMembersUpdated").message.contains("no member runs"));
+    world.assert_message_has("AllMembersUpdated", "no member runs");
 
     (world.etcd.spec.replicas, world.pods) = (3, awake);
     world.make();
     report_v2_entries(&mut world.pods, [Some(false); 3]);
-    let writes = world.decide().writes;
-    assert!(matches!(
-        &writes[..],
+    assert_writes!(
+        world.decide().writes,
         [Write::Apply { kind: Kind::ConfigMap, .. }, Write::Apply { kind: Kind::StatefulSet, .. }]
-    ));
+    );
     world.make();
     assert_eq!(image(&world), "etcd:v3.7.3");
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());

@@ -75,11 +75,7 @@ fn a_secret_of_another_owner_is_named_and_never_written() {
     world.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);
     assert_eq!(write_secrets(&mut world), ["main-binding"]);
 
-    let status = world.decide().status;
-    assert!(
-        status.condition("TLSReady").unwrap().message.contains("the Secret main-ca exists"),
-        "{status:?}"
-    );
+    world.assert_message_has("TLSReady", "the Secret main-ca exists");
 }
 
 #[test]
@@ -264,23 +260,24 @@ fn reserved_user_gets_no_certificate_without_admission() {
         write_secrets(&mut world).into_iter().filter(|name| name.contains("binding")).collect();
     assert_eq!(bindings, ["main-binding", "main-binding-b"]);
 
-    let status = world.decide().status;
-    assert!(
-        status.condition("AuthenticationReady").unwrap().message.contains("are reserved"),
-        "{status:?}"
-    );
+    world.assert_message_has("AuthenticationReady", "are reserved");
 }
 
-#[test]
-fn shared_cluster_says_that_authentication_is_off() {
-    let mut world = World::running(&json!({"replicas": 3, "security": {"authentication": {}}}));
-    world.record("9");
+/// Returns an Etcd that wants authentication, and whose members report that it is off.
+fn with_authentication_off() -> World {
+    let mut world = World::recorded(&json!({"replicas": 3, "security": {"authentication": {}}}));
     world.secrets = Some(Vec::new());
     write_secrets(&mut world);
 
     for pod in &mut world.pods {
         pod.security.authentication = Some(Authentication::Disabled);
     }
+    world
+}
+
+#[test]
+fn shared_cluster_says_that_authentication_is_off() {
+    let world = with_authentication_off();
 
     let ConditionState { status, reason, message } = world.condition("AuthenticationReady");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "SharedCluster"));
@@ -293,15 +290,8 @@ fn only_an_etcd_with_members_keeps_authentication_off() {
     for (members, is_enabled) in
         [([].into(), true), ([("next-0".to_owned(), Vec::new())].into(), false)]
     {
-        let mut world = World::running(&json!({"replicas": 3, "security": {"authentication": {}}}));
-        world.record("9");
-        world.secrets = Some(Vec::new());
-        write_secrets(&mut world);
-
-        for pod in &mut world.pods {
-            pod.security.authentication = Some(Authentication::Disabled);
-            report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
-        }
+        let mut world = with_authentication_off();
+        world.set_members(&["main-0", "main-1", "main-2"]);
 
         world.related_etcds = vec![super::RelatedEtcd { members, ..Default::default() }];
         let status = world.decide().status;
@@ -316,16 +306,14 @@ fn only_an_etcd_with_members_keeps_authentication_off() {
 #[test]
 fn only_new_clusters_get_the_default_spread() {
     let affinity = |world: &World| {
-        let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-        set.object["spec"]["template"]["spec"]["affinity"].to_string()
+        world.first(Kind::StatefulSet)["spec"]["template"]["spec"]["affinity"].to_string()
     };
     let mut world = World::new(&json!({"replicas": 3}));
     world.objects.clear();
     world.make();
 
     assert!(affinity(&world).contains("topology.kubernetes.io/zone"));
-    let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    set.object["spec"]["template"]["spec"]["affinity"].take();
+    world.first_mut(Kind::StatefulSet)["spec"]["template"]["spec"]["affinity"].take();
     world.make();
     assert_eq!(affinity(&world), "null");
 }
@@ -388,10 +376,6 @@ fn gateway_needs_a_server_certificate_for_clients_too() {
         world.secrets = Some(vec![issue("server", ServerAuth), issue("client", ClientAuth)]);
         world.record("9");
         world.make();
-        assert!(
-            world.condition("TLSReady").message.contains(expected),
-            "{:?}",
-            world.condition("TLSReady")
-        );
+        world.assert_message_has("TLSReady", expected);
     }
 }

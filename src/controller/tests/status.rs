@@ -62,18 +62,8 @@ fn join_completes_only_with_proof() {
         ("the members don't report one cluster", |world| {
             report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8));
         }),
-        ("has not: the source's src-0", |world| {
-            world
-                .pods
-                .iter_mut()
-                .for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "main-2"]));
-        }),
-        ("has not: main-2 as a voter", |world| {
-            world
-                .pods
-                .iter_mut()
-                .for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "src-0"]));
-        }),
+        ("has not: the source's src-0", |world| world.set_members(&["main-0", "main-1", "main-2"])),
+        ("has not: main-2 as a voter", |world| world.set_members(&["main-0", "main-1", "src-0"])),
     ];
 
     for (expected, hinder) in breaks {
@@ -137,8 +127,7 @@ fn quorum_is_lost_only_after_it_was_reached() {
 /// A pod that was ready a moment ago doesn't prove that there is a quorum if other pods are gone.
 #[test]
 fn quorum_is_lost_if_too_few_voters_are_available() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.pods.remove(1);
     assert_eq!(world.condition("Ready").status, "True", "3 of 4 voters, one of them another's");
 
@@ -195,16 +184,13 @@ fn other_voters_are_kept_until_member_list_changes() {
 
 #[test]
 fn etcd_is_hibernated_once_all_pods_are_gone() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.etcd.spec.replicas = 0;
     let phase = |world: &World| world.decide().status.phase.unwrap();
     assert_eq!(phase(&world), "Hibernating");
 
     world.hibernate();
-    assert!(
-        world.condition("AllMembersUpdated").message.contains("there are 3 pods, of which 0 stay")
-    );
+    world.assert_message_has("AllMembersUpdated", "there are 3 pods, of which 0 stay");
     world.pods.clear();
     assert_eq!(phase(&world), "Hibernated");
 }
@@ -212,9 +198,7 @@ fn etcd_is_hibernated_once_all_pods_are_gone() {
 /// With an alarm, etcd answers all reads and rejects all writes.
 #[test]
 fn alarm_has_its_own_condition() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&three());
     assert_eq!(world.condition("Writable").status, "True");
 
     let alarm = |kind: &str| Alarm { kind: kind.to_owned(), member: MemberId(1) };
@@ -236,8 +220,7 @@ fn alarm_has_its_own_condition() {
 /// The kubelet probes readiness rarely. A member notices the loss earlier.
 #[test]
 fn ready_pods_without_quorum_prove_no_quorum() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     for pod in &mut world.pods {
         report_mut(pod).waiting = waits(WaitReason::Unhealthy);
     }
@@ -248,30 +231,19 @@ fn ready_pods_without_quorum_prove_no_quorum() {
 
 #[test]
 fn dead_other_voters_are_named_and_count_as_lost() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
-    let least = |world: &World| {
-        let budget =
-            world.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget).unwrap();
-        budget.object["spec"]["minAvailable"].clone()
-    };
+    let mut world = World::settled(&three());
 
-    assert_eq!(least(&world), 2);
+    assert_eq!(world.budget()["spec"]["minAvailable"], 2);
     report_mut(&mut world.pods[1]).members[3].unhealthy = true;
     world.settle();
-    assert_eq!(least(&world), 3, "3 of 4 voters are a quorum");
+    assert_eq!(world.budget()["spec"]["minAvailable"], 3, "3 of 4 voters are a quorum");
 
-    let ConditionState { status, message, .. } = world.condition("Ready");
-    assert_eq!(status, "True", "{message}");
-    assert!(message.contains("src-0 (3). Each counts against the quorum"), "{message}");
+    world.assert_condition("Ready", "True", "src-0 (3). Each counts against the quorum");
 }
 
 #[test]
 fn a_pod_that_starts_is_not_updated_yet() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&three());
     assert_eq!(world.condition("AllMembersUpdated").status, "True");
 
     world.pods[2] =
@@ -293,9 +265,7 @@ fn a_pod_that_starts_is_not_updated_yet() {
 /// registered.
 #[test]
 fn nothing_is_applied_over_a_configuration_of_a_later_release() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&three());
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
 
@@ -312,24 +282,19 @@ fn nothing_is_applied_over_a_configuration_of_a_later_release() {
 /// The members still use the configuration while they leave.
 #[test]
 fn configuration_of_a_later_release_is_kept_on_deletion() {
-    let mut world = World::running(&joining());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&joining());
     world.etcd.is_terminating = true;
 
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
     assert_eq!(world.decide().writes, []);
 
-    let ConditionState { status, message, .. } = world.condition("Left");
-    assert_eq!(status, "False", "{message}");
-    assert!(message.contains("format 2"), "{message}");
+    world.assert_condition("Left", "False", "format 2");
 }
 
 #[test]
 fn each_member_has_its_own_event() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     let events = world.decide().events;
     let about: Vec<&str> = events.iter().filter_map(|event| event.member.as_deref()).collect();
     assert_eq!(about, ["main-0", "main-1", "main-2"]);
@@ -380,9 +345,8 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     let (from, until) = (text("2026-11-29T18:00:00Z"), text("2026-11-29T20:00:00Z"));
     world.pods[1].backup =
         Some(BackupReport { from: from.clone(), until, ..BackupReport::default() });
-    let ConditionState { status, message, .. } = world.condition("BackupReady");
-    assert_eq!(status, "True", "{message}");
-    assert!(message.contains("from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z"), "{message}");
+    let span = "from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z";
+    world.assert_condition("BackupReady", "True", span);
 
     // It fails, too, right after an upload.
     world.pods[1].backup.as_mut().unwrap().fault = text("the store's endpoint is invalid");
@@ -404,9 +368,7 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     {
         world.pods[0].backup =
             Some(BackupReport { verified: text(verified), ..BackupReport::default() });
-        let ConditionState { status, message, .. } = world.condition("BackupVerified");
-        assert_eq!(status, expected, "{message}");
-        assert!(message.contains(verified), "{message}");
+        world.assert_condition("BackupVerified", expected, verified);
     }
 
     // It is uploaded so seldom, or only once a day.
@@ -424,16 +386,12 @@ fn volumes_have_a_condition() {
     assert_eq!((status.as_str(), message.as_str()), ("False", "the volume of main-1: half a log"));
 
     world.pods[1].report_state = ReportState::Missing;
-    let ConditionState { status, message, .. } = world.condition("DataVolumesReady");
-    assert_eq!(status, "Unknown", "{status}: {message}");
-    assert!(message.contains("main-1"), "{status}: {message}");
+    world.assert_condition("DataVolumesReady", "Unknown", "main-1");
 }
 
 #[test]
 fn last_operation_shows_what_the_controller_does() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&three());
     let state = |world: &World| world.decide().status.last_operation.unwrap();
     let reconciling = state(&world);
     assert_eq!(
@@ -454,8 +412,7 @@ fn last_operation_shows_what_the_controller_does() {
 fn the_highest_number_of_starts_is_kept() {
     let mut world = World::running(&three());
     let starts = |world: &World| {
-        let config = world.objects.iter().find(|object| object.name == "main-config").unwrap();
-        crate::member::Starts::read(config.object["data"]["starts.json"].as_str().unwrap()).unwrap()
+        crate::member::Starts::read(world.object_text("main-config", "starts.json")).unwrap()
     };
     let set = |world: &mut World, number| {
         report_mut(&mut world.pods[1]).volume =
@@ -495,9 +452,8 @@ fn members_of_other_joining_etcds_are_listed() {
     });
     world.make();
 
-    let config = world.objects.iter().find(|object| object.name == "main-config").unwrap();
     let config: Config =
-        serde_json::from_str(config.object["data"][Config::KEY].as_str().unwrap()).unwrap();
+        serde_json::from_str(world.object_text("main-config", Config::KEY)).unwrap();
     let listed = config.source.unwrap().members;
     assert_eq!(listed["other-0"], ["http://o:2380"]);
     assert_eq!(listed["src-0"], ["http://10.0.0.1:2380"], "the spec's word counts");
@@ -532,22 +488,20 @@ fn object_of_another_owner_is_kept_and_reported() {
 
 #[test]
 fn a_foreign_change_is_fixed_by_uid() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     let at = world.objects.iter().position(|object| object.name == "main-client").unwrap();
     world.objects[at].object["spec"]["ports"][0]["port"] = 1.into();
 
-    let steps = world.decide().writes;
-    assert!(matches!(&steps[..], [Write::Apply {
-            kind: Kind::Service, uid: Some(uid), ..
-        }] if uid == "uid-main-client"));
+    assert_writes!(
+        world.decide().writes,
+        [Write::Apply { kind: Kind::Service, uid: Some(uid), .. }] if uid == "uid-main-client"
+    );
 }
 
 /// For example those that are left because their Etcd was deleted without its finalizer.
 #[test]
 fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.etcd.uid = "later".to_owned();
     for object in &mut world.objects {
         object.object["metadata"]["labels"] =
@@ -567,8 +521,7 @@ fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
 
 #[test]
 fn restored_role_binding_gets_its_missing_role_first() {
-    let mut world = World::running(&three());
-    world.record("9");
+    let mut world = World::recorded(&three());
     world.objects.retain(|object| object.kind != Kind::Role);
     let binding = world.objects.iter_mut().find(|object| object.kind == Kind::RoleBinding).unwrap();
     binding.object["metadata"]["annotations"][crate::controller::render::BELONGS_TO] =

@@ -13,9 +13,7 @@ impl World {
 
 /// Returns a joined Etcd with a queued operation, whose status was recorded and then lost.
 fn without_status() -> World {
-    let mut world = World::running(&joining());
-    world.record("9");
-    world.settle();
+    let mut world = World::settled(&joining());
     world.request("later", &json!({"restart": {}}));
 
     let Some(Write::RecordStatus { text, .. }) = world.decide().record else {

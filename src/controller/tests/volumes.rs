@@ -8,8 +8,7 @@ type Edit = fn(&mut Value);
 
 /// Returns a running cluster that wants volumes of this size, and has volumes of 16Gi.
 fn wanting(size: &str) -> World {
-    let mut world = World::running(&json!({"replicas": 3, "storageCapacity": size}));
-    world.record("9");
+    let mut world = World::recorded(&json!({"replicas": 3, "storageCapacity": size}));
     world.etcd.status = world.decide().status;
     world.make();
     world
@@ -85,9 +84,7 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
     assert_eq!(ordinals(&world.decide().writes), [2, 1], "the next, and the rejected one again");
     world.failures =
         (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
-    let ConditionState { status, message, .. } = world.condition("Supported");
-    assert_eq!(status, "False", "{message}");
-    assert!(message.contains("main-1 stays 16Gi: only dynamically"), "{message}");
+    world.assert_condition("Supported", "False", "main-1 stays 16Gi: only dynamically");
     assert_eq!(world.condition("AllMembersUpdated").status, "True");
     assert_eq!(world.decide().status.last_errors, []);
 
@@ -126,15 +123,13 @@ fn too_large_request_can_be_lowered_until_the_volume_has_grown() {
         claim_of(&mut world, ordinal).capacity = Some("20Gi".to_owned());
     }
     assert_eq!(grown(&world), None);
-    assert!(
-        world.condition("Supported").message.contains("main-2 stays 10Ti: volumes can't shrink")
-    );
+    world.assert_message_has("Supported", "main-2 stays 10Ti: volumes can't shrink");
 
     // A request that can't be lowered any more keeps nothing waiting.
     claim_of(&mut world, 2).capacity = Some("20Gi".to_owned());
     assert_eq!(grown(&world), None);
     assert_eq!(world.condition("AllMembersUpdated").status, "True");
-    assert!(world.condition("Supported").message.contains("goes on requesting 10Ti"));
+    world.assert_message_has("Supported", "goes on requesting 10Ti");
 }
 
 #[test]
@@ -147,10 +142,10 @@ fn driver_that_grows_only_unmounted_volumes_gets_another_pod() {
         world.pods[ordinal].created = Some("2026-11-29T20:00:00Z".parse().unwrap());
     }
 
-    let steps = world.decide().writes;
-    assert!(
-        matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("mounted again")),
-        "{steps:?}"
+    assert_writes!(
+        world.decide().writes,
+        [Write::ReplacePod { pod, because }]
+            if pod.name == "main-2" && because.contains("mounted again")
     );
 }
 
@@ -164,11 +159,9 @@ fn resized(resources: &Value, change: Edit) -> World {
         before["limits"] = json!({"memory": "1Gi"});
     }
 
-    let mut world = World::running(&spec(&before));
-    world.record("9");
+    let mut world = World::recorded(&spec(&before));
     world.etcd.status = world.decide().status;
-    let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    let mut pod = set.object["spec"]["template"].clone();
+    let mut pod = world.first(Kind::StatefulSet)["spec"]["template"].clone();
     pod["status"] = json!({"observedGeneration": 1});
     change(&mut pod);
 
@@ -192,10 +185,7 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
     for ordinal in [2, 1, 0] {
         let steps = world.decide().writes;
         // If the spec goes back now, the pod must not count as updated.
-        assert!(
-            matches!(&steps[..], [Write::MarkRevision(_, revision)] if revision == "resizing"),
-            "{steps:?}"
-        );
+        assert_writes!(steps, [Write::MarkRevision(_, revision)] if revision == "resizing");
 
         world.pods[ordinal].revision = "resizing".to_owned();
         let steps = world.decide().writes;
@@ -216,10 +206,9 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
         assert_eq!(world.decide().writes, [], "one at a time");
         assert_eq!(world.condition("AllMembersUpdated").status, "False");
         edit(&mut world, ordinal, |pod| pod["status"]["conditions"] = Value::Null);
-        let steps = world.decide().writes;
-        assert!(
-            matches!(&steps[..], [Write::MarkRevision(_, revision)] if revision == TEMPLATE),
-            "{steps:?}"
+        assert_writes!(
+            world.decide().writes,
+            [Write::MarkRevision(_, revision)] if revision == TEMPLATE
         );
 
         world.pods[ordinal].revision = TEMPLATE.to_owned();
@@ -258,10 +247,8 @@ fn pod_that_can_not_be_resized_is_replaced() {
     for (at, (why, change)) in cases.into_iter().enumerate() {
         let mut world = resized(&more, change);
         if at == 6 {
-            let set =
-                world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
-            set.object["spec"]["template"]["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] =
-                "now".into();
+            let pod = &mut world.first_mut(Kind::StatefulSet)["spec"]["template"];
+            pod["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] = "now".into();
         }
 
         let steps = world.decide().writes;
@@ -278,12 +265,12 @@ fn pod_is_replaced_only_if_the_api_server_never_resizes_it() {
     world.pods.iter_mut().for_each(|pod| pod.revision = "resizing".to_owned());
     world.failures = vec![Problem::new(ProblemCode::ResizePod, "exceeded quota")];
     let decision = world.decide();
-    assert!(matches!(&decision.writes[..], [Write::ResizePod { .. }]), "{:?}", decision.writes);
+    assert_writes!(decision.writes, [Write::ResizePod { .. }]);
     assert_eq!(decision.status.last_errors[0].description, "exceeded quota");
 
     world.failures = vec![Problem::new(ProblemCode::ResizeUnsupported, "pods/resize isn't found")];
     let decision = world.decide();
-    assert!(matches!(&decision.writes[..], [Write::ReplacePod { .. }]), "{:?}", decision.writes);
+    assert_writes!(decision.writes, [Write::ReplacePod { .. }]);
     assert_eq!(decision.status.last_errors, []);
 }
 
@@ -312,6 +299,6 @@ fn foreign_service_that_members_do_not_need_hinders_no_update() {
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
 
     let decision = world.decide();
-    assert!(matches!(&decision.writes[..], [Write::ReplacePod { .. }]), "{:?}", decision.writes);
+    assert_writes!(decision.writes, [Write::ReplacePod { .. }]);
     assert_eq!(decision.status.last_errors[0].code, "ERR_FOREIGN_OBJECT");
 }

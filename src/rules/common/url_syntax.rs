@@ -26,6 +26,11 @@ impl UrlForm {
         address.port.is_none() && self.needs_port
     }
 
+    fn accepts(self, url: &str) -> bool {
+        let Ok(address) = Address::read(url) else { return false };
+        !self.has_wrong_scheme(&address) && !self.lacks_port(&address)
+    }
+
     /// Returns the address with the scheme that the list needs, and with a port.
     fn complete(self, mut address: Address) -> Address {
         address.https = self.has_tls.unwrap_or(address.https);
@@ -74,9 +79,8 @@ pub(super) fn explain_syntax(text: &str, fault: &Fault, form: UrlForm) -> Mistak
 fn fix_url_with_user(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
     let scheme = text.split("://").next()?;
     let (_, after_user) = text.rsplit_once('@')?;
-    let is_only_fault = *fault == Fault::UserInfo
-        && Address::read(&format!("{scheme}://{after_user}"))
-            .is_ok_and(|address| !form.has_wrong_scheme(&address) && !form.lacks_port(&address));
+    let is_only_fault =
+        *fault == Fault::UserInfo && form.accepts(&format!("{scheme}://{after_user}"));
     if is_only_fault {
         return None;
     }
@@ -104,8 +108,7 @@ fn explain_several_urls(text: &str, form: UrlForm) -> Option<Mistake> {
 
     let is_valid = |url: &&str| {
         let url = url.rsplit('=').next().filter(|_| are_named).unwrap_or(url);
-        Address::read(url)
-            .is_ok_and(|address| !form.has_wrong_scheme(&address) && !form.lacks_port(&address))
+        form.accepts(url)
     };
     let fix = if urls.iter().all(is_valid) {
         how.into()

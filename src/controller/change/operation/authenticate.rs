@@ -16,7 +16,6 @@ use crate::controller::render::users::wanted_users;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{OpStage, OpState};
-use crate::etcd::raw::at;
 use crate::member::security::{Logins, PASSWORD};
 use crate::member::users::Users;
 use crate::member::{Action, Authentication, PasswordRef};
@@ -32,8 +31,7 @@ pub(in crate::controller::change) fn shape_users(observed: &mut Derived, securit
     let Some(wanted) = &security.wanted.authentication else { return };
     let Some(Ok(revision)) = &security.passwords else { return };
     // While the only member restarts, no pod reports, and its open task still needs the list.
-    let is_listed =
-        observed.config_map().is_some_and(|map| at(&map.object, "data").get(Users::KEY).is_some());
+    let is_listed = observed.config_map().is_some_and(|map| map.has_key(Users::KEY));
     if !is_listed && observed.pods.iter().all(|pod| logins(pod).is_none()) {
         return;
     }

@@ -137,10 +137,8 @@ impl Cluster {
                 let ordinal = self.pod(&pod.name).ordinal;
                 assert!(self.members.remove(&self.world.etcd.member(ordinal)));
                 let pod = self.pod(&pod.name);
-                (pod.is_ready, pod.removal_requested) = (false, report_mut(pod).id);
-                let report = report_mut(pod);
-                (report.left, report.role, report.waiting) =
-                    (true, None, waits(WaitReason::Removed));
+                pod.removal_requested = report_mut(pod).id;
+                leave(pod);
             }
             Write::PutSecret(secret) => issuers::store(&mut self.world, secret),
             Write::ApplyCertificate(certificate) => issuers::issue(&mut self.world, certificate),

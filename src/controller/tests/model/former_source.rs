@@ -1,9 +1,9 @@
 //! The source changes after the join: members leave or stop, and another cluster gets its address.
 
-use super::pairs::{settle, until, until_quiet};
+use super::pairs::{conclude, settle, until, until_quiet};
 use super::run::{Fault, Run};
 use super::searches::one;
-use super::surroundings::{begin, conclude};
+use super::surroundings::begin;
 use super::world::SOURCE;
 use crate::member::ClusterId;
 

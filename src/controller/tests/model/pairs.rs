@@ -12,7 +12,7 @@ use super::namespace::memory;
 use super::obstacles::Obstacle;
 use super::run::Run;
 use super::upkeep::{CORRUPT, NOSPACE};
-use super::world::{Scenario, Shared, World};
+use super::world::{Scenario, World};
 use crate::controller::Kind;
 
 /// Number of steps after the second change during which processes crash.
@@ -29,27 +29,24 @@ pub(super) struct Pair {
     pub(super) seed: u64,
 }
 
+pub(super) fn conclude(run: &Run, title: &str) -> Result<BTreeSet<String>, String> {
+    let world = run.world.borrow();
+    if world.violations.is_empty() {
+        return Ok(world.seen.clone());
+    }
+    Err(format!("{title}: {}\n{}", world.violations.join("; "), world.history.join("\n")))
+}
+
 impl Pair {
     /// Does the run without a guard, if one is named. Returns what it has covered. The error has
     /// the violations, and everything that happened before.
     pub(super) fn run(&self, without: &'static str) -> Result<BTreeSet<String>, String> {
-        let world = self.finish(without);
-        let world = world.borrow();
-        if world.violations.is_empty() {
-            return Ok(world.seen.clone());
-        }
-
-        Err(format!(
-            "{:?} of {}, seed {}: {}\n{}",
-            self.changes,
-            self.scenario.etcds[0].2,
-            self.seed,
-            world.violations.join("; "),
-            world.history.join("\n")
-        ))
+        let members = self.scenario.etcds[0].2;
+        let title = format!("{:?} of {members}, seed {}", self.changes, self.seed);
+        conclude(&self.finish(without), &title)
     }
 
-    fn finish(&self, without: &'static str) -> Shared {
+    fn finish(&self, without: &'static str) -> Run {
         let mut choices = Choices::seeded(self.seed);
         choices.calm = true;
         let mut run = Run::new(&self.scenario, choices, without);
@@ -103,7 +100,7 @@ impl Pair {
             world.now += Duration::from_hours(hours);
         }
         self.check_end(&mut run.world.borrow_mut());
-        run.world
+        run
     }
 
     fn is_gentle(&self) -> bool {

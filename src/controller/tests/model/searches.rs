@@ -17,7 +17,7 @@ use super::incidents::Incident;
 use super::obstacles::Obstacle;
 use super::pairs::{Pair, settle, until};
 use super::run::{Run, may_hit};
-use super::surroundings::{Past, Surrounded};
+use super::surroundings::{Past, Surrounded, begin};
 use super::world::{Scenario, Wish};
 use crate::admission::Enforcement;
 use crate::controller::plan::{Mechanism, Write};
@@ -334,6 +334,10 @@ fn run_all(pairs: &[Pair]) -> BTreeMap<String, Pair> {
     all.flat_map(|(number, seen)| seen.into_iter().map(move |one| (one, pairs[number]))).collect()
 }
 
+fn run_pair(scenario: Scenario, changes: [Change; 2], seed: u64) {
+    run_all(&[Pair { scenario, changes, seed }]);
+}
+
 #[test]
 fn no_pair_of_changes_breaks_a_promise() {
     // The later ones end as a rollout or an operation, which the earlier ones cover.
@@ -368,23 +372,16 @@ fn no_change_with_an_obstacle_breaks_a_promise() {
 
 #[test]
 fn members_do_not_move_to_pods_with_a_certificate_that_fails() {
-    run_all(&[Pair {
-        scenario: BOOTSTRAP,
-        changes: [
-            Change::Task("replaceVolumes", "{}"),
-            Change::Lasting(Obstacle::WrongCertificate),
-        ],
-        seed: 161,
-    }]);
+    run_pair(
+        BOOTSTRAP,
+        [Change::Task("replaceVolumes", "{}"), Change::Lasting(Obstacle::WrongCertificate)],
+        161,
+    );
 }
 
 #[test]
 fn authentication_waits_for_a_member_that_starts_without_the_key() {
-    run_all(&[Pair {
-        scenario: one(0, 2, None),
-        changes: [Change::Upgrade, Change::SwitchSecurity],
-        seed: 533,
-    }]);
+    run_pair(one(0, 2, None), [Change::Upgrade, Change::SwitchSecurity], 533);
 }
 
 #[test]
@@ -461,16 +458,12 @@ fn write_that_keeps_failing_blocks_no_drain() {
 
 #[test]
 fn restore_with_a_wrong_image_keeps_the_quorum() {
-    run_all(&[Pair {
-        scenario: BOOTSTRAP,
-        changes: [Change::Lasting(Obstacle::WrongImage), RESTORE],
-        seed: 42,
-    }]);
+    run_pair(BOOTSTRAP, [Change::Lasting(Obstacle::WrongImage), RESTORE], 42);
 }
 
 #[test]
 fn downgrade_takes_another_snapshot_after_a_recovery() {
-    run_all(&[Pair { scenario: BOOTSTRAP, changes: [DOWNGRADE, RECOVER], seed: 358 }]);
+    run_pair(BOOTSTRAP, [DOWNGRADE, RECOVER], 358);
 }
 
 #[test]
@@ -489,9 +482,7 @@ fn every_change_ends_well_if_the_status_is_wiped() {
 /// No pair loses two disks and leaves a quorum.
 #[test]
 fn two_lost_disks_of_five_are_replaced() {
-    let mut choices = Choices::seeded(0);
-    choices.calm = true;
-    let mut run = Run::new(&one(0, 5, None), choices, "");
+    let mut run = begin(&one(0, 5, None), "");
     assert!(settle(&mut run), "no cluster is formed");
 
     for ordinal in [3, 4] {
@@ -508,20 +499,12 @@ fn two_lost_disks_of_five_are_replaced() {
 
 #[test]
 fn member_that_left_just_before_a_hibernation_joins_again() {
-    run_all(&[Pair {
-        scenario: BOOTSTRAP,
-        changes: [Change::ScaleIn, Change::Hibernate],
-        seed: 469,
-    }]);
+    run_pair(BOOTSTRAP, [Change::ScaleIn, Change::Hibernate], 469);
 }
 
 #[test]
 fn scale_in_ends_if_a_leaving_member_loses_its_node() {
-    run_all(&[Pair {
-        scenario: BOOTSTRAP,
-        changes: [Change::ScaleIn, Change::Lasting(Obstacle::LostNode)],
-        seed: 224,
-    }]);
+    run_pair(BOOTSTRAP, [Change::ScaleIn, Change::Lasting(Obstacle::LostNode)], 224);
 }
 
 /// Returns what is covered while a cluster forms. A volume is lost as soon as a pod has the first

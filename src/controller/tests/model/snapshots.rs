@@ -1,9 +1,9 @@
 //! A namespace is restored from volume snapshots of different moments, which arrive in any order.
 
 use super::incidents::Incident;
-use super::pairs::{settle, until_quiet};
+use super::pairs::{conclude, settle, until_quiet};
 use super::searches::one;
-use super::surroundings::{begin, conclude};
+use super::surroundings::begin;
 use super::world::{Volume, World};
 use crate::controller::observe::Claim;
 use crate::long::at_most;

@@ -2,10 +2,10 @@
 
 use super::choices::Choices;
 use super::etcd::{Entry, Log, Member};
-use super::pairs::{settle, until, until_quiet};
+use super::pairs::{conclude, settle, until, until_quiet};
 use super::run::Run;
 use super::searches::{one, search};
-use super::surroundings::{begin, conclude, retire_source};
+use super::surroundings::{begin, retire_source};
 use super::world::{SOURCE, Volume, World};
 use crate::long::at_most;
 use crate::member::MemberId;

@@ -14,7 +14,7 @@ use super::harm::Editing;
 use super::incidents::{Act, FINALIZER, Incident};
 use super::kubernetes::task;
 use super::obstacles::Obstacle;
-use super::pairs::{is_at_rest, settle, until, until_quiet};
+use super::pairs::{conclude, is_at_rest, settle, until, until_quiet};
 use super::run::Run;
 use super::searches::{one, search, seeds};
 use super::world::{Scenario, World};
@@ -49,14 +49,6 @@ pub(super) fn retire_source(world: &mut World, at: usize) {
         etcd["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster");
     };
     assert!(world.update(at, retire));
-}
-
-pub(super) fn conclude(run: &Run, title: &str) -> Result<BTreeSet<String>, String> {
-    let world = run.world.borrow();
-    if world.violations.is_empty() {
-        return Ok(world.seen.clone());
-    }
-    Err(format!("{title}: {}\n{}", world.violations.join("; "), world.history.join("\n")))
 }
 
 impl Surrounded {
