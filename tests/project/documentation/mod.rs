@@ -15,7 +15,7 @@ mod tour;
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::collections::{BTreeMap, BTreeSet};
     use std::fmt::Write;
     use std::fs;
     use std::sync::Arc;
@@ -304,7 +304,21 @@ mod tests {
         }
     }
 
-    /// The documentation lists the metrics of the server, with their types and descriptions.
+    /// Returns the generated part of `docs/metrics.md` that lists a metric. Each part says which
+    /// process serves its metrics.
+    fn part_of_metric(name: &str) -> &'static str {
+        match name.trim_start_matches("etcd_warden_").split('_').next() {
+            Some("build" | "log") => "process",
+            Some("cache" | "stored") => "stored",
+            Some("ca" | "leaves" | "leader" | "lease") => "certificates",
+            Some("reconcile" | "reconciles" | "etcd" | "etcds") => "controller",
+            Some("controller") if name.starts_with("etcd_warden_") => "controller",
+            Some("loop") => "deprecated",
+            _ => "server",
+        }
+    }
+
+    /// The documentation lists the metrics of each process, with their types and descriptions.
     #[tokio::test(flavor = "multi_thread")]
     async fn the_metrics_are_documented() {
         let server = start(|config| {
@@ -330,8 +344,7 @@ mod tests {
         };
         text.extend(more.lines().filter(is_missing).map(|line| format!("{line}\n")));
 
-        let mut table =
-            String::from("| metric | type | labels | what it counts |\n|---|---|---|---|\n");
+        let mut tables = BTreeMap::<&str, String>::new();
         for help in text.lines().filter_map(|line| line.strip_prefix("# HELP ")) {
             let (name, meaning) = help.split_once(' ').unwrap();
             let kind = text
@@ -349,13 +362,22 @@ mod tests {
                 text.lines().find_map(|line| line.strip_prefix(&series)).unwrap_or_default();
             let labels: Vec<&str> =
                 labels.split(',').filter_map(|label| Some(label.split_once('=')?.0)).collect();
+
+            // The program runs without a controller and without self-managed certificates.
+            let part = part_of_metric(name);
+            let is_served = more.contains(&format!("# HELP {name} "));
+            assert_eq!(is_served, ["process", "server", "stored"].contains(&part), "{name}");
+
             let _ = writeln!(
-                table,
+                tables.entry(part).or_default(),
                 "| `{name}{suffix}` | {kind} | {} | {meaning} |",
                 labels.join(", ")
             );
         }
 
-        check_part("docs/metrics.md", "metrics", &table);
+        let head = "| metric | type | labels | what it counts |\n|---|---|---|---|\n";
+        for (part, rows) in tables {
+            check_part("docs/metrics.md", part, &format!("{head}{rows}"));
+        }
     }
 }
