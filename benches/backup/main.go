@@ -1,5 +1,5 @@
 // Backs a database up and recovers it in three ways, and prints what each costs: with etcd-warden, with etcdctl, and by sending
-// the changes since a snapshot to a new etcd, as etcd-backup-restore does. docs/performance-backups.md has the command.
+// the changes since a snapshot to a new etcd, as etcd-backup-restore does. docs/performance.md#backups has the command.
 package main
 
 import (

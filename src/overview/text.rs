@@ -101,7 +101,7 @@ fn head(summary: &Summary) -> Vec<Line> {
         lines.push(line(
             Mark::Bad,
             "no status yet: does the controller run? See \
-             etcd-warden explain docs/no-progress.md#the-controller-does-nothing",
+             etcd-warden explain docs/troubleshooting.md#the-controller-does-nothing",
         ));
     } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));

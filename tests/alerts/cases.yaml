@@ -413,7 +413,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning, phase: Joining}
       exp_annotations:
         summary: The Etcd shop/main has been in phase Joining for over an hour.
-        runbook: docs/no-progress.md
+        runbook: docs/troubleshooting.md#a-change-makes-no-progress
         description: >-
           etcd-warden status main -n shop says what it waits for. The phase Maintaining has no alert, since its
           operations have deadlines.
@@ -429,7 +429,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: No etcd-warden controller is active.
-        runbook: docs/no-progress.md#the-controller-does-nothing
+        runbook: docs/troubleshooting.md#the-controller-does-nothing
         description: >-
           Changes of Etcds have no effect until one is; running clusters continue. Run kubectl -n etcd-warden get
           pods. The controllers' log says what is wrong with the Lease etcd-warden-loop.
@@ -453,7 +453,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: etcd-warden's controller has reconciled no Etcd for half an hour.
-        runbook: docs/no-progress.md#the-controller-does-nothing
+        runbook: docs/troubleshooting.md#the-controller-does-nothing
         description: >-
           There are Etcds, but it can't watch them, or fails with each. /readyz?verbose and the log say why.
 - name: there is no Etcd to look at
@@ -474,7 +474,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: etcd-warden's controller keeps failing to reconcile an Etcd.
-        runbook: docs/no-progress.md
+        runbook: docs/troubleshooting.md#a-change-makes-no-progress
         description: >-
           etcd-warden status -A shows which Etcd it is, and its status.lastErrors says why.
 - name: a tool changes back what the controller has put right
@@ -488,7 +488,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: Something keeps overwriting what etcd-warden's controller writes.
-        runbook: docs/no-progress.md#the-controller-does-nothing
+        runbook: docs/troubleshooting.md#the-controller-does-nothing
         description: >-
           Another controller or a tool changes the same objects. The API server's audit log names it.
 - name: a member stays away

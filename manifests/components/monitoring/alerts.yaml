@@ -249,7 +249,7 @@ spec:
         severity: warning
       annotations:
         summary: The Etcd {{ $labels.namespace }}/{{ $labels.etcd }} has been in phase {{ $labels.phase }} for over an hour.
-        runbook: docs/no-progress.md
+        runbook: docs/troubleshooting.md#a-change-makes-no-progress
         description: >-
           etcd-warden status {{ $labels.etcd }} -n {{ $labels.namespace }} says what it waits for. The phase Maintaining
           has no alert, since its operations have deadlines.
@@ -265,7 +265,7 @@ spec:
         severity: warning
       annotations:
         summary: No etcd-warden controller is active.
-        runbook: docs/no-progress.md#the-controller-does-nothing
+        runbook: docs/troubleshooting.md#the-controller-does-nothing
         description: >-
           Changes of Etcds have no effect until one is; running clusters continue. Run kubectl -n etcd-warden get
           pods. The controllers' log says what is wrong with the Lease etcd-warden-loop.
@@ -279,7 +279,7 @@ spec:
         severity: warning
       annotations:
         summary: etcd-warden's controller has reconciled no Etcd for half an hour.
-        runbook: docs/no-progress.md#the-controller-does-nothing
+        runbook: docs/troubleshooting.md#the-controller-does-nothing
         description: >-
           There are Etcds, but it can't watch them, or fails with each. /readyz?verbose and the log say why.
     - alert: EtcdWardenControllerFails
@@ -289,7 +289,7 @@ spec:
         severity: warning
       annotations:
         summary: etcd-warden's controller keeps failing to reconcile an Etcd.
-        runbook: docs/no-progress.md
+        runbook: docs/troubleshooting.md#a-change-makes-no-progress
         description: >-
           etcd-warden status -A shows which Etcd it is, and its status.lastErrors says why.
     # A join of five members causes some hundred writes within minutes, and then none.
@@ -300,7 +300,7 @@ spec:
         severity: warning
       annotations:
         summary: Something keeps overwriting what etcd-warden's controller writes.
-        runbook: docs/no-progress.md#the-controller-does-nothing
+        runbook: docs/troubleshooting.md#the-controller-does-nothing
         description: >-
           Another controller or a tool changes the same objects. The API server's audit log names it.
   # About the members themselves, by etcd's own metrics.

@@ -85,7 +85,7 @@ impl Restored {
         if self.volume.learner {
             // The learner may have been promoted before the other snapshots were taken.
             let remedy = if self.voters.others > 0 {
-                "see docs/restore-snapshot.md#a-shared-cluster"
+                "see docs/restore-new.md#a-shared-cluster"
             } else {
                 &recover
             };
@@ -106,7 +106,7 @@ impl Restored {
 
         let remedy = if self.voters.others > 0 {
             "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: \
-             see docs/restore-snapshot.md#a-shared-cluster"
+             see docs/restore-new.md#a-shared-cluster"
                 .to_owned()
         } else {
             recover

@@ -14,19 +14,16 @@ macro_rules! pages {
 /// The pages, by path in `docs/`. Commands have `help` instead, and the pages that only evaluate
 /// the project are left out.
 const PAGES: &[(&str, &str)] = pages!(
-    "README" "alerts" "annotations" "audit" "audit-record" "audit-replay" "audit-summary" "back-up"
-    "backup-format" "backup-stores" "bitnami" "ci" "clients" "compatibility" "control-plane"
-    "damaged" "dashboard" "database-full" "delete" "deleted-pvc" "druid-differences" "etcd-version"
-    "expired-certificate" "fields" "flags" "footprint" "how-it-works" "install" "install-settings"
-    "join" "json" "levels" "lint" "lint-reference" "lost-nodes" "member-down" "members-differ"
-    "metrics" "migrate" "namespaces" "network" "no-progress" "operate" "operations" "permissions"
-    "platform" "prepare-join" "read-keys" "reasons" "recipes" "recover" "render" "replace-cluster"
-    "restore-limits" "restore-namespace" "restore-new" "restore-snapshot" "retention" "rollouts"
-    "rotate-ca" "rule-details" "rules" "rules/crd" "safety" "salvage-report" "scan" "security"
-    "server" "server-failures" "server-register" "server-tls" "settings" "start" "start-druid"
-    "status" "takeover" "threats" "tls" "troubleshooting" "tune" "undo" "undo-kubernetes"
-    "undo-plan" "undo-prefixes" "uninstall" "upgrade" "upgrade-steps" "users" "validate"
-    "verify-backups" "webhook-down"
+    "README" "alerts" "annotations" "audit" "audit-record" "back-up" "backup-format" "backup-stores"
+    "bitnami" "ci" "clients" "comparison" "compatibility" "control-plane" "damaged" "database-full"
+    "delete" "deleted-pvc" "expired-certificate" "fields" "flags" "footprint" "how-it-works"
+    "install" "install-settings" "join" "json" "lint" "lint-reference" "lost-nodes" "member-down"
+    "members-differ" "metrics" "migrate" "namespaces" "operate" "operations" "permissions"
+    "platform" "prepare-join" "read-keys" "reasons" "recover" "render" "restore-namespace"
+    "restore-new" "rollouts" "rule-details" "rules" "rules/crd" "safety" "salvage-report" "security"
+    "server" "server-failures" "server-tls" "start" "start-druid" "status" "takeover" "threats"
+    "tls" "troubleshooting" "tune" "undo" "undo-kubernetes" "uninstall" "upgrade" "upgrade-steps"
+    "users" "verify-backups" "webhook-down"
 );
 
 /// The site's configuration. The redirects in this file map old pages and sections to the current

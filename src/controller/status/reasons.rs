@@ -67,7 +67,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::CatchingUp => ("",
             "etcd is starting, or copies the data. Gigabytes over a slow line can take an hour. A \
              join that fails starts again by itself."),
-        WaitReason::Version => ("etcd-version.md",
+        WaitReason::Version => ("operate.md#upgrade-etcd",
             "The image's etcd doesn't fit the cluster. Use the cluster's minor, or the next one. \
              During a join you can only raise the image: if it is too new, cancel the move, or \
              upgrade the source first."),
@@ -101,7 +101,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "The agent can't read its configuration or write its report. Check the API server, \
              NetworkPolicies and the pod's ServiceAccount. A running etcd continues, and a member \
              with data starts after 10 s."),
-        WaitReason::Restoring => ("replace-cluster.md",
+        WaitReason::Restoring => ("recover.md#replace-the-cluster",
             "The member prepares the data of a new cluster, and the message shows how far it is."),
         WaitReason::RestoreFailed => ("restore-new.md",
             "The backup can't be restored. Correct the credentials, the store, or the moment in \

@@ -7,7 +7,7 @@ use super::kind::{ConditionStatus, ConditionType};
 
 pub(crate) const DOWN_PAGE: &str = "troubleshooting.md#etcd-is-down";
 pub(crate) const MEMBER_PAGE: &str = "member-down.md";
-pub(crate) const CHANGE_PAGE: &str = "no-progress.md";
+pub(crate) const CHANGE_PAGE: &str = "troubleshooting.md#a-change-makes-no-progress";
 pub(crate) const BACKUP_PAGE: &str = "verify-backups.md#backups-fail";
 pub(crate) const DISK_PAGE: &str = "member-down.md#a-disk-is-lost";
 pub(crate) const FULL_PAGE: &str = "database-full.md";

@@ -35,7 +35,7 @@ reasons! {
     QuorumLost: False, [Ready], DOWN_PAGE,
         "Too few voters answer, so clients can neither read nor write. If their volumes won't \
          return, run `etcd-warden recover NAME --dry-run`.";
-    Restoring: False, [Ready], "replace-cluster.md",
+    Restoring: False, [Ready], "recover.md#replace-the-cluster",
         "A restore, a recovery or a revert has stopped the members, and the new cluster hasn't \
          started yet.";
     NotQuorateYet: Unknown, [Ready], MEMBER_PAGE,

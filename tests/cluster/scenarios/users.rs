@@ -15,7 +15,7 @@ use crate::harness::{
 const SOON: Duration = Duration::from_mins(2);
 const PAGES: &str = concat!(
     include_str!("../../../docs/users.md"),
-    include_str!("../../../docs/recipes.md"),
+    include_str!("../../../docs/clients.md"),
     include_str!("../../../docs/delete.md")
 );
 pub(super) const CERTIFICATE: &str = "--cert tls.crt --key tls.key";

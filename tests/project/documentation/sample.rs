@@ -96,8 +96,8 @@ async fn sample_and_output_of_audit_are_up_to_date() {
     for (page, part, arguments) in [
         ("docs/audit.md", "list", "audit list --since 2026-11-28 audit.log"),
         ("docs/audit.md", "show", "audit show 525e audit.log"),
-        ("docs/audit-summary.md", "summary", "audit summary --top 3 audit.log"),
-        ("docs/audit-replay.md", "replay", "audit replay --deletion-protection audit.log"),
+        ("docs/audit.md", "summary", "audit summary --top 3 audit.log"),
+        ("docs/audit.md", "replay", "audit replay --deletion-protection audit.log"),
     ] {
         let output = printed(folder.path(), arguments);
         check_part(page, part, &format!("```text\n$ etcd-warden {arguments}\n{output}```\n"));

@@ -68,7 +68,7 @@ impl OperationKind for RotateCa {
         if !Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)) {
             let message = format!(
                 "{} has no CA of the controller: \
-                 `etcd-warden explain docs/rotate-ca.md#replace-your-own-ca` says how to replace \
+                 `etcd-warden explain docs/tls.md#replace-your-own-ca` says how to replace \
                  another one",
                 etcd.name
             );
