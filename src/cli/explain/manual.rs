@@ -11,19 +11,19 @@ macro_rules! pages {
     };
 }
 
-/// The pages, by path in `docs/`. Commands have `help` instead, and the pages that only evaluate
-/// the project are left out.
+/// The pages, by path in `docs/`. Commands have `help` instead, and the pages that only report
+/// measurements are left out.
 const PAGES: &[(&str, &str)] = pages!(
     "README" "alerts" "annotations" "audit" "audit-record" "back-up" "backup-format" "backup-stores"
     "bitnami" "ci" "clients" "comparison" "compatibility" "control-plane" "damaged" "database-full"
-    "delete" "deleted-pvc" "expired-certificate" "fields" "flags" "footprint" "how-it-works"
-    "install" "install-settings" "join" "json" "lint" "lint-reference" "lost-nodes" "member-down"
+    "delete" "deleted-pvc" "expired-certificate" "fields" "flags" "how-it-works" "install"
+    "install-settings" "join" "json" "lint" "lint-reference" "lost-nodes" "member-down"
     "members-differ" "metrics" "migrate" "namespaces" "operate" "operations" "permissions"
-    "platform" "prepare-join" "read-keys" "reasons" "recover" "render" "restore-namespace"
-    "restore-new" "rollouts" "rule-details" "rules" "rules/crd" "safety" "salvage-report" "security"
-    "server" "server-failures" "server-tls" "start" "start-druid" "status" "takeover" "threats"
-    "tls" "troubleshooting" "tune" "undo" "undo-kubernetes" "uninstall" "upgrade" "upgrade-steps"
-    "users" "verify-backups" "webhook-down"
+    "prepare-join" "read-keys" "reasons" "recover" "render" "restore-namespace" "restore-new"
+    "rollouts" "rule-details" "rules" "rules/crd" "safety" "salvage-report" "security" "server"
+    "server-failures" "server-tls" "start" "start-druid" "status" "takeover" "threats" "tls"
+    "troubleshooting" "tune" "undo" "undo-kubernetes" "uninstall" "upgrade" "upgrade-steps" "users"
+    "verify-backups" "webhook-down"
 );
 
 /// The site's configuration. The redirects in this file map old pages and sections to the current

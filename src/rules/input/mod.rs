@@ -3,7 +3,6 @@
 
 pub(super) mod additional_urls;
 mod change;
-pub(super) mod combined;
 pub(super) mod compaction;
 pub(super) mod embedded;
 pub(super) mod etcd_settings;
@@ -16,6 +15,7 @@ pub(super) mod schedules;
 pub(super) mod secrets;
 pub(super) mod security;
 mod settings;
+pub(super) mod shared;
 pub(super) mod sizes;
 pub(super) mod source_edits;
 mod view;

@@ -28,7 +28,7 @@ fn list_resources(rules: &[Interception], is_foreign: bool) -> BTreeSet<String> 
 #[test]
 #[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn installations_intercept_what_the_manual_says() {
-    let manual = std::fs::read_to_string(manifests("../docs/footprint.md")).unwrap();
+    let manual = std::fs::read_to_string(manifests("../docs/install.md")).unwrap();
     let chart = Chart::package();
     let mut smaller = Vec::new();
     for (folder, value) in INSTALLATIONS {
@@ -42,7 +42,7 @@ fn installations_intercept_what_the_manual_says() {
         });
 
         let row = format!("| `{folder}` | {own} | {foreign} |");
-        assert!(manual.contains(&row), "docs/footprint.md lacks {row}");
+        assert!(manual.contains(&row), "docs/install.md lacks {row}");
         smaller = rules;
     }
 

@@ -7,10 +7,10 @@ use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, Bootstrap, EtcdConfig, Field, UrlsOfMembers};
 use crate::rules::common::lists::is_empty;
 use crate::rules::finding::{Finding, Report, forbidden};
-use crate::rules::input::combined::{CombinedCluster, left_behind};
 use crate::rules::input::ports::{ChangedPort, changed_ports};
 use crate::rules::input::replicas::{REPLICAS, replicas_changed};
 use crate::rules::input::security::{TLS_FIELDS, TlsUse};
+use crate::rules::input::shared::{SharedCluster, left_behind};
 use crate::rules::input::source_edits::{
     describe_advertised_edit, describe_endpoints_edit, describe_members_edit, is_reordered,
 };
@@ -64,7 +64,7 @@ fn forbid_list_edit(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
 
 /// Whether deleting the Etcd would cost the existing cluster its quorum.
 fn are_votes_needed(change: &Change<'_>) -> bool {
-    left_behind(change.old, change.settings).is_some_and(CombinedCluster::loses_quorum)
+    left_behind(change.old, change.settings).is_some_and(SharedCluster::loses_quorum)
 }
 
 /// Rejects removing the existing cluster before the join is complete.

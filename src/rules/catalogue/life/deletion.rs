@@ -2,8 +2,8 @@
 
 use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, Status};
 use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
-use crate::rules::input::combined::{
-    CombinedCluster, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
+use crate::rules::input::shared::{
+    SharedCluster, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
 };
 use crate::rules::input::{NAME, Settings, View, items};
 use crate::text::phrase::{Phrase, bare, phrase, string};
@@ -44,7 +44,7 @@ fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
 }
 
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
-    let Some(combined) = CombinedCluster::from_view(view) else { return };
+    let Some(combined) = SharedCluster::from_view(view) else { return };
     if combined.targets == 0 || !leaves_first(view, settings) {
         return;
     }

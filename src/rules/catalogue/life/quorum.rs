@@ -3,10 +3,10 @@
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
 use crate::rules::finding::{Report, forbidden};
-use crate::rules::input::combined::{
-    CombinedCluster, OtherVoters, allows_quorum_loss, are_sources_removed, quorum_lost_by_deletion,
-};
 use crate::rules::input::replicas::{REPLICAS, is_size_frozen, replicas_changed};
+use crate::rules::input::shared::{
+    OtherVoters, SharedCluster, allows_quorum_loss, are_sources_removed, quorum_lost_by_deletion,
+};
 use crate::rules::input::{Change, NAME, Settings, View};
 use crate::text::phrase::{Phrase, phrase, string};
 
@@ -72,7 +72,7 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
         return;
     }
     let Some(combined) =
-        CombinedCluster::from_view(change.old).filter(|combined| combined.loses_quorum())
+        SharedCluster::from_view(change.old).filter(|combined| combined.loses_quorum())
     else {
         return;
     };
@@ -125,7 +125,7 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
     report.add(forbidden(NAME).because(problem).fix(fix));
 }
 
-fn describe_loss(combined: CombinedCluster) -> Phrase {
+fn describe_loss(combined: SharedCluster) -> Phrase {
     let others = match combined.others {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => "source",
         OtherVoters::Joiners => "joined",
@@ -145,7 +145,7 @@ const LET_JOINERS_LEAVE_FIX: &str =
     "let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)";
 
 /// Returns what to do first: `if_joined` if this Etcd has joined a source cluster.
-fn advise_first_step(combined: CombinedCluster, if_joined: Phrase) -> Phrase {
+fn advise_first_step(combined: SharedCluster, if_joined: Phrase) -> Phrase {
     match combined.others {
         OtherVoters::Joined => if_joined,
         OtherVoters::PerhapsRemoved => phrase!(

@@ -4,10 +4,10 @@ use crate::etcd::{Field, Operator, REPLICAS_MAX, Status};
 use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
 };
-use crate::rules::input::combined::CombinedCluster;
 use crate::rules::input::replicas::{
     KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed,
 };
+use crate::rules::input::shared::SharedCluster;
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
 use crate::text::phrase::{bare, phrase, value};
 
@@ -54,12 +54,11 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             new
         );
 
-        let fix =
-            if CombinedCluster::from_view(change.old).is_some_and(CombinedCluster::loses_quorum) {
-                phrase!("write {} or more", value(old))
-            } else {
-                phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))
-            };
+        let fix = if SharedCluster::from_view(change.old).is_some_and(SharedCluster::loses_quorum) {
+            phrase!("write {} or more", value(old))
+        } else {
+            phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))
+        };
         draft.because(problem).fix(fix)
     } else if old == 0 && new < members {
         let problem = phrase!(

@@ -4,10 +4,10 @@ use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{CERT_MANAGER, DEFAULT_ISSUER_KIND, Effect, IssuerRef, Operator, Security};
 use crate::rules::common::effects::announce;
 use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
-use crate::rules::input::combined::is_protected;
 use crate::rules::input::security::{
     AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_CLIENTS, SECURITY, TLS_FIELDS,
 };
+use crate::rules::input::shared::is_protected;
 use crate::rules::input::{Change, View};
 use crate::text::phrase::{phrase, removal};
 

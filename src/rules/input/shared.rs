@@ -10,7 +10,7 @@ use crate::etcd::{
 
 /// The numbers of voters in a shared cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::rules) struct CombinedCluster {
+pub(in crate::rules) struct SharedCluster {
     /// Number of members that don't belong to this Etcd.
     pub(in crate::rules) sources: usize,
     /// Number of this Etcd's own members.
@@ -31,7 +31,7 @@ pub(in crate::rules) enum OtherVoters {
     Joiners,
 }
 
-impl CombinedCluster {
+impl SharedCluster {
     /// Returns the shared cluster that an Etcd is part of, or may be part of while its join isn't
     /// complete.
     pub(in crate::rules) fn from_view(view: &View<'_>) -> Option<Self> {
@@ -111,7 +111,7 @@ pub(in crate::rules) fn allows_quorum_loss(view: &View<'_>) -> bool {
 pub(in crate::rules) fn quorum_lost_by_deletion(
     view: &View<'_>,
     settings: &Settings,
-) -> Option<CombinedCluster> {
+) -> Option<SharedCluster> {
     if view.is_terminating() || allows_quorum_loss(view) {
         return None;
     }
@@ -119,11 +119,8 @@ pub(in crate::rules) fn quorum_lost_by_deletion(
 }
 
 /// Returns the shared cluster whose member list would keep the Etcd's members after its deletion.
-pub(in crate::rules) fn left_behind(
-    view: &View<'_>,
-    settings: &Settings,
-) -> Option<CombinedCluster> {
-    if leaves_first(view, settings) { None } else { CombinedCluster::from_view(view) }
+pub(in crate::rules) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<SharedCluster> {
+    if leaves_first(view, settings) { None } else { SharedCluster::from_view(view) }
 }
 
 /// Whether the controller removes the members from the cluster before the Etcd is deleted. The
