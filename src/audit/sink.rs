@@ -148,7 +148,7 @@ mod tests {
             if self.full.load(Ordering::SeqCst) {
                 return Err(io::ErrorKind::StorageFull.into());
             }
-            self.held.lock().unwrap().extend_from_slice(bytes);
+            self.held.lock().map_err(|_| io::ErrorKind::Other)?.extend_from_slice(bytes);
             Ok(bytes.len())
         }
 

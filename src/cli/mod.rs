@@ -330,9 +330,9 @@ mod tests {
     /// Returns the variable that clap reads for `serve --listen`.
     fn listen_variable(read_variable: ReadVariable) -> Option<OsString> {
         let command = with_variables(command(), read_variable);
-        let serve = command.find_subcommand("serve").unwrap();
+        let serve = command.find_subcommand("serve")?;
         let listen = serve.get_arguments().find(|flag| flag.get_long() == Some("listen"));
-        listen.unwrap().get_env().map(OsString::from)
+        listen?.get_env().map(OsString::from)
     }
 
     #[test]

@@ -464,8 +464,8 @@ mod tests {
         (pod(&wanted), pod(&stored))
     }
 
-    fn add(pod: &Value, path: &str, value: &Value) -> Value {
-        let patch = json!([{"op": "add", "path": format!("/containers/0/{path}"), "value": value}]);
+    fn add(pod: &Value, at: &str, value: &Value) -> Value {
+        let patch = json!([{"op": "add", "path": format!("/containers/0/{at}"), "value": value}]);
         let mut edited = pod.clone();
         let patch: json_patch::Patch = serde_json::from_value(patch).unwrap();
         json_patch::patch(&mut edited, &patch).unwrap();

@@ -26,6 +26,8 @@ impl Encryption {
             .next()
             .map_or("", |chunk| chunk.valid());
         let header = text.rsplit_once(':').map_or(text, |(header, _)| header);
+
+        // The key's name ends at the third colon, unless that colon is within a time.
         let mut ends = header.match_indices(':').map(|(at, _)| at).chain([header.len()]).skip(2);
         let first = ends.next().unwrap_or(header.len());
 

@@ -60,8 +60,8 @@ pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     }
 
     let prose = excerpt.text.lines().filter(|line| !line.trim_start().starts_with('|'));
-    let links = format_links(excerpt, &prose.collect::<String>());
-    if links.is_empty() { text } else { format!("{text}\n{HEADING}See also{HEADING:#}\n{links}") }
+    let others = format_links(excerpt, &prose.collect::<String>());
+    if others.is_empty() { text } else { format!("{text}\n{HEADING}See also{HEADING:#}\n{others}") }
 }
 
 fn continues_paragraph(line: &str) -> bool {

@@ -231,7 +231,7 @@ async fn follow_condition(
         let is_requested = etcd.annotations.contains_key(HAND_BACK);
         match TakeoverState::from_etcd(&etcd) {
             Some(TakeoverState::InProgress | TakeoverState::HandingBack) => {
-                at_work = Instant::now()
+                at_work = Instant::now();
             }
             Some(TakeoverState::Complete) if !is_requested => at_work = Instant::now(),
             _ if at_work.elapsed() > REFUSAL_TIMEOUT => {

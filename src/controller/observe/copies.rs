@@ -67,8 +67,8 @@ impl Derived {
             return Ok(());
         }
 
-        // Without a deleted PVC, a voter that is down still has its data. The gate decides by votes
-        // then.
+        // Only a deleted PVC, here or in a related Etcd, makes this an error. Otherwise a voter
+        // that is down still has its data, and `plan::gate` counts the votes.
         if let Some(why) = self.explain_deleted_claims() {
             return Err(DataRisk::DeletedClaims(why));
         }

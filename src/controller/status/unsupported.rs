@@ -22,7 +22,7 @@ pub fn why_ignored(path: &str) -> Option<&'static str> {
 }
 
 /// Namespaces of references to Secrets. A pod mounts only Secrets of its own namespace, and
-/// admission accepts no other namespace.
+/// admission accepts no other namespace. The suffix matches `secretRef` and `…SecretRef`.
 #[cfg(test)]
 const OWN_NAMESPACE: &str = "ecretRef.namespace";
 

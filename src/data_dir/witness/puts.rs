@@ -1,5 +1,5 @@
-//! Matches the newest puts of a database with the last puts that a WAL requests. Keeps only hashes
-//! of keys and values.
+//! Matches the newest puts of a database with the last puts that a WAL requests. A difference shows
+//! that the database doesn't belong to this WAL. Keeps only hashes of keys and values.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher as _;

@@ -1,4 +1,4 @@
-//! Whether a change gives other pods.
+//! Predicts whether an edit of the spec restarts pods, resizes them in place, or downgrades etcd.
 
 use serde_json::{Value, json};
 

@@ -115,7 +115,7 @@ pub(in crate::rules) fn quorum_lost_by_deletion(
     if view.is_terminating() || allows_quorum_loss(view) {
         return None;
     }
-    left_behind(view, settings).filter(|combined| combined.loses_quorum())
+    left_behind(view, settings).filter(|shared| shared.loses_quorum())
 }
 
 /// Returns the shared cluster whose member list would keep the Etcd's members after its deletion.

@@ -1,5 +1,5 @@
-//! CEL rules that compare names and URLs with the Etcd's own. Most are at the root, where the
-//! Etcd's name is available.
+//! CEL rules about the Etcd's own members: a source must not use their names or addresses, and
+//! advertised URLs must name one of them. Most are at the root, where the Etcd's name is available.
 
 use super::fragments::{
     ADVERTISED, BOOTSTRAP, any_of, equals_normalized_url, has, is_stored, matches, unchanged,

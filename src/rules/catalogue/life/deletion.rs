@@ -44,12 +44,12 @@ fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
 }
 
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
-    let Some(combined) = SharedCluster::from_view(view) else { return };
-    if combined.targets == 0 || !leaves_first(view, settings) {
+    let Some(shared) = SharedCluster::from_view(view) else { return };
+    if shared.targets == 0 || !leaves_first(view, settings) {
         return;
     }
 
-    let members = match combined.targets {
+    let members = match shared.targets {
         1 => "its member leaves the shared cluster".into(),
         more => phrase!("its {} members leave the shared cluster one by one", more),
     };

@@ -71,18 +71,17 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     if !hibernates || is_size_frozen(change) || allows_quorum_loss(change.new) {
         return;
     }
-    let Some(combined) =
-        SharedCluster::from_view(change.old).filter(|combined| combined.loses_quorum())
+    let Some(shared) = SharedCluster::from_view(change.old).filter(|shared| shared.loses_quorum())
     else {
         return;
     };
-    if combined.others == OtherVoters::PerhapsRemoved && are_sources_removed(change.new) {
+    if shared.others == OtherVoters::PerhapsRemoved && are_sources_removed(change.new) {
         return;
     }
 
-    let problem = phrase!("can't become 0: {}", describe_loss(combined));
+    let problem = phrase!("can't become 0: {}", describe_loss(shared));
     let first = advise_first_step(
-        combined,
+        shared,
         "keep it running until the source members have left the cluster".into(),
     );
     let fix = phrase!("{}, or {} if the cluster may stop", first, advise_allowing_loss());
@@ -99,12 +98,12 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
     if is_held && view.replicas() > Some(0) && NAMESPACE_CONTROLLERS.contains(&user) {
         return;
     }
-    let Some(combined) = quorum_lost_by_deletion(view, settings) else { return };
+    let Some(shared) = quorum_lost_by_deletion(view, settings) else { return };
 
     let lacks_controller =
         settings.operator() == Operator::Druid && view.has_finalizer(LEAVE_FINALIZER);
     let condition = if lacks_controller { " without etcd-warden's controller" } else { "" };
-    let problem = phrase!("can't be deleted{}: {}", condition, describe_loss(combined));
+    let problem = phrase!("can't be deleted{}: {}", condition, describe_loss(shared));
 
     // No status shows that members were removed by hand, so the deletion needs the annotation even
     // then.
@@ -112,8 +111,8 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
         "remove this Etcd's members from the cluster (etcdctl member remove), and then {}",
         advise_allowing_loss()
     );
-    let fix = match combined.others {
-        OtherVoters::Joined | OtherVoters::PerhapsRemoved => advise_first_step(combined, remove),
+    let fix = match shared.others {
+        OtherVoters::Joined | OtherVoters::PerhapsRemoved => advise_first_step(shared, remove),
         OtherVoters::Joiners => {
             phrase!(
                 "{}, or {} if the cluster may be lost",
@@ -125,19 +124,19 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
     report.add(forbidden(NAME).because(problem).fix(fix));
 }
 
-fn describe_loss(combined: SharedCluster) -> Phrase {
-    let others = match combined.others {
+fn describe_loss(shared: SharedCluster) -> Phrase {
+    let others = match shared.others {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => "source",
         OtherVoters::Joiners => "joined",
     };
     phrase!(
         "the cluster of this Etcd has {} {} and {} own members, and the {} members alone are fewer \
          than its quorum of {}",
-        combined.sources,
+        shared.sources,
         others,
-        combined.targets,
+        shared.targets,
         others,
-        combined.quorum()
+        shared.quorum()
     )
 }
 
@@ -145,8 +144,8 @@ const LET_JOINERS_LEAVE_FIX: &str =
     "let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)";
 
 /// Returns what to do first: `if_joined` if this Etcd has joined a source cluster.
-fn advise_first_step(combined: SharedCluster, if_joined: Phrase) -> Phrase {
-    match combined.others {
+fn advise_first_step(shared: SharedCluster, if_joined: Phrase) -> Phrase {
+    match shared.others {
         OtherVoters::Joined => if_joined,
         OtherVoters::PerhapsRemoved => phrase!(
             "if you have removed the source members, annotate the Etcd {}: {}. Otherwise {}",
