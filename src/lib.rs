@@ -29,6 +29,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
+//! The crate isn't published: add it with `cargo add etcd-warden --git URL`, or `--path DIR`.
+//!
 //! For more, you need four modules:
 //!
 //! - [`admission`] takes your own settings, and also returns the audit record.
