@@ -271,13 +271,22 @@ fn protocol(port: &Value) -> &str {
 /// entries, and fields that were added to a wanted probe, variable or mount.
 pub(super) fn without_edits(keys: &[&str], wanted: &Value, existing: &Value) -> Value {
     match (wanted, existing) {
-        (Value::Object(own), Value::Object(fields)) => fields
-            .iter()
-            .filter(|(key, value)| {
-                !is_in_own_entry(keys) || own.contains_key(*key) || **value == default_of(key)
-            })
-            .map(|(key, value)| (key, without_edits(&below(keys, key), &wanted[key], value)))
-            .collect(),
+        (Value::Object(own), Value::Object(fields)) => {
+            let mut kept: Map<String, Value> = fields
+                .iter()
+                .map(|(key, value)| {
+                    (key.clone(), without_edits(&below(keys, key), &wanted[key], value))
+                })
+                .collect();
+            if is_in_own_entry(keys) {
+                kept.retain(|key, value| own.contains_key(key) || *value == default_of(key));
+                // A field may have replaced a wanted one, and a probe without a handler is invalid.
+                for (key, value) in own.iter().filter(|(key, it)| !as_stored(key, it).is_null()) {
+                    kept.entry(key).or_insert_with(|| value.clone());
+                }
+            }
+            kept.into()
+        }
         (Value::Array(wanted), Value::Array(entries)) => {
             replace_edited_entries(keys, wanted, entries).into()
         }
@@ -490,6 +499,13 @@ mod tests {
             assert!(!contains(&edited, &wanted), "{path}");
             assert!(contains(&without_edits(&[], &wanted, &edited), &wanted), "{path}");
         }
+    }
+
+    #[test]
+    fn replaced_handler_returns() {
+        let (wanted, stored) = container();
+        let edited = add(&stored, "readinessProbe", &json!({"exec": {"command": ["true"]}}));
+        assert!(contains(&without_edits(&[], &wanted, &edited), &wanted));
     }
 
     #[test]

@@ -211,7 +211,9 @@ impl Namespaced<'_> {
         let is_edited = match &applied {
             Ok(stored) => without_edits(&[], wanted, at(stored, "spec")) != *at(stored, "spec"),
             Err(error) => error.answer().is_some_and(|rejection| {
-                ["Duplicate value", "may not"].into_iter().any(|words| rejection.contains(words))
+                ["Duplicate value", "may not", "mutually exclusive"]
+                    .into_iter()
+                    .any(|words| rejection.contains(words))
             }),
         };
 

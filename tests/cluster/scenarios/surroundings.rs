@@ -317,6 +317,7 @@ fn additions_to_own_entries_are_taken_out() {
         ("readinessProbe/httpGet/host", json!("127.0.0.2")),
         ("readinessProbe/initialDelaySeconds", json!(3000)),
         ("readinessProbe/terminationGracePeriodSeconds", json!(5)),
+        ("livenessProbe", json!({"exec": {"command": ["true"]}})),
         ("env/0/valueFrom/secretKeyRef", json!({"name": "x", "key": "y"})),
     ] {
         let pointer = format!("/spec/template/spec/containers/0/{path}");
