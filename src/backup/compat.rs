@@ -3,7 +3,7 @@
 #![deprecated = "use `etcd-warden backup` instead"]
 #![allow(deprecated, reason = "adapters use each other")]
 
-use super::cursor::{Cursor, Database, Wal};
+use super::cursor::{Cursor, ScratchDatabase, Wal};
 use super::error::RecoveryError;
 use super::history::History;
 use super::object::Full;
@@ -76,7 +76,7 @@ impl Recovery<'_> {
         recovered: Recovered,
         requests: Vec<Vec<u8>>,
     ) -> Result<Recovered, ReplayError> {
-        let mut database = Database::new(self, recovered.database);
+        let mut database = ScratchDatabase::new(self, recovered.database);
         for request in requests {
             database.apply(request).await?;
         }

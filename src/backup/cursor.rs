@@ -24,14 +24,14 @@ use crate::pb::backuppb::record::Content;
 use crate::pb::walpb::Entry;
 
 /// A database in the scratch directory. etcd is started on the database with the first request.
-pub(super) struct Database<'r> {
+pub(super) struct ScratchDatabase<'r> {
     tools: &'r Tools,
     scratch: &'r Path,
     file: PathBuf,
     replica: Option<Replica>,
 }
 
-impl<'r> Database<'r> {
+impl<'r> ScratchDatabase<'r> {
     pub(super) const fn new(recovery: &'r Recovery<'r>, file: PathBuf) -> Self {
         Self::in_scratch(recovery.tools, recovery.scratch, file)
     }
@@ -155,7 +155,7 @@ pub(crate) type Harvest<'h> = &'h (dyn Fn(&Path) -> io::Result<()> + Sync);
 /// A database, and the WAL that follows the database's last entry.
 pub(super) struct Cursor<'r> {
     recovery: &'r Recovery<'r>,
-    database: Database<'r>,
+    database: ScratchDatabase<'r>,
     /// The last entry that the database contains.
     pub(super) index: u64,
     wal: Wal,
@@ -173,7 +173,7 @@ pub(super) struct Cursor<'r> {
 impl<'r> Cursor<'r> {
     /// Starts at a state that comes from the WAL's snapshot.
     pub(super) fn new(recovery: &'r Recovery<'r>, base: Recovered, wal: Wal) -> Self {
-        let database = Database::new(recovery, base.database);
+        let database = ScratchDatabase::new(recovery, base.database);
         Self {
             recovery,
             database,

@@ -204,7 +204,7 @@ fn reaches_target(snapshot: &Snapshot, target: Target) -> bool {
 
 /// One change of a key.
 #[derive(Debug, Deserialize)]
-struct Change {
+struct DruidChange {
     #[serde(rename = "etcdEvent")]
     event: Event,
     time: Timestamp,
@@ -271,9 +271,9 @@ pub(super) fn read_delta(
         return Err(ChangesError::Checksum);
     }
 
-    let changes: Vec<Change> = serde_json::from_slice(json)?;
+    let changes: Vec<DruidChange> = serde_json::from_slice(json)?;
     let mut revisions: BTreeMap<i64, Vec<Event>> = BTreeMap::new();
-    for Change { event, time } in changes {
+    for DruidChange { event, time } in changes {
         let is_wanted = match target {
             Target::Time(until) => time <= until,
             Target::Revision(until) => event.kv.mod_revision <= until,

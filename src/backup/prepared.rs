@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::base::read_description;
 use super::catalog::Catalog;
-use super::cursor::{Cursor, Database, Wal, parts_until};
+use super::cursor::{Cursor, ScratchDatabase, Wal, parts_until};
 use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
 use super::history::History;
@@ -392,7 +392,7 @@ async fn recover_of_druid(
     let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()));
     let base = recovery.download(&chain.full.name).await?;
     let mut expected = base.revision;
-    let mut database = Database::new(recovery, base.database);
+    let mut database = ScratchDatabase::new(recovery, base.database);
     let at = |time: Timestamp| Period { from: time, until: time };
 
     let mut time = at(chain.full.taken);

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::base::check_space;
-use super::cursor::Database;
+use super::cursor::ScratchDatabase;
 use super::replay::{Progress, ReplayError, create_private};
 use super::salvage::replay;
 use super::tools::Tools;
@@ -18,7 +18,7 @@ use crate::data_dir::database::DatabaseError;
 use crate::data_dir::doubt::Doubt;
 use crate::data_dir::salvage::{Alarms, Loss, Repairs, Suspects, mark_as_salvaged, write_empty};
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
-use crate::data_dir::witness::{Agreement, Reach, Testimony, Witnesses};
+use crate::data_dir::witness::{Agreement, LogReach, Testimony, Witnesses};
 use crate::etcd::Minor;
 
 /// A state that the WAL can be replayed on.
@@ -33,7 +33,7 @@ pub(crate) struct Base {
 #[derive(Clone, Copy)]
 struct Attempt<'a> {
     base: &'a Base,
-    replay: Option<(&'a Reach, &'a Tools)>,
+    replay: Option<(&'a LogReach, &'a Tools)>,
 }
 
 impl Attempt<'_> {
@@ -101,7 +101,7 @@ impl Base {
 
     /// Returns the WAL, if the WAL has requests for this base and the first of these requests is
     /// known.
-    pub(crate) fn wal(&self) -> Option<&Reach> {
+    pub(crate) fn wal(&self) -> Option<&LogReach> {
         let has_index = self.index() > 0 || (self.revision() == 1 && self.is_exact());
         if has_index && self.testimony.later > 0 { self.testimony.reach.as_ref() } else { None }
     }
@@ -254,7 +254,7 @@ impl<'a> Rescue<'a> {
             // Only the WAL has checksums, so the WAL is the better source as long as a complete
             // replay is quick.
             let is_quick_rebuild =
-                base.file.is_none() && base.wal().is_some_and(Reach::is_one_file);
+                base.file.is_none() && base.wal().is_some_and(LogReach::is_one_file);
             Reverse((attempt.end(), base.is_exact(), is_quick_rebuild, base.index()))
         });
         attempts
@@ -310,9 +310,12 @@ impl<'a> Rescue<'a> {
             (self.progress)(Progress::Log(index, reach.end()));
         };
 
-        let (_, revision) =
-            replay(Database::in_scratch(tools, directory, database.clone()), reach, &mut count)
-                .await?;
+        let (_, revision) = replay(
+            ScratchDatabase::in_scratch(tools, directory, database.clone()),
+            reach,
+            &mut count,
+        )
+        .await?;
         let replayed = File::options().read(true).write(true).open(&database);
         replayed.and_then(|file| mark_as_salvaged(&file)).map_err(unwritten)?;
         Ok(Rescued { revision, ..rescued })

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use prost::Message as _;
 
 use super::base::check_space;
-use super::cursor::Database;
+use super::cursor::ScratchDatabase;
 use super::prepared::Outcome;
 use super::replay::{Recovered, ReplayError};
 use super::request::is_replayed;
@@ -19,7 +19,7 @@ use super::timeline::Period;
 use super::tools::Tools;
 use crate::data_dir::database;
 use crate::data_dir::wal;
-use crate::data_dir::witness::Reach;
+use crate::data_dir::witness::LogReach;
 use crate::pb::etcdserverpb::{AlarmMember, AlarmType};
 
 /// Why a data directory can't be recovered.
@@ -52,7 +52,7 @@ pub(crate) async fn salvage(
     }
 
     let applied = database::position(&file).map_err(ReplayError::from)?.index;
-    let reach = Reach::read(&wal::directory(data), applied).map_err(ReplayError::from)?;
+    let reach = LogReach::read(&wal::directory(data), applied).map_err(ReplayError::from)?;
     let read = reach.end();
 
     // A torn last record doesn't count as damage, since that record was never acknowledged.
@@ -61,7 +61,7 @@ pub(crate) async fn salvage(
     }
 
     let (database, revision) =
-        replay(Database::in_scratch(tools, scratch, file), &reach, &mut |_| ()).await?;
+        replay(ScratchDatabase::in_scratch(tools, scratch, file), &reach, &mut |_| ()).await?;
     let recovered = Recovered { database, index: read, revision };
     let now = Timestamp::now();
     Ok(Outcome {
@@ -76,8 +76,8 @@ pub(crate) async fn salvage(
 /// Has etcd apply the entries that a database lacks, and calls `applied` with each index. Returns
 /// the file and its revision.
 pub(super) async fn replay(
-    mut database: Database<'_>,
-    reach: &Reach,
+    mut database: ScratchDatabase<'_>,
+    reach: &LogReach,
     applied: &mut (dyn FnMut(u64) + Send),
 ) -> Result<(PathBuf, i64), ReplayError> {
     for entry in reach.later_entries() {

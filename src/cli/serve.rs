@@ -275,7 +275,7 @@ enum AuditScope {
 
 /// Flags that contradict each other. Every message explains what to do.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-enum Contradiction {
+enum FlagConflict {
     #[error(
         "--tls-cert needs --tls-key, and the other way round: give both, or neither to have a \
          certificate made in --certs-dir"
@@ -437,29 +437,29 @@ impl Args {
     }
 }
 
-fn check_flags(args: &Args) -> Result<(), Contradiction> {
+fn check_flags(args: &Args) -> Result<(), FlagConflict> {
     let Args { listening, tls, auditing, .. } = args;
     let source = args.source();
     let files = tls.tls_cert.is_some();
     let to_stdout = auditing.audit_log.as_os_str() == "-";
     let contradictions = [
-        (tls.tls_cert.is_some() != tls.tls_key.is_some(), Contradiction::HalfAPair),
-        (source == CertificateMode::Files && !files, Contradiction::FilesWithoutFiles),
-        (source != CertificateMode::Files && files, Contradiction::FilesNotUsed),
-        (!tls.client_names.is_empty() && tls.client_ca.is_none(), Contradiction::NamesWithoutCa),
+        (tls.tls_cert.is_some() != tls.tls_key.is_some(), FlagConflict::HalfAPair),
+        (source == CertificateMode::Files && !files, FlagConflict::FilesWithoutFiles),
+        (source != CertificateMode::Files && files, FlagConflict::FilesNotUsed),
+        (!tls.client_names.is_empty() && tls.client_ca.is_none(), FlagConflict::NamesWithoutCa),
         (
             auditing.audit_required && (to_stdout || auditing.audit == AuditScope::Off),
-            Contradiction::RequiredWithoutFile,
+            FlagConflict::RequiredWithoutFile,
         ),
         (
             args.stored_etcds.is_some() && args.cluster.is_available(),
-            Contradiction::StoredWithCluster,
+            FlagConflict::StoredWithCluster,
         ),
-        (auditing.audit_max_size == 0, Contradiction::NoRoom),
+        (auditing.audit_max_size == 0, FlagConflict::NoRoom),
         (names_nothing(&tls.client_names), NamesNothing("--client-names").into()),
         (
             share_a_port(listening.listen, listening.probes_listen),
-            Contradiction::SamePort(listening.listen),
+            FlagConflict::SamePort(listening.listen),
         ),
     ];
 

@@ -47,7 +47,7 @@ pub(crate) enum Doubt {
     )]
     ForeignWal(PathBuf),
     #[error("the database's {} differ from what the WAL has written to it, as after a lost page write", .0.name())]
-    LostWrite(Content),
+    LostWrite(DoubtedPart),
     #[error(
         "the WAL goes further than the database, by {}, so the last writes can be missing",
         counted(*.0, "request")
@@ -68,7 +68,7 @@ impl Doubt {
         match self {
             Self::EarlierBreak(_) => {}
             Self::Corrupt(_) => loss.is_corrupt |= self.is_about_values(),
-            Self::LostWrite(Content::Keys { since }) => loss.lose_end(*since),
+            Self::LostWrite(DoubtedPart::Keys { since }) => loss.lose_end(*since),
             _ => loss.lose_end(revision + 1),
         }
     }
@@ -86,7 +86,7 @@ impl Doubt {
 
 /// The part of a database that differs from what the WAL has written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum DoubtedPart {
     /// The keys, from the revision `since` on.
     Keys {
         since: i64,
@@ -95,7 +95,7 @@ pub(crate) enum Content {
     Users,
 }
 
-impl Content {
+impl DoubtedPart {
     const fn name(self) -> &'static str {
         match self {
             Self::Keys { .. } => "keys",

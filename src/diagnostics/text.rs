@@ -99,7 +99,7 @@ fn correct_column(mut shown: String, Position { line, column }: Position) -> Str
 
 /// Renders the whole text with all findings underlined, each next to the finding's message.
 pub fn annotated(source: &Source, findings: &[Finding], style: Style) -> String {
-    let excerpt = Excerpt::new(source, Span::new(0, source.text().len()));
+    let excerpt = SourceExcerpt::new(source, Span::new(0, source.text().len()));
     let marks = findings.iter().filter_map(|finding| {
         let span = clipped(source, finding.place?.span);
         let help = finding.help.as_ref().map(|help| format!("; {help}")).unwrap_or_default();
@@ -151,7 +151,7 @@ fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'sta
 
     let first = marks.iter().map(|(_, span, _)| span.start).min().unwrap_or_default();
     let last = marks.iter().map(|(_, span, _)| span.end).max().unwrap_or_default();
-    let excerpt = Excerpt::new(source, surrounding_lines(source, Span::new(first, last)));
+    let excerpt = SourceExcerpt::new(source, surrounding_lines(source, Span::new(first, last)));
     let annotations =
         marks.into_iter().map(|(kind, span, label)| kind.span(excerpt.range(span)).label(label));
     let annotations: Vec<Annotation<'static>> = annotations.collect();
@@ -197,7 +197,7 @@ fn surrounding_lines(source: &Source, span: Span) -> Span {
 }
 
 /// A part of a text, in which visible characters replace control characters.
-struct Excerpt<'s> {
+struct SourceExcerpt<'s> {
     source: &'s Source,
     text: String,
     /// Number of the first line, from 1.
@@ -206,7 +206,7 @@ struct Excerpt<'s> {
     starts: Vec<(usize, usize)>,
 }
 
-impl<'s> Excerpt<'s> {
+impl<'s> SourceExcerpt<'s> {
     fn new(source: &'s Source, piece: Span) -> Self {
         let mut text = String::new();
         let mut starts = Vec::new();
@@ -253,7 +253,7 @@ mod tests {
             let source = Source::new("a.json", format!("first\n{half}VALUE{half}\nlast\n"));
             let start = "first\n".len() + half.len();
             let span = Span::new(start, start + "VALUE".len());
-            let excerpt = Excerpt::new(&source, surrounding_lines(&source, span));
+            let excerpt = SourceExcerpt::new(&source, surrounding_lines(&source, span));
             assert!(excerpt.text.len() <= 2 * CONTEXT_BYTES + 16, "{} bytes", excerpt.text.len());
             assert_eq!(excerpt.text.get(excerpt.range(span)), Some("VALUE"));
 

@@ -37,7 +37,7 @@ pub use filter::Filter;
 pub(crate) use moves::{Move, Moved, Moves};
 pub use own::{OWN, OwnRule};
 pub(crate) use removed::Removed;
-pub(crate) use stored::Key;
+pub(crate) use stored::EtcdKey;
 pub use stored::Stored;
 
 use crate::admission::{ReviewSettings, VALUES_MAX};
@@ -128,7 +128,7 @@ impl Lint {
     }
 
     /// Validates like [`Self::text`], and also returns the keys of the text's Etcds.
-    pub(crate) fn text_with_keys(&self, source: Source, stored: &Stored) -> (Linted, Vec<Key>) {
+    pub(crate) fn text_with_keys(&self, source: Source, stored: &Stored) -> (Linted, Vec<EtcdKey>) {
         if is_bulk(source.text()) {
             let counts =
                 Counts { passed_over: [(BULK_LABEL.to_owned(), 1)].into(), ..Counts::default() };
@@ -205,7 +205,7 @@ struct TextValidation<'l> {
     /// mean nothing.
     backups: &'l BackupPlaces,
     found_backups: BackupPlaces,
-    keys: Vec<Key>,
+    keys: Vec<EtcdKey>,
     findings: Vec<Finding>,
     counts: Counts,
     /// Whether the finding about too many findings was reported.

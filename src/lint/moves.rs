@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::removed::Removed;
-use super::stored::{Key, Stored};
+use super::stored::{EtcdKey, Stored};
 
 /// Most parts at the end of two paths that are compared.
 const PATH_DEPTH_MAX: usize = 8;
@@ -22,7 +22,7 @@ const NAMED_FILES_MAX: usize = 5;
 /// An Etcd in a file.
 struct EtcdInFile {
     file: PathBuf,
-    key: Key,
+    key: EtcdKey,
     object: Value,
 }
 
@@ -51,13 +51,13 @@ pub(crate) struct Moved {
 /// An Etcd that has moved from one file to another.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Move {
-    pub(crate) key: Key,
+    pub(crate) key: EtcdKey,
     pub(crate) from: PathBuf,
     pub(crate) to: PathBuf,
 }
 
 /// Whether two keys may mean the same object. A manifest can omit the namespace.
-fn may_be_same((namespace, name): &Key, (other_namespace, other_name): &Key) -> bool {
+fn may_be_same((namespace, name): &EtcdKey, (other_namespace, other_name): &EtcdKey) -> bool {
     name == other_name
         && (namespace == other_namespace || namespace.is_empty() || other_namespace.is_empty())
 }
@@ -86,7 +86,7 @@ impl Moves {
         }
     }
 
-    fn namesakes_of(&mut self, (_, name): &Key) -> &mut Namesakes {
+    fn namesakes_of(&mut self, (_, name): &EtcdKey) -> &mut Namesakes {
         self.0.entry(name.clone()).or_default()
     }
 

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::apply::{as_sent, with_unattributed_fields};
 use super::request::{NoEtcd, unreadable};
 use super::select::{self, Subject};
-use super::stored::{Key, format_key, own_key};
+use super::stored::{EtcdKey, format_key, own_key};
 use super::{Lint, Stored, own};
 use crate::admission::{VALUES_MAX, find_mistyped_status, rewrite};
 use crate::diagnostics::{Level, Report, Source};
@@ -24,7 +24,7 @@ use crate::text::{escaped, shortened};
 /// The objects of some files, one of which is the chosen Etcd.
 pub(crate) struct Objects {
     pub(crate) all: Vec<Value>,
-    pub(crate) etcd: Key,
+    pub(crate) etcd: EtcdKey,
     /// The findings about the Etcd's manifest. An Etcd that is only stored gets no errors, since the
     /// controller sees it anyway.
     pub(crate) report: Report,
@@ -52,7 +52,7 @@ pub(crate) enum ObjectsError {
 
 struct FileObject<'s> {
     value: Value,
-    key: Key,
+    key: EtcdKey,
     source: &'s Source,
     span: Span,
     /// The place and the message of a value of the wrong type in an Etcd's status.
@@ -273,8 +273,8 @@ fn choose_etcd(
     objects: &[FileObject<'_>],
     namespace: Option<&str>,
     name: Option<&str>,
-) -> Result<Key, ObjectsError> {
-    let keys: BTreeSet<&Key> =
+) -> Result<EtcdKey, ObjectsError> {
+    let keys: BTreeSet<&EtcdKey> =
         objects.iter().filter(|object| object.is_etcd()).map(|etcd| &etcd.key).collect();
     let mut names = BTreeSet::new();
     let mut namespaces = BTreeSet::from_iter(namespace);

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::locate::locate;
 use super::select::{self, Subject, describe_etcd};
-use super::stored::{Key, Stored, format_key, hiding_placeholder, key};
+use super::stored::{EtcdKey, Stored, format_key, hiding_placeholder, key};
 use super::{Counts, Lint, Linted, own};
 use crate::diagnostics::Source;
 use crate::manifest as reader;
@@ -18,15 +18,15 @@ const NAME_FIELD: &str = "metadata.name";
 /// The Etcds that a file had, and that no file has now.
 #[derive(Default)]
 pub(crate) struct Removed {
-    pub(super) gone: HashSet<Key>,
+    pub(super) gone: HashSet<EtcdKey>,
     /// The Etcds that the file has instead, and that no file had.
-    pub(super) added: Vec<Key>,
+    pub(super) added: Vec<EtcdKey>,
     /// The file to which the Etcds have moved, if that file isn't among the inputs.
     elsewhere: Option<String>,
 }
 
 impl Removed {
-    pub(crate) fn by_move(key: &Key, to: &Path) -> Self {
+    pub(crate) fn by_move(key: &EtcdKey, to: &Path) -> Self {
         Self {
             gone: [key.clone()].into(),
             added: Vec::new(),
@@ -36,16 +36,16 @@ impl Removed {
 
     /// Compares all former Etcds with all present ones. A namespace that only one side names counts
     /// as another namespace.
-    pub(crate) fn between(former: &Stored, present: &HashSet<Key>) -> Self {
+    pub(crate) fn between(former: &Stored, present: &HashSet<EtcdKey>) -> Self {
         let gone = former.keys().filter(|key| !present.contains(*key)).cloned().collect();
         let added = present.iter().filter(|key| !former.objects.contains_key(*key)).cloned();
-        let mut added: Vec<Key> = added.collect();
+        let mut added: Vec<EtcdKey> = added.collect();
         added.sort();
         Self { gone, added, elsewhere: None }
     }
 
     /// Says what has become of an Etcd, and what to do.
-    fn explain(&self, gone: &Key) -> Mistake {
+    fn explain(&self, gone: &EtcdKey) -> Mistake {
         const SKIP_ADVICE: &str = "if you mean that, lint with --skip etcd-removed";
 
         if let Some(file) = &self.elsewhere {
@@ -58,7 +58,8 @@ impl Removed {
         }
 
         let (namespace, name) = gone;
-        let namesakes: Vec<&Key> = self.added.iter().filter(|(_, added)| added == name).collect();
+        let namesakes: Vec<&EtcdKey> =
+            self.added.iter().filter(|(_, added)| added == name).collect();
         let successor = match (namesakes.as_slice(), self.added.as_slice()) {
             ([namesake], _) => *namesake,
             (_, [only]) if self.gone.len() == 1 => only,

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::apply::as_sent;
 use super::own;
 use super::select::{self, Subject};
-use super::stored::{Key, format_key, own_key};
+use super::stored::{EtcdKey, format_key, own_key};
 use crate::admission::{EtcdRequest, VALUES_MAX};
 use crate::diagnostics::{Finding, Source};
 use crate::etcd::raw::at;
@@ -30,7 +30,7 @@ pub(crate) enum ReviewedAction<'s> {
 pub(crate) struct ReviewRequest<'r> {
     pub(crate) action: ReviewedAction<'r>,
     /// The Etcd's namespace and name. Each may be empty, if the text leaves no doubt.
-    pub(crate) key: Key,
+    pub(crate) key: EtcdKey,
     pub(crate) uid: &'r str,
     pub(crate) user: &'r str,
 }
@@ -61,7 +61,7 @@ pub(crate) struct Review {
 }
 
 struct KeyedEtcd {
-    key: Key,
+    key: EtcdKey,
     object: Value,
 }
 
@@ -134,7 +134,7 @@ fn set_namespace(object: &mut Value, namespace: &str) {
 }
 
 /// Returns the only Etcd of a text that matches a key. An empty namespace or name matches any.
-fn find_etcd(source: &Source, (namespace, name): &Key) -> Result<KeyedEtcd, NoEtcd> {
+fn find_etcd(source: &Source, (namespace, name): &EtcdKey) -> Result<KeyedEtcd, NoEtcd> {
     let (wanted, others): (Vec<KeyedEtcd>, Vec<KeyedEtcd>) =
         read_etcds(source, namespace)?.into_iter().partition(|etcd| {
             let (own_namespace, own_name) = &etcd.key;

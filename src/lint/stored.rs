@@ -13,20 +13,20 @@ use std::sync::OnceLock;
 
 /// Namespace and name of an object. The name of a wrapped Etcd includes the wrapper, since each
 /// wrapper may be for another cluster.
-pub(crate) type Key = (String, String);
+pub(crate) type EtcdKey = (String, String);
 
 /// The stored objects that manifests replace.
 #[derive(Debug, Default)]
 pub struct Stored {
-    pub(super) objects: HashMap<Key, Value>,
+    pub(super) objects: HashMap<EtcdKey, Value>,
     /// Objects that may have moved here, each with the files that the object may be from.
-    pub(super) unclear: HashMap<Key, Vec<String>>,
+    pub(super) unclear: HashMap<EtcdKey, Vec<String>>,
     /// Whether the objects are former manifests, whose status says nothing about the cluster.
     pub(super) lacks_status: bool,
     /// The sorted namespaces of the objects with each name, from the first lookup on.
     namespaces: OnceLock<HashMap<String, Vec<String>>>,
     /// The keys with a placeholder, from the first lookup on.
-    unknown: OnceLock<Vec<Key>>,
+    unknown: OnceLock<Vec<EtcdKey>>,
 }
 
 impl Stored {
@@ -48,7 +48,7 @@ impl Stored {
     }
 
     /// Returns the keys of the objects.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &EtcdKey> {
         self.objects.keys()
     }
 
@@ -81,7 +81,7 @@ impl Stored {
         }
     }
 
-    fn find_by_key(&self, key: &Key) -> Result<Option<&Value>, Ambiguous<'_>> {
+    fn find_by_key(&self, key: &EtcdKey) -> Result<Option<&Value>, Ambiguous<'_>> {
         if let Some(files) = self.unclear.get(key) {
             return Err(Ambiguous::Files(files));
         }
@@ -96,8 +96,8 @@ impl Stored {
 
     /// Returns the objects that a manifest may replace once the placeholders in names and
     /// namespaces are replaced, each with such a placeholder.
-    pub(super) fn candidates<'s>(&'s self, key: &'s Key) -> Vec<(&'s str, &'s Value)> {
-        let mut keys: Vec<&Key> = if has_placeholder(key) {
+    pub(super) fn candidates<'s>(&'s self, key: &'s EtcdKey) -> Vec<(&'s str, &'s Value)> {
+        let mut keys: Vec<&EtcdKey> = if has_placeholder(key) {
             self.keys().collect()
         } else {
             self.unknown
@@ -114,7 +114,7 @@ impl Stored {
 
     /// Returns the namespaces of the objects that a key may mean. Either side can omit the
     /// namespace.
-    pub(super) fn namespaces_that_fit(&self, (own, name): &Key) -> &[String] {
+    pub(super) fn namespaces_that_fit(&self, (own, name): &EtcdKey) -> &[String] {
         let by_name = self.namespaces.get_or_init(|| self.index_namespaces());
 
         let all = by_name.get(name).map_or(&[][..], Vec::as_slice);
@@ -176,7 +176,7 @@ impl Lint {
     }
 }
 
-fn has_placeholder((namespace, name): &Key) -> bool {
+fn has_placeholder((namespace, name): &EtcdKey) -> bool {
     placeholder::find(namespace).is_some() || placeholder::find(name).is_some()
 }
 
@@ -184,7 +184,7 @@ fn has_placeholder((namespace, name): &Key) -> bool {
 pub(super) fn keyed_etcd<'d>(
     subject: &Subject<'d>,
     namespace: Option<&str>,
-) -> Option<(Key, Part<'d>)> {
+) -> Option<(EtcdKey, Part<'d>)> {
     match *subject {
         Subject::Etcd(manifest) => Some((key(manifest, namespace), manifest.part)),
         Subject::Unknown { part, .. } => Some((own_key(part, namespace), part)),
@@ -204,7 +204,7 @@ pub(super) fn as_joined(manifest: &Value) -> Option<Value> {
     Some(joined)
 }
 
-pub(super) fn key(manifest: Manifest<'_>, namespace: Option<&str>) -> Key {
+pub(super) fn key(manifest: Manifest<'_>, namespace: Option<&str>) -> EtcdKey {
     let (namespace, name) = own_key(manifest.part, namespace);
     let Some(wrapper) = manifest.wrapper else { return (namespace, name) };
     let kind = wrapper.text_of("kind").unwrap_or_default();
@@ -214,8 +214,8 @@ pub(super) fn key(manifest: Manifest<'_>, namespace: Option<&str>) -> Key {
 /// Returns the placeholder that hides whether two keys mean the same object. Returns `None` if the
 /// objects certainly differ.
 pub(super) fn hiding_placeholder<'k>(
-    (namespace, name): &'k Key,
-    (other_namespace, other_name): &'k Key,
+    (namespace, name): &'k EtcdKey,
+    (other_namespace, other_name): &'k EtcdKey,
 ) -> Option<&'k str> {
     let may_share_namespace =
         namespace.is_empty() || other_namespace.is_empty() || may_equal(namespace, other_namespace);
@@ -230,11 +230,11 @@ pub(super) fn hiding_placeholder<'k>(
 }
 
 /// Formats a key as `namespace/name`, or as the name alone.
-pub(super) fn format_key((namespace, name): &Key) -> String {
+pub(super) fn format_key((namespace, name): &EtcdKey) -> String {
     if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") }
 }
 
-pub(super) fn own_key(object: Part<'_>, namespace: Option<&str>) -> Key {
+pub(super) fn own_key(object: Part<'_>, namespace: Option<&str>) -> EtcdKey {
     let metadata = object.field("metadata");
     let text = |name: &str| metadata?.text_of(name).filter(|text| !text.is_empty());
     let namespace = text("namespace").or(namespace).unwrap_or_default();

@@ -1,7 +1,7 @@
 //! The fields of single kinds that decide whether an object can safely be restored. The field
 //! numbers are from Kubernetes' `generated.proto`.
 
-use super::encoding::Node;
+use super::encoding::ValueNode;
 use super::names::{
     API_BINDINGS, API_SERVICES, CLAIMS, DEFINITIONS, ENDPOINTS, METADATA, SERVICES, STATUS, VOLUMES,
 };
@@ -56,7 +56,7 @@ pub(super) enum Details {
 }
 
 impl Details {
-    pub(super) fn read(resource: &str, whole: Node<'_>) -> Self {
+    pub(super) fn read(resource: &str, whole: ValueNode<'_>) -> Self {
         let spec = || whole.get((2, "spec"));
         let is_in =
             |phases: [&str; 2]| phases.contains(&whole.get(STATUS).text((1, "phase")).as_str());
@@ -121,7 +121,7 @@ impl Details {
             }
             API_BINDINGS => {
                 let bound = whole.get(STATUS).items((0, "boundResources")).into_iter();
-                let name = |bound: Node<'_>| {
+                let name = |bound: ValueNode<'_>| {
                     format!("{}/{}", bound.text((0, "group")), bound.text((0, "resource")))
                 };
                 Self::Binding { resources: bound.map(name).collect() }
@@ -140,7 +140,7 @@ impl Details {
     }
 }
 
-fn read_service(spec: Node<'_>) -> Details {
+fn read_service(spec: ValueNode<'_>) -> Details {
     let mut addresses =
         [vec![spec.text((3, "clusterIP"))], spec.texts((18, "clusterIPs"))].concat();
     addresses.dedup();
@@ -151,7 +151,7 @@ fn read_service(spec: Node<'_>) -> Details {
     Details::Service { addresses, node_ports, has_selector: spec.has((2, "selector")) }
 }
 
-fn is_of_controller(metadata: Node<'_>) -> bool {
+fn is_of_controller(metadata: ValueNode<'_>) -> bool {
     metadata
         .entry((11, "labels"), "endpointslice.kubernetes.io/managed-by")
         .ends_with("-controller.k8s.io")

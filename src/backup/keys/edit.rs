@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 
 use super::encoding::Replacement::{Encoded, Nothing, Number};
-use super::encoding::{Field, Node, Replacement};
+use super::encoding::{Field, Replacement, ValueNode};
 use super::names::{CLAIMS, METADATA, NAMESPACES, NODES, OWNERS, SERVICES, STATUS, VOLUMES};
 use super::object::{Object, PROTOBUF, RAW, unwrap};
 
@@ -68,7 +68,7 @@ pub(super) fn scheduled_at(value: &[u8], time: Timestamp) -> Vec<u8> {
     let time = if whole.is_json {
         format!("\"{time:.0}\"").into_bytes()
     } else {
-        Node::protobuf(&[]).with(&[((1, "seconds"), Number(time.as_second().unsigned_abs()))])
+        ValueNode::protobuf(&[]).with(&[((1, "seconds"), Number(time.as_second().unsigned_abs()))])
     };
     let status = whole.get(STATUS).with(&[((4, "lastScheduleTime"), Encoded(&time))]);
     wrap(value, whole.with(&[(STATUS, Encoded(&status))]))
@@ -93,7 +93,7 @@ fn replace(
 fn wrap(value: &[u8], object: Vec<u8>) -> Vec<u8> {
     match value.strip_prefix(PROTOBUF) {
         Some(envelope) => {
-            [PROTOBUF, &Node::protobuf(envelope).with(&[(RAW, Encoded(&object))])].concat()
+            [PROTOBUF, &ValueNode::protobuf(envelope).with(&[(RAW, Encoded(&object))])].concat()
         }
         None => object,
     }

@@ -11,7 +11,7 @@ pub(super) type Field = (u32, &'static str);
 
 /// An encoded message, or the value of a field. The value of a missing field is empty.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Node<'a> {
+pub(super) struct ValueNode<'a> {
     pub(super) bytes: &'a [u8],
     pub(super) is_json: bool,
 }
@@ -42,7 +42,7 @@ pub(super) fn take_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, &'a [u8])> {
     Some((number, rest.split_off(..length)?))
 }
 
-impl<'a> Node<'a> {
+impl<'a> ValueNode<'a> {
     pub(super) const fn protobuf(bytes: &'a [u8]) -> Self {
         Self { bytes, is_json: false }
     }

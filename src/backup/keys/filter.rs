@@ -133,16 +133,16 @@ impl Filter {
 
     /// Returns the selected keys that differ, sorted by key. A key that was written again with its
     /// old value doesn't differ.
-    pub(crate) fn compare<'k>(&self, from: &'k Keys, to: &'k Keys) -> Vec<Change<'k>> {
-        let earlier = from.iter().map(|(key, before)| Change {
+    pub(crate) fn compare<'k>(&self, from: &'k Keys, to: &'k Keys) -> Vec<ChangedKey<'k>> {
+        let earlier = from.iter().map(|(key, before)| ChangedKey {
             key,
             before: Some(before),
             after: to.get(key),
         });
         let created = to.iter().filter(|(key, _)| !from.contains_key(*key));
 
-        let mut changes: Vec<Change<'_>> = earlier
-            .chain(created.map(|(key, after)| Change { key, before: None, after: Some(after) }))
+        let mut changes: Vec<ChangedKey<'_>> = earlier
+            .chain(created.map(|(key, after)| ChangedKey { key, before: None, after: Some(after) }))
             .filter(|change| match (change.before, change.after) {
                 (Some(old), Some(new)) => !old.has_value_of(new) || old.lease != new.lease,
                 _ => true,
@@ -196,13 +196,13 @@ fn is_any(
 
 /// A key that differs between two moments.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Change<'k> {
+pub(crate) struct ChangedKey<'k> {
     pub(crate) key: &'k [u8],
     pub(crate) before: Option<&'k Version>,
     pub(crate) after: Option<&'k Version>,
 }
 
-impl<'k> Change<'k> {
+impl<'k> ChangedKey<'k> {
     pub(crate) const fn word(&self) -> &'static str {
         match (self.before, self.after) {
             (_, None) => "deleted",

@@ -3,7 +3,7 @@
 
 use super::built_in::BuiltIn;
 use super::details::Details;
-use super::encoding::{Field, Node};
+use super::encoding::{Field, ValueNode};
 use super::encryption::Encryption;
 use super::names::{DEFINITIONS, METADATA, OWNERS};
 use super::place::{ControlPlane, directory, locate};
@@ -51,10 +51,10 @@ pub(super) const PROTOBUF: &[u8] = b"k8s\0";
 pub(super) const RAW: Field = (2, "raw");
 
 /// Returns the object in a value.
-pub(super) fn unwrap(value: &[u8]) -> Node<'_> {
+pub(super) fn unwrap(value: &[u8]) -> ValueNode<'_> {
     value
         .strip_prefix(PROTOBUF)
-        .map_or_else(|| Node::json(value), |envelope| Node::protobuf(envelope).get(RAW))
+        .map_or_else(|| ValueNode::json(value), |envelope| ValueNode::protobuf(envelope).get(RAW))
 }
 
 impl Object {
@@ -70,8 +70,8 @@ impl Object {
         }
 
         let types = match value.strip_prefix(PROTOBUF) {
-            Some(envelope) => Node::protobuf(envelope).get((1, "typeMeta")),
-            None if value.starts_with(b"{") => Node::json(value),
+            Some(envelope) => ValueNode::protobuf(envelope).get((1, "typeMeta")),
+            None if value.starts_with(b"{") => ValueNode::json(value),
             None if value.starts_with(CBOR) => return Self::opaque(key, None),
             None => return None,
         };
@@ -157,7 +157,7 @@ impl Object {
     }
 }
 
-fn read_owners(resource: &str, whole: Node<'_>, metadata: Node<'_>) -> Vec<Owner> {
+fn read_owners(resource: &str, whole: ValueNode<'_>, metadata: ValueNode<'_>) -> Vec<Owner> {
     let references = metadata.items(OWNERS).into_iter().map(|owner| Owner {
         kind: owner.text((1, "kind")),
         name: owner.text((3, "name")),

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::edit::{as_update, scheduled_at, without_owners};
 use super::live::Running;
 use super::names::NAMESPACES;
-use super::plan::{Prerequisite, Role, UndoPlan, UndoStep, Verdict};
+use super::plan::{KeyVerdict, Prerequisite, Role, UndoPlan, UndoStep};
 use super::state::{Keys, KeysError, Values, Version};
 use crate::etcd_client::kv::{KeyValue, TxnCondition, WriteOp};
 use crate::text::printable;
@@ -62,7 +62,7 @@ impl Undo<'_> {
 
         // For each adopter, when its controller has seen all objects to adopt.
         let mut adoptable: HashMap<Vec<u8>, Instant> = HashMap::new();
-        for step in plan.steps.iter_mut().filter(|step| step.verdict == Verdict::Write) {
+        for step in plan.steps.iter_mut().filter(|step| step.verdict == KeyVerdict::Write) {
             progress(count - pending.len() as u64, count);
             let key = step.change.key;
 
@@ -102,12 +102,12 @@ impl Undo<'_> {
                         self.live.get(key).map_or(revision, |live| live.create_revision);
                     let known_at = needs_time.then(|| Instant::now() + NOTICE_TIME);
                     written.insert(key, WrittenKey { create_revision, known_at });
-                    Verdict::Done
+                    KeyVerdict::Done
                 }
                 Ok(None) => step
                     .overtaken("it, or a key that it needs, was written after the plan was made"),
                 Err(KeysError::Etcd(fault)) if fault.is_too_large() => {
-                    Verdict::Refused(TOO_LARGE_REASON.to_owned())
+                    KeyVerdict::Refused(TOO_LARGE_REASON.to_owned())
                 }
                 Err(error) => return Err(error),
             };

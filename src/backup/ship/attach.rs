@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::observer::Look;
 use super::proof::{Proof, if_readable};
-use super::{BETWEEN_FULLS, Link, Place, Session, ShipError};
+use super::{BETWEEN_FULLS, Link, Session, ShipError, UploadPlace};
 use crate::backup::base::read_description;
 use crate::backup::catalog::Catalog;
 use crate::backup::history::{History, TimelineId};
@@ -31,8 +31,8 @@ const OTHER_UPLOAD_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Where the upload starts.
 #[derive(Clone, Debug)]
-pub(super) struct Start {
-    pub(super) place: Place,
+pub(super) struct UploadStart {
+    pub(super) place: UploadPlace,
     pub(super) header: Header,
     /// The last part in the store, or a part without entries that stands for a snapshot.
     pub(super) last: Part,
@@ -89,7 +89,7 @@ impl Session {
         &mut self,
         link: &Link,
         stop: &CancellationToken,
-    ) -> Result<Option<Start>, ShipError> {
+    ) -> Result<Option<UploadStart>, ShipError> {
         let mut waits = 2;
         loop {
             let found = stop.run_until_cancelled(self.examine(link)).await.transpose()?;
@@ -131,7 +131,7 @@ impl Session {
                 }
             };
 
-            let place = Place { timeline, ..start.place };
+            let place = UploadPlace { timeline, ..start.place };
             let full = link.take_full(place, stop).await?;
             if matches!(decided, Some(AttachStep::StartOver { .. })) {
                 self.started_over = Some(Instant::now());
@@ -139,7 +139,7 @@ impl Session {
 
             self.timeline = Some(timeline);
             self.store_failed = false;
-            return Ok(Some(Start { place, is_working: true, ..start.after(&full) }));
+            return Ok(Some(UploadStart { place, is_working: true, ..start.after(&full) }));
         }
     }
 
@@ -147,7 +147,7 @@ impl Session {
     async fn examine(
         &mut self,
         link: &Link,
-    ) -> Result<(Option<AttachStep>, Start, Look), ShipError> {
+    ) -> Result<(Option<AttachStep>, UploadStart, Look), ShipError> {
         let header = link.check_member(&link.observer.fresh().await)?;
         link.mark_wal().await?;
         let cluster = ClusterId(header.cluster);
@@ -172,10 +172,10 @@ impl Session {
         link.check_rival(&catalog, cluster)?;
 
         let is_working = link.backup.state.borrow().is_working;
-        let place = Place { timeline, era: look.era };
+        let place = UploadPlace { timeline, era: look.era };
         let last = Part { first: 1, last: 0, until: Timestamp::UNIX_EPOCH };
         let mut start =
-            Start { place, header, last, mark: Mark::default(), taken: None, is_working };
+            UploadStart { place, header, last, mark: Mark::default(), taken: None, is_working };
 
         let Some((history, (_, stored))) =
             history.and_then(|history| Some((history, history.indices()?)))
@@ -197,7 +197,7 @@ impl Session {
         link: &Link,
         history: &History,
         (stored, look): (u64, &Look),
-        start: &mut Start,
+        start: &mut UploadStart,
     ) -> Result<AttachStep, ShipError> {
         let directory = history.directory();
         let confirmed = look.confirmed().ok();
@@ -260,7 +260,7 @@ impl Session {
     }
 }
 
-impl Start {
+impl UploadStart {
     /// Starts with the entry after a snapshot.
     fn after(self, full: &Full) -> Self {
         let last = Part { first: full.at_least, last: full.at_least, until: full.taken };

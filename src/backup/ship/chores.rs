@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::observer::Look;
 use super::requests::Requests;
-use super::{BETWEEN_FULLS, Link, Place, ShipError};
+use super::{BETWEEN_FULLS, Link, ShipError, UploadPlace};
 use crate::backup::catalog::{Catalog, Listing};
 use crate::backup::history::History;
 use crate::backup::label::Label;
@@ -50,7 +50,7 @@ pub(super) enum Turn {
 
 pub(super) struct Chores {
     link: Link,
-    place: Place,
+    place: UploadPlace,
     requests: Requests,
     /// When the newest full snapshot was taken. `None` if the store needs a snapshot now.
     taken: Option<Timestamp>,
@@ -93,7 +93,7 @@ struct Hashes {
 }
 
 impl Chores {
-    pub(super) fn new(link: &Link, place: Place, taken: Option<Timestamp>) -> Self {
+    pub(super) fn new(link: &Link, place: UploadPlace, taken: Option<Timestamp>) -> Self {
         let now = Instant::now();
         Self {
             link: link.clone(),

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::{Link, Place, ShipError};
+use super::{Link, ShipError, UploadPlace};
 use crate::backup::catalog::Catalog;
 use crate::backup::label::Label;
 use crate::backup::object::Full;
@@ -15,10 +15,10 @@ impl Link {
     /// Takes a full snapshot. Leaves no open upload if `stop` is cancelled.
     pub(super) async fn take_full(
         &self,
-        place: Place,
+        place: UploadPlace,
         stop: &CancellationToken,
     ) -> Result<Full, ShipError> {
-        let Place { timeline, era } = place;
+        let UploadPlace { timeline, era } = place;
         let store = self.store();
         if timeline.number > 1 {
             self.label(timeline, Label::TimelineOf(timeline.cluster)).await?;
@@ -47,7 +47,11 @@ impl Link {
         Ok(full)
     }
 
-    async fn expire(&self, Place { timeline, .. }: Place, full: &Full) -> Result<(), ShipError> {
+    async fn expire(
+        &self,
+        UploadPlace { timeline, .. }: UploadPlace,
+        full: &Full,
+    ) -> Result<(), ShipError> {
         let store = self.store();
         let directory = timeline.directory();
         let catalog = Catalog::read(store).await?;

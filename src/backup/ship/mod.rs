@@ -335,7 +335,7 @@ impl Link {
 
 /// A timeline, and the era of the member's history that belongs to the timeline.
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct UploadPlace {
     timeline: TimelineId,
     /// See [`observer::Look::era`].
     era: u64,

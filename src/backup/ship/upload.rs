@@ -8,11 +8,11 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::attach::Start;
+use super::attach::UploadStart;
 use super::chores::{Chores, Turn};
 use super::observer::{EVERY, Look};
 use super::proof::Proof;
-use super::{Link, Place, Session, ShipError};
+use super::{Link, Session, ShipError, UploadPlace};
 use crate::backup::label::Label;
 use crate::backup::marks::find_unmarked;
 use crate::backup::object::{Object, Part};
@@ -64,7 +64,7 @@ enum UploadTime {
 pub(super) struct Upload<'s> {
     link: &'s Link,
     session: &'s mut Session,
-    place: Place,
+    place: UploadPlace,
     header: Header,
     follower: Follower,
     pending: Pending,
@@ -82,8 +82,8 @@ pub(super) struct Upload<'s> {
 }
 
 impl<'s> Upload<'s> {
-    pub(super) fn new(link: &'s Link, session: &'s mut Session, start: Start) -> Self {
-        let Start { place, header, last, mark, taken, is_working } = start;
+    pub(super) fn new(link: &'s Link, session: &'s mut Session, start: UploadStart) -> Self {
+        let UploadStart { place, header, last, mark, taken, is_working } = start;
         let now = Instant::now();
         link.backup.state.send_modify(|state| state.is_working = is_working);
         Self {

@@ -14,9 +14,9 @@ use crate::cli::output::{reader_is_gone, terminal_width, written};
 use crate::cli::{Failure, failed};
 
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
-use super::reader::{Logs, Reader};
-use super::select::Selection;
-use super::table::{Column, Row, Table};
+use super::reader::{LogReader, Logs};
+use super::select::RecordSelection;
+use super::table::{AuditRow, Column, Table};
 use super::{OUTPUT, how_many};
 
 /// Interval at which a followed audit log is read. `--help` documents this value.
@@ -33,7 +33,7 @@ pub(super) struct Args {
     #[command(flatten)]
     logs: Logs,
     #[command(flatten)]
-    selection: Selection,
+    selection: RecordSelection,
     /// Output format
     #[arg(long, short, value_name = "FORMAT", default_value = "table", help_heading = OUTPUT)]
     output: Output,
@@ -99,7 +99,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
 /// Follows a log from another thread, since a pipe blocks while a rejection by the CRD becomes
 /// certain.
-fn follow_rejections(mut reader: Reader, printer: &mut Printer) -> Result<Reader, Failure> {
+fn follow_rejections(mut reader: LogReader, printer: &mut Printer) -> Result<LogReader, Failure> {
     let mut selector = std::mem::take(&mut reader.selector);
     let (sender, records) = sync_channel(16);
     let reading = thread::spawn(move || {
@@ -141,7 +141,11 @@ fn print_all(
 }
 
 /// Prints the newest of the present records.
-fn print_newest(reader: &mut Reader, printer: &mut Printer, limit: usize) -> Result<(), Failure> {
+fn print_newest(
+    reader: &mut LogReader,
+    printer: &mut Printer,
+    limit: usize,
+) -> Result<(), Failure> {
     let mut newest = Newest::new(limit, usize::MAX);
     while let Some(recorded) = reader.next_record()? {
         newest.add(recorded);
@@ -226,7 +230,7 @@ pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
     printable_yaml(&whole)
 }
 
-fn short_row(entry: &Entry) -> Row {
+fn short_row(entry: &Entry) -> AuditRow {
     let time = entry.time.to_the_second();
     let user = entry.user.name.clone();
     let decision = entry.decision.word().to_owned();
@@ -235,7 +239,7 @@ fn short_row(entry: &Entry) -> Row {
     vec![time, short_uid(entry), decision, entry.operation(), entry.object(), user, rules]
 }
 
-fn wide_row(entry: &Entry) -> Row {
+fn wide_row(entry: &Entry) -> AuditRow {
     let violations =
         entry.violations.iter().map(|found| format!("{} ({})", found.rule, found.field));
     let reasons: Vec<String> = violations.chain(entry.message.clone()).collect();

@@ -31,7 +31,7 @@ impl Logs {
 
     /// Opens the logs, to be read from the oldest record on. With `follow`, reading goes on while
     /// the server writes.
-    pub(super) fn open(&self, selector: Selector, follow: bool) -> Result<Reader, Failure> {
+    pub(super) fn open(&self, selector: Selector, follow: bool) -> Result<LogReader, Failure> {
         let none_named = "no log is named: give its file, or - to read what comes in \
                           (kubectl logs ... | etcd-warden audit ... -)";
         if self.logs.is_empty() {
@@ -60,7 +60,7 @@ impl Logs {
             warn(&describe_passed_over(&others));
         }
 
-        Ok(Reader { merged, selector, window: Window::default(), counts: ReadCounts::default() })
+        Ok(LogReader { merged, selector, window: Window::default(), counts: ReadCounts::default() })
     }
 }
 
@@ -84,14 +84,14 @@ impl From<LogError> for Failure {
 
 /// Reads the selected records, one by one.
 #[derive(Debug)]
-pub(super) struct Reader {
+pub(super) struct LogReader {
     pub(super) merged: Merged,
     pub(super) selector: Selector,
     window: Window,
     counts: ReadCounts,
 }
 
-/// The lines and records that a [`Reader`] has seen so far.
+/// The lines and records that a [`LogReader`] has seen so far.
 #[derive(Debug, Default)]
 struct ReadCounts {
     skipped: u64,
@@ -105,7 +105,7 @@ struct ReadCounts {
     selected: u64,
 }
 
-impl Reader {
+impl LogReader {
     /// Returns the next selected record, or `None` at the end. If the log is followed, more may
     /// come later. Names skipped lines on standard error.
     pub(super) fn next_record(&mut self) -> Result<Option<Recorded>, Failure> {

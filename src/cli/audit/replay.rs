@@ -19,8 +19,8 @@ use crate::util::renamed::WithFormerKeys;
 use super::OUTPUT;
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
 use super::reader::Logs;
-use super::select::Selection;
-use super::table::{Column, Row, Table};
+use super::select::RecordSelection;
+use super::table::{AuditRow, Column, Table};
 
 /// The final decisions, which `/validate` makes. The findings of `/mutate` precede these in the
 /// audit log.
@@ -44,7 +44,7 @@ pub(super) struct Args {
     #[command(flatten)]
     logs: Logs,
     #[command(flatten)]
-    selection: Selection,
+    selection: RecordSelection,
     #[command(flatten)]
     rules: RulesArgs,
     #[command(flatten)]
@@ -79,7 +79,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut reader = args.logs.open(selector, false)?;
 
     let mut counts = ChangeCounts::default();
-    let mut printer = Printer::new(args.output);
+    let mut printer = ReplayPrinter::new(args.output);
     written(printer.begin())?;
 
     while let Some(recorded) = reader.next_by_time()? {
@@ -133,7 +133,7 @@ fn describe_counts(counts: &ChangeCounts) -> String {
     text
 }
 
-fn difference_row(difference: &ChangedRecord<'_>) -> Row {
+fn difference_row(difference: &ChangedRecord<'_>) -> AuditRow {
     let change = match difference.change {
         VerdictChange::NowAccepted => "accepted",
         VerdictChange::NowRejected => "rejected",
@@ -150,17 +150,17 @@ fn difference_row(difference: &ChangedRecord<'_>) -> Row {
     vec![time, short_uid(entry), entry.operation(), entry.object(), user, change.to_owned(), rules]
 }
 
-type Out = BufWriter<StdoutLock<'static>>;
+type ReplayOut = BufWriter<StdoutLock<'static>>;
 
-enum Printer {
-    Table(Table<Out>),
-    Json { out: Out, is_first: bool },
-    Yaml { out: Out, is_first: bool },
+enum ReplayPrinter {
+    Table(Table<ReplayOut>),
+    Json { out: ReplayOut, is_first: bool },
+    Yaml { out: ReplayOut, is_first: bool },
 }
 
 const COLUMNS: &[Column] = &[TIME, REVIEW, OPERATION, OBJECT, USER, Column::new("NOW"), RULES];
 
-impl Printer {
+impl ReplayPrinter {
     fn new(output: Output) -> Self {
         let out = BufWriter::new(io::stdout().lock());
         match output {

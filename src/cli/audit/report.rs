@@ -16,7 +16,7 @@ use crate::rules::RULES;
 use crate::text::counted;
 
 use super::reader::Logs;
-use super::select::Selection;
+use super::select::RecordSelection;
 use super::summary::{FINAL, summarize};
 use super::{OUTPUT, how_many};
 
@@ -38,7 +38,7 @@ pub(super) struct Args {
     #[command(flatten)]
     logs: Logs,
     #[command(flatten)]
-    selection: Selection,
+    selection: RecordSelection,
     /// File for the page. - means standard output
     #[arg(long, value_name = "FILE", help_heading = OUTPUT)]
     html: PathBuf,

@@ -26,7 +26,7 @@ const SELECTION_HEADING: &str = "Which records (several values: a,b or the flag 
 /// flag.
 #[derive(Debug, Default, clap::Args)]
 #[command(next_help_heading = SELECTION_HEADING)]
-pub(super) struct Selection {
+pub(super) struct RecordSelection {
     /// Not older than 2h or 7d, or than a time: 2026-11-29T16:00:00Z, 2026-11-29 (UTC)
     #[arg(
         long,
@@ -104,7 +104,7 @@ fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
     )
 }
 
-impl Selection {
+impl RecordSelection {
     /// Returns the decisions that the flags name, or `usual` if `--decision` isn't given.
     pub(super) fn decisions(&self, usual: &[Decision]) -> Vec<Decision> {
         if self.decision.is_empty() {
@@ -252,11 +252,11 @@ mod tests {
 
     #[test]
     fn selection_is_written_as_words_and_as_flags() {
-        let selection = Selection {
+        let selection = RecordSelection {
             since: Some("2026-11-29T16:00:00Z".parse().unwrap()),
             user: vec!["system:*".into(), "it's".into()],
             namespace: vec!["shop".into()],
-            ..Selection::default()
+            ..RecordSelection::default()
         };
 
         let decisions = selection.decisions(&[Decision::Rejected, Decision::Warned]);
@@ -312,7 +312,8 @@ mod tests {
     #[test]
     fn since_that_is_not_before_until_is_rejected() {
         let at = |text: &str| Some(text.parse().unwrap());
-        let selection = |since, until| Selection { since, until, ..Selection::default() };
+        let selection =
+            |since, until| RecordSelection { since, until, ..RecordSelection::default() };
         assert!(
             selection(at("2026-11-29T16:00:00Z"), at("2026-11-29T17:00:00Z")).selector().is_ok()
         );

@@ -11,8 +11,8 @@ use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::{print_as_is, terminal_width};
 use crate::text::{counted, escaped, shortened};
 
-use super::reader::{Logs, Reader};
-use super::select::Selection;
+use super::reader::{LogReader, Logs};
+use super::select::RecordSelection;
 use super::{OUTPUT, how_many};
 
 /// Maximum number of lines in the chart over time.
@@ -31,7 +31,7 @@ pub(super) struct Args {
     #[command(flatten)]
     logs: Logs,
     #[command(flatten)]
-    selection: Selection,
+    selection: RecordSelection,
     /// Output format
     #[arg(long, short, value_name = "FORMAT", default_value = "text", help_heading = OUTPUT)]
     output: Output,
@@ -79,8 +79,8 @@ pub(super) const FINAL: [Decision; 2] = [Decision::Rejected, Decision::Warned];
 
 /// Counts the selected records, and passes each counted record to `keep`.
 pub(super) fn summarize(
-    reader: &mut Reader,
-    selection: &Selection,
+    reader: &mut LogReader,
+    selection: &RecordSelection,
     mut keep: impl FnMut(Recorded),
 ) -> Result<Summary, Failure> {
     let decisions = selection.decisions(&FINAL);

@@ -37,7 +37,7 @@ impl Column {
 }
 
 /// A row: a cell for each column.
-pub(super) type Row = Vec<String>;
+pub(super) type AuditRow = Vec<String>;
 
 /// A table that buffers rows until the widths are known, and then prints each row at once.
 pub(super) struct Table<W> {
@@ -48,7 +48,7 @@ pub(super) struct Table<W> {
     /// The widths of the columns in a row's first line.
     widths: Vec<usize>,
     /// Rows that are buffered until the widths are known; `None` from then on.
-    waiting: Option<Vec<Row>>,
+    waiting: Option<Vec<AuditRow>>,
 }
 
 impl<W: Write> Table<W> {
@@ -59,7 +59,7 @@ impl<W: Write> Table<W> {
     }
 
     /// Adds a row.
-    pub(super) fn row(&mut self, mut row: Row) -> io::Result<()> {
+    pub(super) fn row(&mut self, mut row: AuditRow) -> io::Result<()> {
         for (cell, column) in row.iter_mut().zip(self.columns) {
             let short = if self.terminal.is_some() { (column.short)(cell) } else { cell.clone() };
             *cell = escaped(&short);
@@ -88,7 +88,7 @@ impl<W: Write> Table<W> {
 
         self.widths.truncate(self.count_fitting_columns());
         let columns = self.columns.iter().take(self.widths.len());
-        self.print(&columns.map(|column| column.heading.to_owned()).collect::<Row>())?;
+        self.print(&columns.map(|column| column.heading.to_owned()).collect::<AuditRow>())?;
         for row in &waiting {
             self.print(row)?;
         }
@@ -118,7 +118,7 @@ impl<W: Write> Table<W> {
 
     /// Prints as many cells in a line as fit, and the others below it, with their headings.
     fn print(&mut self, row: &[String]) -> io::Result<()> {
-        let mut cells: Row = row.iter().take(self.widths.len()).cloned().collect();
+        let mut cells: AuditRow = row.iter().take(self.widths.len()).cloned().collect();
         let mut line = self.align(&cells);
         while cells.len() > 1 && self.terminal.is_some_and(|width| display_width(&line) > width) {
             cells.pop();
@@ -156,11 +156,11 @@ mod tests {
 
     const COLUMNS: &[Column] = &[Column::new("NAME"), Column::new("USER"), Column::new("RULES")];
 
-    fn row(name: &str, user: &str, rules: &str) -> Row {
+    fn row(name: &str, user: &str, rules: &str) -> AuditRow {
         vec![name.into(), user.into(), rules.into()]
     }
 
-    fn printed(rows: &[Row], terminal: Option<usize>) -> String {
+    fn printed(rows: &[AuditRow], terminal: Option<usize>) -> String {
         let mut table = Table::new(Vec::new(), COLUMNS, terminal);
         for row in rows {
             table.row(row.clone()).unwrap();

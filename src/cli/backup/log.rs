@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{ClusterArgs, StoreArgs, failed, shown, shown_timeline, time, warn};
+use super::{StoreArgs, TimelineArgs, failed, shown, shown_timeline, time, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::object::Part;
 use crate::backup::plan::Refusal;
@@ -35,7 +35,7 @@ pub(super) struct Args {
     #[command(flatten)]
     store: StoreArgs,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    cluster: TimelineArgs,
     /// The time: 14:05 (UTC), 2h (ago) or 2026-11-29T16:00:00Z [default: now]
     #[arg(long, value_name = "TIME", value_parser = time, help_heading = REQUESTS)]
     around: Option<Timestamp>,

@@ -24,7 +24,7 @@ use clap::Subcommand;
 use jiff::Timestamp;
 
 pub(super) use self::moment::MomentArgs;
-use self::moment::{ClusterArgs, MOMENT};
+use self::moment::{MOMENT, TimelineArgs};
 pub(super) use self::process::intercept;
 use self::process::{until_signal, until_signal_with};
 pub(super) use self::recover::describe_plan;

@@ -11,7 +11,7 @@ pub(super) const MOMENT: &str = "Moment";
 
 /// The flags that name one of the clusters in a store.
 #[derive(Debug, clap::Args)]
-pub(super) struct ClusterArgs {
+pub(super) struct TimelineArgs {
     /// Cluster, if the store has several [default: the one that has the moment]
     #[arg(long, value_name = "ID", help_heading = STORE)]
     pub(super) cluster: Option<ClusterId>,
@@ -26,7 +26,7 @@ pub(super) struct ClusterArgs {
     timeline: Option<u64>,
 }
 
-impl ClusterArgs {
+impl TimelineArgs {
     /// Returns the id that selects the cluster, or its timeline.
     pub(super) fn id(&self) -> Option<ClusterId> {
         let cluster = self.cluster?;
@@ -53,7 +53,7 @@ pub(in crate::cli) struct MomentArgs {
     )]
     revision: Option<i64>,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    cluster: TimelineArgs,
 }
 
 impl MomentArgs {

@@ -1,6 +1,6 @@
 //! `backup now`: requests a full snapshot, and waits until the snapshot is in the store.
 
-use super::{ClusterArgs, StoreArgs, failed, shown, warn};
+use super::{StoreArgs, TimelineArgs, failed, shown, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::history::History;
 use crate::backup::on_demand::{NO_ANSWER, SnapshotRequest};
@@ -21,7 +21,7 @@ pub(super) struct Args {
     #[command(flatten)]
     store: StoreArgs,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    cluster: TimelineArgs,
 }
 
 pub(super) async fn now(args: Args) -> Result<(), Failure> {

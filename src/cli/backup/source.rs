@@ -51,12 +51,12 @@ pub(super) fn describe_source(argument: clap::Arg) -> clap::Arg {
 }
 
 /// The place that keys are read from.
-pub(super) enum Source {
+pub(super) enum BackupSource {
     Store(Store),
     File(Box<SnapshotFile>),
 }
 
-impl Source {
+impl BackupSource {
     pub(super) fn file(&self) -> Option<&SnapshotFile> {
         if let Self::File(file) = self { Some(file) } else { None }
     }
@@ -78,9 +78,9 @@ impl KeysSource {
         &self,
         scratch: &Scratch,
         damage: SalvageArgs,
-    ) -> Result<Source, Failure> {
+    ) -> Result<BackupSource, Failure> {
         let open = |path: &Path| {
-            open_file(path, scratch, damage, &self.wal).map(|file| Source::File(file.into()))
+            open_file(path, scratch, damage, &self.wal).map(|file| BackupSource::File(file.into()))
         };
         match &self.store.store {
             _ if let Some(file) = self.store.file() => {
@@ -108,7 +108,7 @@ impl KeysSource {
             }
             _ => {
                 self.refuse_flags_for_files(damage)?;
-                self.store.open().await.map(Source::Store)
+                self.store.open().await.map(BackupSource::Store)
             }
         }
     }

@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 use super::damage::{SalvageArgs, add_to_json, conclude, failed_in};
 use super::keys::print::{print_line, print_table};
-use super::source::{KeysSource, Source, describe_source, prepare};
+use super::source::{BackupSource, KeysSource, describe_source, prepare};
 use super::until_signal;
-use super::{ClusterArgs, end_progress, failed, save, show_progress, shown, warn};
+use super::{TimelineArgs, end_progress, failed, save, show_progress, shown, warn};
 use crate::backup::activity::visit_writes;
 use crate::backup::keys::state::KeysError;
 use crate::backup::keys::usage::{Group, Grouping, Tally, Usage};
@@ -50,7 +50,7 @@ pub(in crate::cli) struct Args {
     #[command(flatten)]
     source: KeysSource,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    cluster: TimelineArgs,
     /// Only keys with this beginning
     #[arg(long, value_name = "KEY", help_heading = ROWS)]
     prefix: Option<OsString>,
@@ -63,7 +63,7 @@ pub(in crate::cli) struct Args {
     depth: Option<NonZero<usize>>,
     /// The order of the rows
     #[arg(long, value_name = "COLUMN", default_value = "size", help_heading = ROWS)]
-    sort_by: Column,
+    sort_by: TopColumn,
     /// Number of rows in the table, or 0 for all. JSON has all
     #[arg(long, value_name = "NUMBER", default_value = "20", help_heading = ROWS)]
     limit: usize,
@@ -92,7 +92,7 @@ enum By {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Column {
+enum TopColumn {
     Size,
     Keys,
     Live,
@@ -115,7 +115,7 @@ struct DatabaseUsage {
 pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
     run_until_done(until_signal(async move {
         let found = args.read(&args.source.scratch()?).await?;
-        if args.sort_by == Column::Writes && found.period.is_none() {
+        if args.sort_by == TopColumn::Writes && found.period.is_none() {
             return Err(usage("only a store with a WAL has writes: try --sort-by history"));
         }
 
@@ -134,7 +134,7 @@ pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
     }))
 }
 
-impl Column {
+impl TopColumn {
     const fn value(self, usage: &Usage) -> u64 {
         match self {
             Self::Size => usage.live_bytes + usage.history_bytes,
@@ -185,11 +185,11 @@ impl Args {
         }
 
         let store = match self.source.open(scratch, self.damage).await? {
-            Source::File(file) => {
+            BackupSource::File(file) => {
                 let found = self.tally(&*file, Some(file.size)).map_err(failed_in(&file))?;
                 return Ok(DatabaseUsage { file: Some(file), ..found });
             }
-            Source::Store(store) => store,
+            BackupSource::Store(store) => store,
         };
 
         let prepared = prepare(&store, newest).await?;
@@ -319,7 +319,7 @@ impl DatabaseUsage {
             print_line(&format!(
                 "{} more rows have {}: --limit 0 shows them.",
                 rest.len(),
-                size(Column::Size.value(&sum_usage(rest)))
+                size(TopColumn::Size.value(&sum_usage(rest)))
             ))?;
         }
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::monitor::{MonitorArgs, MonitorFindings};
 use super::recover::ToolsArgs;
 use super::{
-    ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown, shown_origin,
+    ETCD, StoreArgs, TimelineArgs, end_progress, failed, show_progress, shown, shown_origin,
     shown_timeline, warn,
 };
 use crate::backup::catalog::Catalog;
@@ -45,7 +45,7 @@ pub(super) struct Args {
     #[command(flatten)]
     store: StoreArgs,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    cluster: TimelineArgs,
     /// Verifies only the newest snapshot and the WAL after it
     #[arg(long, help_heading = super::STORE)]
     newest: bool,

@@ -170,7 +170,7 @@ fn read_before(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Before, Fai
         (None, None) => Ok(Before::Nothing),
         (Some(old), _) => Before::read_old(old, args.complete, lint)
             .map_err(|why| Failure::Usage(format!("--old {}: {why}", old.display()))),
-        (None, Some(revision)) => git::Revision::read(revision, inputs)
+        (None, Some(revision)) => git::GitRevision::read(revision, inputs)
             .map(Before::At)
             .map_err(|error| Failure::Usage(error.to_string())),
     }

@@ -21,7 +21,7 @@ const JSON_VERSION: u32 = 1;
 /// The numbers of files, objects and findings.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Summary {
+struct LintSummary {
     files: usize,
     unreadable: usize,
     validated: usize,
@@ -50,7 +50,7 @@ struct ComparisonCounts {
 #[derive(Serialize)]
 struct JsonDocument<'l> {
     version: u32,
-    summary: WithFormerKeys<Summary>,
+    summary: WithFormerKeys<LintSummary>,
     findings: Vec<json::Entry<'l>>,
 }
 
@@ -119,7 +119,7 @@ fn sarif_rule(entry: &Entry) -> sarif::Rule<'static> {
     sarif::Rule { id: entry.id, summary: entry.summary, help: entry.text(), level }
 }
 
-fn summarize(found: &BatchResult) -> Summary {
+fn summarize(found: &BatchResult) -> LintSummary {
     let files = &found.files;
     let mut passed_over = BTreeMap::new();
     for (kind, count) in files.iter().flat_map(|linted| &linted.counts.passed_over) {
@@ -133,7 +133,7 @@ fn summarize(found: &BatchResult) -> Summary {
         changed_kustomizations: found.changed_kustomizations,
     });
 
-    Summary {
+    LintSummary {
         files: files.len(),
         unreadable: files.iter().filter(|linted| linted.unreadable).count(),
         validated: sum(|counts| counts.validated),
@@ -150,7 +150,7 @@ fn summarize(found: &BatchResult) -> Summary {
 }
 
 /// Returns the last lines: how many findings are in how many files, and what was not validated.
-fn format_summary(summary: &Summary) -> String {
+fn format_summary(summary: &LintSummary) -> String {
     let found = match (summary.errors, summary.warnings) {
         // Nothing can be wrong where nothing was validated.
         (0, 0) if summary.validated == 0 => String::new(),
@@ -188,7 +188,7 @@ fn format_summary(summary: &Summary) -> String {
 
 /// Returns a line for each kind of file that `lint` can only validate after kustomize or Helm has
 /// built the manifests.
-fn advise_on_unvalidated(summary: &Summary) -> String {
+fn advise_on_unvalidated(summary: &LintSummary) -> String {
     let mut advice = String::new();
     for (count, one, several, command) in [
         (
@@ -226,7 +226,7 @@ fn advise_on_unvalidated(summary: &Summary) -> String {
     advice
 }
 
-fn format_validated(summary: &Summary) -> String {
+fn format_validated(summary: &LintSummary) -> String {
     let validated = match summary.validated {
         0 => "no Etcd".to_owned(),
         validated => counted(validated, "Etcd"),

@@ -51,13 +51,13 @@ impl WaitArgs {
 
 /// Chooses the messages that are worth a line.
 #[derive(Default)]
-pub(super) struct Steps {
+pub(super) struct PrintedSteps {
     printed: String,
     /// The present message, and when the message was first seen.
     seen: Option<(String, Instant)>,
 }
 
-impl Steps {
+impl PrintedSteps {
     /// Returns the line for a message that begins a step or has lasted, and otherwise nothing.
     pub(super) fn line(&mut self, message: &str, begins_step: bool, now: Instant) -> String {
         self.seen.take_if(|(seen, _)| seen != message);
@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn only_steps_and_lasting_messages_are_printed() {
         let start = Instant::now();
-        let mut steps = Steps::default();
+        let mut steps = PrintedSteps::default();
         let seen = [
             (0, "brief", false),
             (1, "step", true),

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::print::{DRY_RUN, Steps};
+use super::print::{DRY_RUN, PrintedSteps};
 use super::{Common, WaitArgs};
 use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
@@ -217,7 +217,7 @@ async fn follow_condition(
 
     let began = Instant::now();
     let mut at_work = Instant::now();
-    let mut steps = Steps::default();
+    let mut steps = PrintedSteps::default();
 
     loop {
         sleep(Duration::from_millis(500)).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use super::WaitArgs;
-use super::print::Steps;
+use super::print::PrintedSteps;
 use crate::cli::Failure;
 use crate::controller::Etcd;
 use crate::etcd::Operation;
@@ -87,7 +87,7 @@ struct PrintedProgress {
     results: usize,
     stage: Option<OpStage>,
     member: Option<String>,
-    steps: Steps,
+    steps: PrintedSteps,
 }
 
 impl PrintedProgress {

@@ -22,12 +22,12 @@ pub(super) const BUCKETS: [&str; 9] = [
     "meta",
 ];
 
-pub(super) type Bucket = BTreeMap<Vec<u8>, Vec<u8>>;
+pub(super) type FoundBucket = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// The content of all buckets except `key`. Those buckets are small.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Buckets {
-    pub(super) entries: BTreeMap<&'static str, Bucket>,
+    pub(super) entries: BTreeMap<&'static str, FoundBucket>,
     pub(super) incomplete: Vec<&'static str>,
 }
 
@@ -49,7 +49,7 @@ impl Buckets {
     }
 
     pub(crate) fn keys(&self, bucket: &str) -> impl Iterator<Item = &[u8]> {
-        self.entries.get(bucket).into_iter().flat_map(Bucket::keys).map(Vec::as_slice)
+        self.entries.get(bucket).into_iter().flat_map(FoundBucket::keys).map(Vec::as_slice)
     }
 
     pub(crate) fn has_authentication(&self) -> bool {
@@ -200,7 +200,7 @@ impl<'a> TreeWalker<'a> {
             let mut copy = BucketCopier {
                 pages: self.pages,
                 name,
-                bucket: Bucket::new(),
+                bucket: FoundBucket::new(),
                 is_incomplete: false,
             };
             match directory.starts.get(name.as_bytes()) {
@@ -332,7 +332,7 @@ impl LeafVisitor for BucketDirectory<'_> {
 struct BucketCopier<'a> {
     pages: &'a Pages,
     name: &'static str,
-    bucket: Bucket,
+    bucket: FoundBucket,
     is_incomplete: bool,
 }
 

@@ -8,7 +8,7 @@ use std::os::unix::fs::FileExt as _;
 use prost::encoding::uint64;
 
 use super::Salvage;
-use super::tree::{BUCKETS, Bucket};
+use super::tree::{BUCKETS, FoundBucket};
 use crate::data_dir::leaf::Fields;
 use crate::data_dir::page::{self, BRANCH, HEADER_BYTES, LEAF, MetaPage, PAGE_SIZES};
 
@@ -73,14 +73,14 @@ impl Salvage {
         };
 
         if disables_authentication {
-            buckets.insert("auth", Bucket::new());
+            buckets.insert("auth", FoundBucket::new());
         }
         // These buckets list members that the restored cluster doesn't have.
         for name in ["members", "members_removed"] {
-            buckets.insert(name, Bucket::new());
+            buckets.insert(name, FoundBucket::new());
         }
         if alarms == Alarms::Cleared {
-            buckets.insert("alarm", Bucket::new());
+            buckets.insert("alarm", FoundBucket::new());
         }
 
         out.finish(keys, buckets)?;
@@ -91,7 +91,7 @@ impl Salvage {
 /// Writes the database of a member that has applied nothing to an empty file.
 pub(crate) fn write_empty(file: &File) -> io::Result<()> {
     PageWriter::begin(file)?
-        .finish(TreeBuilder::default(), BUCKETS.map(|name| (name, Bucket::new())).into())
+        .finish(TreeBuilder::default(), BUCKETS.map(|name| (name, FoundBucket::new())).into())
 }
 
 /// Marks a database as salvaged again after etcd has written to the file, and drops the space that
@@ -124,7 +124,7 @@ impl<'a> PageWriter<'a> {
         file.write_all(&[0; 2 * PAGE_BYTES]).map(|()| Self { file, pages: 2 })
     }
 
-    fn finish(mut self, keys: TreeBuilder, buckets: BTreeMap<&str, Bucket>) -> io::Result<()> {
+    fn finish(mut self, keys: TreeBuilder, buckets: BTreeMap<&str, FoundBucket>) -> io::Result<()> {
         let mut roots = BTreeMap::from([("key", keys.finish(&mut self)?)]);
         for (name, bucket) in buckets {
             let mut builder = TreeBuilder::default();

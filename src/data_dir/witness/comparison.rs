@@ -10,7 +10,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use super::puts::{PutFingerprint, PutMatcher};
 use super::request::{Compare, DISARM, LoggedRequest, Operation, RequestKind, Txn};
 use crate::data_dir::database::DatabaseError;
-use crate::data_dir::doubt::Content;
+use crate::data_dir::doubt::DoubtedPart;
 use crate::data_dir::leaf::Fields;
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::pb::walpb::{DeleteRange, UserHeader};
@@ -28,7 +28,7 @@ pub(crate) enum Agreement {
     Unknown,
     /// The WAL has the database's newest put, and nothing that contradicts the database.
     Confirmed,
-    Differs(Content),
+    Differs(DoubtedPart),
     /// The database and the WAL have different histories.
     Foreign,
 }
@@ -199,14 +199,16 @@ impl<'a> TxnComparison<'a> {
 
     pub(super) fn finish(mut self) -> Result<Agreement, DatabaseError> {
         if self.puts.lacks_certain_put() || self.lacks_change()? {
-            return Ok(Agreement::Differs(Content::Keys { since: self.puts.oldest_compared() }));
+            return Ok(Agreement::Differs(DoubtedPart::Keys {
+                since: self.puts.oldest_compared(),
+            }));
         }
 
         let has = |bucket, key: &[u8]| self.file.buckets.get(bucket, key).is_some();
         Ok(if self.leases.iter().any(|(id, exists)| has("lease", &id.to_be_bytes()) != *exists) {
-            Agreement::Differs(Content::Leases)
+            Agreement::Differs(DoubtedPart::Leases)
         } else if self.users.iter().any(|(name, exists)| has("authUsers", name) != *exists) {
-            Agreement::Differs(Content::Users)
+            Agreement::Differs(DoubtedPart::Users)
         } else if self.is_anchored {
             Agreement::Confirmed
         } else {

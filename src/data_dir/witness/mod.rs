@@ -16,7 +16,7 @@ use prost::Message as _;
 
 pub(crate) use self::comparison::Agreement;
 use self::comparison::TxnComparison;
-pub(crate) use self::reach::Reach;
+pub(crate) use self::reach::LogReach;
 use self::request::{LoggedRequest, RAISE, RequestKind, changed_member};
 use super::database::{self, DatabaseError};
 use super::doubt::{CorruptMember, Doubt};
@@ -49,7 +49,7 @@ pub(crate) struct Witnesses {
 pub(crate) struct Testimony {
     applied: u64,
     /// The part of the WAL that can be replayed on the database, if any.
-    pub(crate) reach: Option<Reach>,
+    pub(crate) reach: Option<LogReach>,
     pub(crate) agreement: Agreement,
     /// Whether the database has nothing in common with the member's WAL, as after a person has
     /// replaced one of the two.
@@ -134,7 +134,7 @@ impl Witnesses {
         };
 
         if let Some(directory) = &self.wal {
-            match Reach::read(directory, testimony.applied) {
+            match LogReach::read(directory, testimony.applied) {
                 Ok(reach) if reach.member.is_some_and(|member| self.excludes(member)) => {
                     testimony.agreement = Agreement::Foreign;
                 }
@@ -190,7 +190,7 @@ impl Testimony {
     /// Compares the database with the WAL, and notes the agreement and the doubts.
     fn add_wal_evidence(
         &mut self,
-        reach: Reach,
+        reach: LogReach,
         file: Option<&SnapshotFile>,
         is_elsewhere: bool,
     ) -> Result<(), DatabaseError> {

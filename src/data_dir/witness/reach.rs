@@ -22,7 +22,7 @@ const RECENT_ENTRIES: u64 = 50;
 
 /// The usable part of a WAL: the entries before and after a database's last entry, without a gap.
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
+pub(crate) struct LogReach {
     /// The WAL files, beginning with the file that has the database's last entry.
     files: Vec<PathBuf>,
     runs: Vec<TermRun>,
@@ -60,7 +60,7 @@ struct EntryHead {
     index: u64,
 }
 
-impl Reach {
+impl LogReach {
     /// Reads the WAL files in a directory, for a database whose last entry is `applied`.
     pub(crate) fn read(directory: &Path, applied: u64) -> Result<Self, WalError> {
         let mut files = wal::files_in(directory)?.unwrap_or_default();
@@ -293,7 +293,7 @@ mod tests {
             ("f0 2/1 !2/2", 2, &[], "ends with entry 1"),
         ] {
             let directory = write(words);
-            let reach = Reach::read(directory.path(), applied).unwrap();
+            let reach = LogReach::read(directory.path(), applied).unwrap();
             let found: Vec<u8> =
                 reach.later_entries().flat_map(|entry| entry.unwrap().data).collect();
             assert_eq!(found, positions, "{words}");

@@ -14,7 +14,7 @@ struct Envelope {
 }
 
 #[derive(Message)]
-struct Metadata {
+struct SnapMetadata {
     #[prost(message, optional, tag = "1")]
     members: Option<Members>,
 }
@@ -32,7 +32,7 @@ pub(super) fn read_members(file: &Path) -> Option<Vec<u64>> {
     let open =
         |bytes: Vec<u8>| Envelope::decode(bytes.as_slice()).ok().map(|envelope| envelope.content);
     let metadata = fs::read(file).ok().and_then(open).and_then(open)?;
-    let Members { voters, learners } = Metadata::decode(metadata.as_slice()).ok()?.members?;
+    let Members { voters, learners } = SnapMetadata::decode(metadata.as_slice()).ok()?.members?;
     Some([voters, learners].concat())
 }
 

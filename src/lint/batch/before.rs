@@ -2,8 +2,8 @@
 
 use crate::diagnostics::{Level, Source};
 use crate::lint::discovery::files::{Input, ReadError};
-use crate::lint::discovery::git::Revision;
-use crate::lint::{Key, Lint, Linted, Removed, Stored};
+use crate::lint::discovery::git::GitRevision;
+use crate::lint::{EtcdKey, Lint, Linted, Removed, Stored};
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
@@ -16,14 +16,14 @@ pub(crate) enum Before {
     /// Like `Same`, but the manifests replace all stored objects.
     Complete(Box<Stored>, Linted),
     /// What each file contained at a revision.
-    At(Revision),
+    At(GitRevision),
 }
 
 /// The result for a file that was validated as an update.
 pub(super) struct LintedUpdate {
     pub(super) linted: Linted,
     /// The keys of the file's Etcds.
-    pub(super) keys: Vec<Key>,
+    pub(super) keys: Vec<EtcdKey>,
     /// The syntax errors in the file's former text, if the file has changed.
     pub(super) former: Option<Linted>,
 }
@@ -103,7 +103,7 @@ impl Before {
         self,
         paths: &[PathBuf],
         inputs: &[Input],
-        present: Option<&HashSet<Key>>,
+        present: Option<&HashSet<EtcdKey>>,
         lint: &Lint,
     ) -> Vec<Linted> {
         match (self, present) {
@@ -120,7 +120,12 @@ impl Before {
 }
 
 /// Validates a file's text as an update of the file's text at a revision.
-fn validate_against(revision: &Revision, lint: &Lint, input: &Input, text: String) -> LintedUpdate {
+fn validate_against(
+    revision: &GitRevision,
+    lint: &Lint,
+    input: &Input,
+    text: String,
+) -> LintedUpdate {
     let former_text = match revision.former_text(input, &text) {
         Ok(former_text) => former_text,
         Err(why) => {

@@ -11,7 +11,7 @@ use super::base::complete_base;
 use super::discovery::files::{Input, ReadError};
 use super::discovery::helm;
 use super::discovery::kustomize::Kustomizations;
-use super::{Key, Lint, Linted};
+use super::{EtcdKey, Lint, Linted};
 use crate::diagnostics::Source;
 
 pub(crate) use before::Before;
@@ -44,7 +44,7 @@ struct InputResult {
     former: Option<Linted>,
     /// The keys of the input's Etcds, or none for a patch or a template. `None` if the input can't
     /// be read.
-    present: Option<Vec<Key>>,
+    present: Option<Vec<EtcdKey>>,
     /// Whether the input lacks fields that a kustomize overlay sets.
     is_base: bool,
 }
@@ -66,9 +66,9 @@ pub(crate) fn validate(
 
     let bases = checked.iter().filter(|file| file.is_base).count();
     let changed_kustomizations = before.changed_kustomizations(inputs);
-    let present: Option<Vec<&Vec<Key>>> =
+    let present: Option<Vec<&Vec<EtcdKey>>> =
         checked.iter().map(|file| file.present.as_ref()).collect();
-    let present: Option<HashSet<Key>> =
+    let present: Option<HashSet<EtcdKey>> =
         present.map(|files| files.into_iter().flatten().cloned().collect());
 
     let (files, former): (Vec<_>, Vec<_>) =

@@ -36,7 +36,7 @@ fn path_in_repository(file: &Path, root: &Path) -> Option<PathBuf> {
 }
 
 /// A revision, and the repositories of the inputs at that revision.
-pub(crate) struct Revision {
+pub(crate) struct GitRevision {
     name: String,
     repositories: Vec<Repository>,
     /// For the folder of each input, the index of the repository and the folder's path in the
@@ -58,7 +58,7 @@ struct Repository {
     moved: OnceLock<Moved>,
 }
 
-impl Revision {
+impl GitRevision {
     /// Asks Git about all inputs.
     pub(crate) fn read(revision: &str, inputs: &[Input]) -> Result<Self, AgainstError> {
         if revision.trim().is_empty() {

@@ -17,7 +17,7 @@ use self::needs::{Cluster, DERIVED, companions, is_replaceable};
 pub(super) use self::needs::{Prerequisite, Role};
 pub(crate) use self::values::{Later, choose_values};
 use super::details::Details;
-use super::filter::{Change, Filter};
+use super::filter::{ChangedKey, Filter};
 use super::names::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, SERVICES, VOLUMES};
 use super::object::Object;
 use super::state::{Keys, Version};
@@ -55,7 +55,7 @@ impl Options {
 
 /// What becomes of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum KeyVerdict {
     Write,
     /// The change is undone already.
     Done,
@@ -70,8 +70,8 @@ pub(crate) enum Verdict {
 /// One change, with its verdict.
 #[derive(Clone, Debug)]
 pub(crate) struct UndoStep<'k> {
-    pub(crate) change: Change<'k>,
-    pub(crate) verdict: Verdict,
+    pub(crate) change: ChangedKey<'k>,
+    pub(crate) verdict: KeyVerdict,
     pub(crate) later: Later,
     was_replaced: bool,
     /// Whether a damaged file may have lost a later write or a deletion of the key.
@@ -79,7 +79,7 @@ pub(crate) struct UndoStep<'k> {
     pub(super) needs: Vec<Prerequisite>,
 }
 
-type Steps<'k> = BTreeMap<&'k [u8], UndoStep<'k>>;
+type UndoSteps<'k> = BTreeMap<&'k [u8], UndoStep<'k>>;
 
 /// The steps, in the order of their writes.
 #[derive(Debug)]
@@ -122,21 +122,25 @@ pub(crate) fn plan<'k>(
     let further: BTreeSet<_> = changes
         .iter()
         .filter(|change| change.before.is_some())
-        .filter_map(Change::object)
+        .filter_map(ChangedKey::object)
         .flat_map(|object| companions(object, filter))
         .collect();
     let further = further
         .iter()
         .filter(|key| !to.contains_key(*key))
         .filter_map(|key| from.get_key_value(key));
-    changes.extend(further.map(|(key, before)| Change { key, before: Some(before), after: None }));
+    changes.extend(further.map(|(key, before)| ChangedKey {
+        key,
+        before: Some(before),
+        after: None,
+    }));
 
     let cluster = Cluster::new(states, options);
-    let mut steps = Steps::new();
+    let mut steps = UndoSteps::new();
     for change in changes {
         let mut step = UndoStep {
             change,
-            verdict: Verdict::Write,
+            verdict: KeyVerdict::Write,
             later: Later::from_change(&change, deleted),
             was_replaced: replaced.contains(change.key),
             may_be_outdated: change
@@ -146,14 +150,14 @@ pub(crate) fn plan<'k>(
         };
 
         step.verdict = match cluster.left_out(&change) {
-            Some(why) => Verdict::LeftOut(why),
+            Some(why) => KeyVerdict::LeftOut(why),
             None => step.judge_key(live.get(change.key), options),
         };
 
-        if step.verdict == Verdict::Write {
+        if step.verdict == KeyVerdict::Write {
             step.needs = step.object().map(|object| cluster.needs(object)).unwrap_or_default();
             let why = cluster.unreadable(&step).or_else(|| cluster.harm(&step, step.object()?));
-            step.verdict = why.map_or(Verdict::Write, Verdict::Refused);
+            step.verdict = why.map_or(KeyVerdict::Write, KeyVerdict::Refused);
         }
         steps.insert(change.key, step);
     }
@@ -177,7 +181,7 @@ fn is_omitted(cluster: &Cluster<'_>, filter: &Filter, key: &[u8], last: &Version
     [from, to, live].iter().all(|keys| !keys.contains_key(key))
         && filter.takes(key, last)
         && !last.object.as_deref().is_some_and(is_replaceable)
-        && cluster.left_out(&Change { key, before: Some(last), after: None }).is_none()
+        && cluster.left_out(&ChangedKey { key, before: Some(last), after: None }).is_none()
 }
 
 impl<'k> UndoStep<'k> {
@@ -192,15 +196,15 @@ impl<'k> UndoStep<'k> {
     }
 
     pub(crate) const fn has_failed(&self) -> bool {
-        matches!(self.verdict, Verdict::Conflict(_) | Verdict::Refused(_))
+        matches!(self.verdict, KeyVerdict::Conflict(_) | KeyVerdict::Refused(_))
     }
 
     /// Returns the verdict for a key that another client has written or deleted.
-    pub(super) fn overtaken(&self, how: &str) -> Verdict {
+    pub(super) fn overtaken(&self, how: &str) -> KeyVerdict {
         if self.object().is_some_and(is_replaceable) {
-            Verdict::LeftOut(DERIVED)
+            KeyVerdict::LeftOut(DERIVED)
         } else {
-            Verdict::Conflict(how.to_owned())
+            KeyVerdict::Conflict(how.to_owned())
         }
     }
 
@@ -269,29 +273,29 @@ impl<'k> UndoStep<'k> {
     }
 
     /// Returns the verdict that follows from the step's own key, regardless of other objects.
-    fn judge_key(&self, live: Option<&Version>, options: &Options) -> Verdict {
+    fn judge_key(&self, live: Option<&Version>, options: &Options) -> KeyVerdict {
         let change = &self.change;
         let is_as_after =
             matches!((live, change.after), (Some(live), Some(after)) if live.is_still(after));
         let newer = |live: &Version| {
-            Verdict::Conflict(format!("was written at revision {}", live.mod_revision))
+            KeyVerdict::Conflict(format!("was written at revision {}", live.mod_revision))
         };
-        let refused = |why: &str| Verdict::Refused(why.to_owned());
+        let refused = |why: &str| KeyVerdict::Refused(why.to_owned());
 
         let Some(old) = change.before.map(Version::restorable) else {
             return match live {
-                None => Verdict::Done,
+                None => KeyVerdict::Done,
                 Some(_) if change.object().is_some() => {
                     refused("would skip its finalizers: use kubectl delete")
                 }
-                Some(_) if is_as_after => Verdict::Write,
+                Some(_) if is_as_after => KeyVerdict::Write,
                 Some(live) => newer(live),
             };
         };
 
         match live {
             Some(live) if live.has_intent_of(old) && [0, old.lease].contains(&live.lease) => {
-                Verdict::Done
+                KeyVerdict::Done
             }
             Some(live)
                 if live.is_terminating()
@@ -312,7 +316,7 @@ impl<'k> UndoStep<'k> {
             Some(live)
                 if change.was_deleted() && old.uid().is_some() && live.uid() == old.uid() =>
             {
-                Verdict::Done
+                KeyVerdict::Done
             }
             Some(live)
                 if change.was_deleted()
@@ -321,16 +325,18 @@ impl<'k> UndoStep<'k> {
                 self.overtaken(&format!("was created again, at revision {}", live.create_revision))
             }
             Some(live) if !is_as_after => newer(live),
-            None if !change.was_deleted() => Verdict::Conflict("was deleted after --to".to_owned()),
+            None if !change.was_deleted() => {
+                KeyVerdict::Conflict("was deleted after --to".to_owned())
+            }
             _ if old.is_ending() => refused("was already being deleted: choose an earlier --from"),
-            _ => Verdict::Write,
+            _ => KeyVerdict::Write,
         }
     }
 }
 
 impl<'k> UndoPlan<'k> {
     pub(crate) fn writes(&self) -> impl Iterator<Item = &UndoStep<'k>> {
-        self.steps.iter().filter(|step| step.verdict == Verdict::Write)
+        self.steps.iter().filter(|step| step.verdict == KeyVerdict::Write)
     }
 
     /// Says what the plan's writes can't bring back.

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
-use super::{Options, States, Steps, Verdict};
+use super::{KeyVerdict, Options, States, UndoSteps};
 use crate::backup::keys::details::Details;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::names::{
@@ -304,15 +304,15 @@ impl<'k> Cluster<'k> {
     }
 
     /// Returns the writes that lack a dependency, each with its verdict.
-    pub(super) fn unmet(&self, steps: &Steps<'_>) -> Vec<(Vec<u8>, Verdict)> {
-        let writes = || steps.values().filter(|step| step.verdict == Verdict::Write);
+    pub(super) fn unmet(&self, steps: &UndoSteps<'_>) -> Vec<(Vec<u8>, KeyVerdict)> {
+        let writes = || steps.values().filter(|step| step.verdict == KeyVerdict::Write);
         let needed: HashSet<&[u8]> =
             writes().flat_map(|step| &step.needs).map(|need| &*need.key).collect();
         let unmet = writes().filter_map(|step| {
             let key = step.change.key;
             let object = step.object()?;
             if object.resource == ADDRESSES && !needed.contains(key) {
-                return Some((key.to_vec(), Verdict::LeftOut(DERIVED)));
+                return Some((key.to_vec(), KeyVerdict::LeftOut(DERIVED)));
             }
 
             let (need, what) = step
@@ -325,7 +325,7 @@ impl<'k> Cluster<'k> {
                 String::new()
             };
             let why = format!("needs {}, which {what}{advice}", printable(&need.key));
-            Some((key.to_vec(), Verdict::Refused(why)))
+            Some((key.to_vec(), KeyVerdict::Refused(why)))
         });
         unmet.collect()
     }
@@ -335,7 +335,7 @@ impl<'k> Cluster<'k> {
         &self,
         object: &Object,
         Prerequisite { key, role }: &Prerequisite,
-        steps: &Steps<'_>,
+        steps: &UndoSteps<'_>,
     ) -> Option<&'static str> {
         let old = self.states.from.get(key);
         let written = written(steps, key);
@@ -386,7 +386,7 @@ impl<'k> Cluster<'k> {
 
     /// Whether an object of the running cluster is being deleted: by itself, with its namespace, or
     /// with all of its owners.
-    fn is_doomed(&self, version: &'k Version, steps: &Steps<'_>) -> bool {
+    fn is_doomed(&self, version: &'k Version, steps: &UndoSteps<'_>) -> bool {
         let mut open: Vec<&Object> = version.object.as_deref().into_iter().collect();
         let mut seen = HashSet::new();
         while let Some(object) = open.pop() {
@@ -413,10 +413,10 @@ impl<'k> Cluster<'k> {
 }
 
 /// Returns the version that a key is going to get.
-fn written<'k>(steps: &Steps<'k>, key: &[u8]) -> Option<&'k Version> {
+fn written<'k>(steps: &UndoSteps<'k>, key: &[u8]) -> Option<&'k Version> {
     steps
         .get(key)
-        .filter(|step| step.verdict == Verdict::Write)?
+        .filter(|step| step.verdict == KeyVerdict::Write)?
         .change
         .before
         .map(Version::restorable)

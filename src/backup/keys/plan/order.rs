@@ -7,13 +7,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{Role, Steps, UndoStep};
+use super::{Role, UndoStep, UndoSteps};
 use crate::backup::keys::names::{ADDRESSES, CLAIMS, NAMESPACES, VOLUMES};
 
 /// Maximum length of a chain of dependencies. A limit is needed, since owners may form a cycle.
 const DEPTH_MAX: usize = 16;
 
-pub(super) fn sorted(steps: Steps<'_>) -> Vec<UndoStep<'_>> {
+pub(super) fn sorted(steps: UndoSteps<'_>) -> Vec<UndoStep<'_>> {
     let needs = || {
         steps.values().flat_map(|step| step.needs.iter().map(move |need| (step.change.key, need)))
     };

@@ -3,7 +3,7 @@
 
 use super::needs::{Cluster, DERIVED};
 use crate::backup::keys::details::Details;
-use crate::backup::keys::filter::Change;
+use crate::backup::keys::filter::ChangedKey;
 use crate::backup::keys::names::{ENDPOINTS, REPLICA_SETS, SERVICES};
 use crate::backup::keys::object::Object;
 use crate::backup::keys::state::Version;
@@ -19,7 +19,7 @@ pub(super) fn short_lived(resource: &str) -> Option<&'static str> {
 
 impl Cluster<'_> {
     /// Returns why a change is skipped. A skipped change is no failure.
-    pub(super) fn left_out(&self, change: &Change<'_>) -> Option<&'static str> {
+    pub(super) fn left_out(&self, change: &ChangedKey<'_>) -> Option<&'static str> {
         let version = change.before.map(Version::restorable).or(change.after)?;
         let object = version.object.as_deref();
         if object.is_some_and(|object| object.resource == "ranges")
@@ -42,7 +42,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn is_derived(&self, change: &Change<'_>, object: &Object) -> bool {
+    fn is_derived(&self, change: &ChangedKey<'_>, object: &Object) -> bool {
         match object.resource.as_str() {
             _ if object.details == Details::Derived => true,
             "volumeattachments" => true,

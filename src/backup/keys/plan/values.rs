@@ -1,7 +1,7 @@
 //! Decides which version of a deleted key is restored.
 
 use super::Options;
-use crate::backup::keys::filter::Change;
+use crate::backup::keys::filter::ChangedKey;
 use crate::backup::keys::state::{Keys, Version};
 
 /// What happened to a key between the restored version and the key's deletion.
@@ -17,7 +17,7 @@ pub(crate) enum Later {
 }
 
 impl Later {
-    pub(super) fn from_change(change: &Change<'_>, deleted: &Keys) -> Self {
+    pub(super) fn from_change(change: &ChangedKey<'_>, deleted: &Keys) -> Self {
         let Some(old) = change.before else { return Self::Nothing };
         if !change.was_deleted() {
             return Self::Nothing;

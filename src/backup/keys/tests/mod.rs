@@ -4,7 +4,7 @@ use super::built_in::BUILT_IN;
 use super::filter::Filter;
 use super::layout::Layout;
 use super::object::Object;
-use super::plan::{Options, States, Verdict, choose_values, plan};
+use super::plan::{KeyVerdict, Options, States, choose_values, plan};
 use super::state::{Keys, Pair, State, Version};
 use super::trail::Trail;
 use crate::text::printable;
@@ -86,10 +86,10 @@ fn planned(from: &[Stored], live: &[Stored], filter: &Filter, options: &Options)
     let lines = plan.steps.iter().map(|step| {
         let key = printable(step.change.key).replace("/registry/", "");
         match &step.verdict {
-            Verdict::Write => key,
-            Verdict::Done => format!("{key}: done"),
-            Verdict::LeftOut(why) => format!("{key}: {why}"),
-            Verdict::Conflict(why) | Verdict::Refused(why) => format!("{key}: {why}"),
+            KeyVerdict::Write => key,
+            KeyVerdict::Done => format!("{key}: done"),
+            KeyVerdict::LeftOut(why) => format!("{key}: {why}"),
+            KeyVerdict::Conflict(why) | KeyVerdict::Refused(why) => format!("{key}: {why}"),
         }
     });
     lines.collect()
@@ -364,7 +364,7 @@ fn moment_within_the_deletion_of_a_namespace_is_refused() {
 
     let unfiltered = plan(states, &Filter::default(), &Options::default()).unwrap();
     assert!(
-        unfiltered.steps.iter().all(|step| step.verdict == Verdict::Refused(error.clone())),
+        unfiltered.steps.iter().all(|step| step.verdict == KeyVerdict::Refused(error.clone())),
         "{unfiltered:?}"
     );
 }

@@ -7,15 +7,15 @@ use serde_json::{Value, json};
 
 use super::print::{keyed, kind, print_document, print_line, print_table, version_json};
 use super::read::{MomentKeys, Read};
-use super::{Common, OUTPUT, OpenedSource, RunningArgs};
+use super::{KeyArgs, OUTPUT, OpenedSource, RunningArgs};
 use crate::backup::keys::continuity;
-use crate::backup::keys::filter::{Change, Filter};
+use crate::backup::keys::filter::{ChangedKey, Filter};
 use crate::backup::keys::state::{Reader, Values};
 use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
 use crate::cli::backup::damage::{SalvageArgs, WalArgs, conclude, describe_suspect, verify};
 use crate::cli::backup::moment::IntervalArgs;
-use crate::cli::backup::source::{Source, describe_source, open_file, prepare};
+use crate::cli::backup::source::{BackupSource, describe_source, open_file, prepare};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::{Failure, usage};
@@ -35,7 +35,7 @@ Examples:
 )]
 pub(in crate::cli::backup) struct Args {
     #[command(flatten)]
-    common: Common,
+    common: KeyArgs,
     /// A later snapshot file [default for a file: the running cluster]
     #[arg(value_name = "FILE")]
     other: Option<PathBuf>,
@@ -51,7 +51,7 @@ pub(in crate::cli::backup) struct Args {
 pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
     let opened = args.common.open(Some(&args.running), SalvageArgs::default()).await?;
     let other = match (&opened.source, &args.other) {
-        (Source::File(_), Some(path)) => {
+        (BackupSource::File(_), Some(path)) => {
             Some(open_file(path, &opened.scratch, SalvageArgs::default(), &WalArgs::default())?)
         }
         _ => None,
@@ -117,7 +117,7 @@ async fn print_changes(
     ))
 }
 
-fn change_to_json(change: &Change<'_>, values: Option<&Values>) -> Result<Value, Failure> {
+fn change_to_json(change: &ChangedKey<'_>, values: Option<&Values>) -> Result<Value, Failure> {
     let before = change.before.map(|version| version_json(version, values)).transpose()?;
     let after = change.after.map(|version| version_json(version, values)).transpose()?;
     Ok(keyed(change.key, json!({"change": change.word(), "before": before, "after": after})))
@@ -140,13 +140,13 @@ impl Args {
         let from = opened.earlier(self.interval.earlier())?;
         let to = self.interval.later();
         let file = match source {
-            Source::File(file) => file,
-            Source::Store(_) if self.other.is_some() || self.running.etcd.is_some() => {
+            BackupSource::File(file) => file,
+            BackupSource::Store(_) if self.other.is_some() || self.running.etcd.is_some() => {
                 let why = "a store is compared with itself: choose --from and --to, or save a \
                            moment with backup export";
                 return Err(usage(why));
             }
-            Source::Store(store) => {
+            BackupSource::Store(store) => {
                 let cluster = self.interval.cluster()?;
                 let moment = |target| prepare(store, Moment { target, cluster });
                 let from = moment(from).await?;

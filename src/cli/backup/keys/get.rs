@@ -10,12 +10,12 @@ use super::print::{
     count_keys, keyed, kind, print_document, print_line, print_table, version_json,
 };
 use super::read::Read;
-use super::{Common, OUTPUT, OpenedSource};
+use super::{KeyArgs, OUTPUT, OpenedSource};
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::state::{Reader, Values, Version};
 use crate::cli::Failure;
 use crate::cli::backup::damage::{SalvageArgs, add_to_json, conclude, describe_suspect, verify};
-use crate::cli::backup::source::{Source, describe_source, prepare};
+use crate::cli::backup::source::{BackupSource, describe_source, prepare};
 use crate::cli::backup::{MomentArgs, failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::print_as_is;
@@ -34,7 +34,7 @@ Examples:
 )]
 pub(in crate::cli::backup) struct Args {
     #[command(flatten)]
-    common: Common,
+    common: KeyArgs,
     /// One key [default: all that the flags select]
     #[arg(value_name = "KEY", conflicts_with = "prefix")]
     key: Option<OsString>,
@@ -64,13 +64,13 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     };
 
     let mut read = match source {
-        Source::File(file) => {
+        BackupSource::File(file) => {
             if needs_values {
                 verify(file)?;
             }
             Read::from_file(file, (target, None), reader, /* follows */ false)?
         }
-        Source::Store(store) => {
+        BackupSource::Store(store) => {
             let moment = prepare(store, args.moment.moment()?).await?;
             Read::from_store(
                 (&args.common, store, scratch),

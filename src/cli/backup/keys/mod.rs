@@ -13,7 +13,7 @@ use std::os::unix::ffi::OsStringExt as _;
 
 use super::damage::SalvageArgs;
 use super::failed;
-use super::source::{KeysSource, Source};
+use super::source::{BackupSource, KeysSource};
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::live::Running;
 use crate::backup::keys::state::Values;
@@ -31,7 +31,7 @@ const OUTPUT: &str = "Output";
 
 /// The flags of all three.
 #[derive(Debug, clap::Args)]
-struct Common {
+struct KeyArgs {
     #[command(flatten)]
     source: KeysSource,
     /// Only keys with this beginning
@@ -54,7 +54,7 @@ struct Common {
 
 /// A source of keys, with the scratch files that a command needs to read the source.
 struct OpenedSource {
-    source: Source,
+    source: BackupSource,
     values: Values,
     scratch: Scratch,
 }
@@ -64,8 +64,8 @@ impl OpenedSource {
     fn earlier(&self, from: Option<Target>) -> Result<Target, Failure> {
         match (from, &self.source) {
             (Some(from), _) => Ok(from),
-            (None, Source::File(_)) => Ok(Target::Latest),
-            (None, Source::Store(_)) => Err(usage(
+            (None, BackupSource::File(_)) => Ok(Target::Latest),
+            (None, BackupSource::Store(_)) => Err(usage(
                 "a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds \
                  one",
             )),
@@ -73,7 +73,7 @@ impl OpenedSource {
     }
 }
 
-impl Common {
+impl KeyArgs {
     async fn open(
         &self,
         running: Option<&RunningArgs>,

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
 use super::read::{MomentKeys, Read};
-use crate::backup::keys::plan::{Later, UndoPlan, UndoStep, Verdict};
+use crate::backup::keys::plan::{KeyVerdict, Later, UndoPlan, UndoStep};
 use crate::cli::Failure;
 use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
@@ -19,13 +19,13 @@ const UNREADABLE_REASON: &str =
 /// Returns the action for a key, and the reason.
 fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
     match (&step.verdict, step.change.before, step.change.after) {
-        (Verdict::Write, _, None) => ("restore", ""),
-        (Verdict::Write, None, _) => ("delete", ""),
-        (Verdict::Write, ..) => ("revert", ""),
-        (Verdict::Done, ..) => ("done", ""),
-        (Verdict::LeftOut(why), ..) => ("skip", why),
-        (Verdict::Conflict(why), ..) => ("conflict", why),
-        (Verdict::Refused(why), ..) => ("refuse", why),
+        (KeyVerdict::Write, _, None) => ("restore", ""),
+        (KeyVerdict::Write, None, _) => ("delete", ""),
+        (KeyVerdict::Write, ..) => ("revert", ""),
+        (KeyVerdict::Done, ..) => ("done", ""),
+        (KeyVerdict::LeftOut(why), ..) => ("skip", why),
+        (KeyVerdict::Conflict(why), ..) => ("conflict", why),
+        (KeyVerdict::Refused(why), ..) => ("refuse", why),
     }
 }
 
@@ -43,7 +43,7 @@ fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(),
         omitted.iter().map(|(key, _)| ["omit".to_owned(), String::new(), printable(key)]);
     print_table(["ACTION", "KIND", "KEY"], rows.chain(omitted_rows), |at| {
         let lines = match steps.get(at) {
-            Some(step) if step.verdict == Verdict::Write => step.notes(),
+            Some(step) if step.verdict == KeyVerdict::Write => step.notes(),
             Some(step) => {
                 let (_, reason) = describe_action(step);
                 vec![reason.to_owned()]
@@ -81,12 +81,12 @@ pub(super) fn print_plan(
         "{} to write, {} in conflict or refused, {} undone already.",
         count_keys(writes.len()),
         failing.len(),
-        plan.steps.iter().filter(|step| step.verdict == Verdict::Done).count()
+        plan.steps.iter().filter(|step| step.verdict == KeyVerdict::Done).count()
     ))?;
 
     let mut skipped = std::collections::BTreeMap::new();
     for step in &plan.steps {
-        if let Verdict::LeftOut(why) = &step.verdict {
+        if let KeyVerdict::LeftOut(why) = &step.verdict {
             *skipped.entry(why).or_default() += 1;
         }
     }
@@ -145,11 +145,12 @@ fn existed_earlier(read: &Read, key: &[u8]) -> bool {
         .is_some_and(|last| last.create_revision <= read.earlier.state.revision)
 }
 
-pub(super) fn print_result(plan: &UndoPlan<'_>, planned: &[Verdict]) -> Result<(), Failure> {
-    let tried = plan.steps.iter().zip(planned).filter(|(_, planned)| **planned == Verdict::Write);
+pub(super) fn print_result(plan: &UndoPlan<'_>, planned: &[KeyVerdict]) -> Result<(), Failure> {
+    let tried =
+        plan.steps.iter().zip(planned).filter(|(_, planned)| **planned == KeyVerdict::Write);
     let (done, mut failing): (Vec<_>, Vec<_>) =
-        tried.map(|(step, _)| step).partition(|step| step.verdict == Verdict::Done);
-    failing.retain(|step| step.verdict != Verdict::Write);
+        tried.map(|(step, _)| step).partition(|step| step.verdict == KeyVerdict::Done);
+    failing.retain(|step| step.verdict != KeyVerdict::Write);
 
     print_line("")?;
     print_steps(&failing, &[])?;
@@ -159,7 +160,7 @@ pub(super) fn print_result(plan: &UndoPlan<'_>, planned: &[Verdict]) -> Result<(
 pub(super) fn print_plan_json(
     output: Output,
     plan: &UndoPlan<'_>,
-    planned: &[Verdict],
+    planned: &[KeyVerdict],
     read: &Read,
 ) -> Result<(), Failure> {
     let head = json!({
@@ -172,7 +173,7 @@ pub(super) fn print_plan_json(
 
     let items = plan.steps.iter().zip(planned).map(|(step, planned)| {
         let (action, reason) = describe_action(step);
-        let is_written = *planned == Verdict::Write && step.verdict == Verdict::Done;
+        let is_written = *planned == KeyVerdict::Write && step.verdict == KeyVerdict::Done;
         Ok(keyed(
             step.change.key,
             json!({
@@ -180,7 +181,7 @@ pub(super) fn print_plan_json(
                 "action": action,
                 "reason": reason,
                 "written": is_written,
-                "notes": if *planned == Verdict::Write { step.notes() } else { Vec::new() },
+                "notes": if *planned == KeyVerdict::Write { step.notes() } else { Vec::new() },
             }),
         ))
     });

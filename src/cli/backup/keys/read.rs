@@ -7,7 +7,7 @@ use std::{fmt, io};
 
 use serde_json::{Value, json};
 
-use super::Common;
+use super::KeyArgs;
 use crate::backup::cursor::Harvest;
 use crate::backup::error::RecoveryError;
 use crate::backup::interval::{Visited, Visitor};
@@ -32,10 +32,10 @@ use crate::text::{escaped, in_shell, quoted};
 /// The keys of a moment.
 pub(super) struct MomentKeys {
     pub(super) state: State,
-    origin: Origin,
+    origin: KeySource,
 }
 
-enum Origin {
+enum KeySource {
     Store(Period),
     /// A file, or the running cluster.
     Named(String),
@@ -57,7 +57,7 @@ impl MomentKeys {
             }
         };
         let state = reader.state(file, revision).map_err(failed_in(file))?;
-        Ok(Self { state, origin: Origin::Named(escaped(&file.original.to_string_lossy())) })
+        Ok(Self { state, origin: KeySource::Named(escaped(&file.original.to_string_lossy())) })
     }
 
     pub(super) async fn in_cluster(
@@ -71,7 +71,7 @@ impl MomentKeys {
         end_progress();
         Ok(Self {
             state: state.map_err(failed)?,
-            origin: Origin::Named("the running cluster".to_owned()),
+            origin: KeySource::Named("the running cluster".to_owned()),
         })
     }
 
@@ -79,7 +79,7 @@ impl MomentKeys {
         for damage in &visited.skipped {
             warn(&format!("{damage}; an older snapshot was used instead"));
         }
-        Self { state: visited.content, origin: Origin::Store(visited.time) }
+        Self { state: visited.content, origin: KeySource::Store(visited.time) }
     }
 
     /// Returns each key with the revision of its last write.
@@ -88,7 +88,7 @@ impl MomentKeys {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let time = if let Origin::Store(time) = self.origin {
+        let time = if let KeySource::Store(time) = self.origin {
             Some(format!("{:.0}", time.from))
         } else {
             None
@@ -100,10 +100,12 @@ impl MomentKeys {
 impl fmt::Display for MomentKeys {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.origin {
-            Origin::Store(time) => {
+            KeySource::Store(time) => {
                 write!(formatter, "revision {} ({} UTC)", self.state.revision, describe_time(*time))
             }
-            Origin::Named(name) => write!(formatter, "revision {} of {name}", self.state.revision),
+            KeySource::Named(name) => {
+                write!(formatter, "revision {} of {name}", self.state.revision)
+            }
         }
     }
 }
@@ -120,7 +122,7 @@ impl Read {
     /// Recovers the moments from a store. With `follows`, follows the keys up to the later moment,
     /// or to the end of the backup.
     pub(super) async fn from_store(
-        (common, store, scratch): (&Common, &Store, &Scratch),
+        (common, store, scratch): (&KeyArgs, &Store, &Scratch),
         moments: (&Prepared, Option<&Prepared>),
         reader: Reader<'_>,
         follows: bool,

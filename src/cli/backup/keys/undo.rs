@@ -8,11 +8,11 @@ use jiff::Timestamp;
 use super::plan::{print_plan, print_plan_json, print_result};
 use super::print::{count_keys, print_line};
 use super::read::{MomentKeys, Read};
-use super::{Common, OpenedSource, RunningArgs};
+use super::{KeyArgs, OpenedSource, RunningArgs};
 use crate::backup::error::RecoveryError;
 use crate::backup::keys::continuity::{Discontinuity, complete};
 use crate::backup::keys::live::Running;
-use crate::backup::keys::plan::{Options, States, UndoPlan, Verdict, choose_values, plan};
+use crate::backup::keys::plan::{KeyVerdict, Options, States, UndoPlan, choose_values, plan};
 use crate::backup::keys::state::{KeysError, Reader, State};
 use crate::backup::keys::undo::Undo;
 use crate::backup::moment::Moment;
@@ -23,7 +23,7 @@ use crate::backup::store::Store;
 use crate::backup::timeline::Target;
 use crate::cli::backup::damage::{SalvageArgs, conclude, describe_suspect, refuse_corrupt, verify};
 use crate::cli::backup::moment::IntervalArgs;
-use crate::cli::backup::source::{Source, describe_source, prepare, unprepared};
+use crate::cli::backup::source::{BackupSource, describe_source, prepare, unprepared};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
@@ -55,7 +55,7 @@ selected write since --from."
 #[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(in crate::cli::backup) struct Args {
     #[command(flatten)]
-    common: Common,
+    common: KeyArgs,
     #[command(flatten)]
     interval: IntervalArgs,
     /// Gives each deleted key its last value, and also restores keys that were created after --from
@@ -134,7 +134,7 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
     let states = States { from: &read.earlier.state.keys, to, live: &live, trail: &read.trail };
     let mut plan = plan(states, &filter, &options).map_err(failed)?;
-    let planned: Vec<Verdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
+    let planned: Vec<KeyVerdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
     check_values(&plan, &opened)?;
 
     if !is_json {
@@ -151,7 +151,7 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     }
 
     let mut stopped = Ok(());
-    if planned.contains(&Verdict::Write) && !args.dry_run {
+    if planned.contains(&KeyVerdict::Write) && !args.dry_run {
         if !args.yes {
             let confirmed =
                 tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
@@ -254,11 +254,11 @@ impl Args {
     ) -> Result<Read, Failure> {
         let to = self.interval.later();
         let store = match &opened.source {
-            Source::Store(store) => store,
-            Source::File(_) if to == Some(from) => {
+            BackupSource::Store(store) => store,
+            BackupSource::File(_) if to == Some(from) => {
                 return Err(usage("--to is the snapshot itself: leave it out, or write --to now"));
             }
-            Source::File(file) => {
+            BackupSource::File(file) => {
                 verify(file)?;
                 refuse_corrupt(file)?;
                 return Read::from_file(file, (from, to), reader, /* follows */ true);
