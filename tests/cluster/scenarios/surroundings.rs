@@ -316,9 +316,9 @@ fn additions_to_own_entries_are_taken_out() {
         ("env/-", json!({"name": "POD_NAME", "value": "x"})),
         ("readinessProbe/httpGet/host", json!("127.0.0.2")),
         ("readinessProbe/initialDelaySeconds", json!(3000)),
-        ("readinessProbe/terminationGracePeriodSeconds", json!(5)),
+        ("livenessProbe/terminationGracePeriodSeconds", json!(5)),
         ("livenessProbe", json!({"exec": {"command": ["true"]}})),
-        ("env/0/valueFrom/secretKeyRef", json!({"name": "x", "key": "y"})),
+        ("readinessProbe/httpGet/httpHeaders", json!([{"name": "x", "value": "y"}])),
     ] {
         let pointer = format!("/spec/template/spec/containers/0/{path}");
         let patch = json!([{"op": "add", "path": pointer, "value": value}]);
