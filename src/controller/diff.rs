@@ -483,8 +483,11 @@ mod tests {
 
     #[test]
     fn any_addition_to_an_own_entry_goes() {
-        let (wanted, stored) = container();
+        let (mut wanted, stored) = container();
+        wanted["containers"][0]["volumeMounts"] = stored["containers"][0]["volumeMounts"].clone();
         for (path, value) in [
+            ("volumeMounts/0/readOnly", json!(true)),
+            ("readinessProbe/initialDelaySeconds", json!(3000)),
             ("volumeMounts/0/subPath", json!("sub")),
             ("env/-", json!({"name": "POD_NAME", "value": "x"})),
             ("env/0/value", json!("x")),
@@ -498,6 +501,7 @@ mod tests {
             let edited = add(&stored, path, &value);
             assert!(!contains(&edited, &wanted), "{path}");
             assert!(contains(&without_edits(&[], &wanted, &edited), &wanted), "{path}");
+            assert_eq!(without_edits(&[], &wanted, &add(&wanted, path, &value)), wanted);
         }
     }
 
