@@ -31,11 +31,7 @@ fn a_cluster_outlives_its_definition_until_that_is_confirmed_and_comes_back_with
         !main.object()["metadata"]["deletionTimestamp"].is_null()
     });
     installed.apply_again();
-    main.until(
-        "Left",
-        "False",
-        "the custom resource definition etcds.druid.gardener.cloud is being deleted",
-    );
+    main.until("Left", "False", "the CRD etcds.druid.gardener.cloud is being deleted");
     assert_eq!([0, 1, 2].map(|ordinal| main.pod_uid(ordinal)), pods, "its members run on");
     assert_eq!(main.get(1, "kept"), "yes");
 
