@@ -240,7 +240,15 @@ fn five_violations_are_five_rejections_in_the_audit_log() {
         ];
         let listed = Output::run(process::program().args(list), &logs).stdout;
         let records = listed.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-        let found: Value = records.map(|record| record["violations"][0]["rule"].clone()).collect();
+        let mut records: Vec<Value> = records.collect();
+        // If the controller writes an Etcd meanwhile, the API server tries the update again on the
+        // new version.
+        records.dedup_by(|later, earlier| {
+            let version =
+                |record: &Value| record["manifest"]["metadata"]["resourceVersion"].clone();
+            later["violations"] == earlier["violations"] && version(later) != version(earlier)
+        });
+        let found: Value = records.iter().map(|it| it["violations"][0]["rule"].clone()).collect();
         if found == json!(rules) { Ok(()) } else { Err(found.to_string()) }
     });
 }
