@@ -323,6 +323,25 @@ fn replace_edited_entries(keys: &[&str], wanted: &[Value], entries: &[Value]) ->
     kept
 }
 
+/// Whether two specs differ in the probe or list that holds a rejected field. Indices are ignored:
+/// they refer to the object that the apply would have stored.
+pub(super) fn differs_around(field: &str, one: &Value, other: &Value) -> bool {
+    let parent = field.rsplit_once('.').map_or("", |(parent, _)| parent);
+    let holder = if field.ends_with(']') { field } else { parent };
+    let Some(holder) = holder.strip_prefix("spec.") else { return false };
+    let keys: Vec<&str> = holder.split('.').filter_map(|key| key.split('[').next()).collect();
+    values_at(one, &keys) != values_at(other, &keys)
+}
+
+/// Returns the values at `keys`, from each entry of the lists on the way.
+fn values_at<'v>(value: &'v Value, keys: &[&str]) -> Vec<&'v Value> {
+    match (value, keys) {
+        (_, []) => vec![value],
+        (Value::Array(all), _) => all.iter().flat_map(|entry| values_at(entry, keys)).collect(),
+        (_, [key, rest @ ..]) => values_at(&value[key], rest),
+    }
+}
+
 /// Whether an object has all that is wanted.
 pub(super) fn contains(existing: &Value, wanted: &Value) -> bool {
     differences(wanted, existing).is_empty()
@@ -510,6 +529,26 @@ mod tests {
         let (wanted, stored) = container();
         let edited = add(&stored, "readinessProbe", &json!({"exec": {"command": ["true"]}}));
         assert!(contains(&without_edits(&[], &wanted, &edited), &wanted));
+    }
+
+    #[test]
+    fn only_a_rejection_of_an_edited_field_leads_to_a_repair() {
+        let (wanted, stored) = container();
+        let edited = add(&stored, "readinessProbe/exec", &json!({"command": ["true"]}));
+        let edited = add(&edited, "env/-", &json!({"name": "POD_NAME", "value": "x"}));
+        let repaired = without_edits(&[], &wanted, &edited);
+        for (field, is_repaired) in [
+            ("spec.containers[0].readinessProbe.httpGet", true),
+            ("spec.containers[1].env[7].valueFrom", true),
+            ("spec.containers[0].env[1]", true),
+            ("spec.containers[0].volumeMounts[0].subPathExpr", false),
+            ("spec.containers[0].resources.requests", false),
+            ("spec.volumeClaimTemplates", false),
+            ("spec", false),
+            ("metadata.labels", false),
+        ] {
+            assert_eq!(differs_around(field, &edited, &repaired), is_repaired, "{field}");
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::error::Error;
 use std::fmt;
 use std::time::Duration;
 
-use kube::core::Status;
+use kube::core::{Status, response::StatusCause};
 use kube::runtime::watcher;
 use tokio::time::timeout;
 
@@ -116,12 +116,18 @@ impl CallError {
     /// Whether a resize is rejected because the pod's node can never carry the resize out. Before
     /// Kubernetes 1.36, the kubelet reports that instead.
     pub(crate) fn is_infeasible(&self) -> bool {
-        let mut causes = self
-            .status()
-            .and_then(|status| status.details.as_ref())
-            .into_iter()
-            .flat_map(|details| &details.causes);
-        causes.any(|cause| ["NodeCapacity", "UnsupportedPlatform"].contains(&cause.reason.as_str()))
+        self.causes()
+            .any(|cause| ["NodeCapacity", "UnsupportedPlatform"].contains(&cause.reason.as_str()))
+    }
+
+    /// Returns the fields that the API server's validation has rejected, such as `spec.ports[2]`.
+    pub(crate) fn invalid_fields(&self) -> impl Iterator<Item = &str> {
+        self.causes().map(|cause| cause.field.as_str()).filter(|field| !field.is_empty())
+    }
+
+    fn causes(&self) -> impl Iterator<Item = &StatusCause> {
+        let details = self.status().and_then(|status| status.details.as_ref());
+        details.into_iter().flat_map(|details| &details.causes)
     }
 
     /// Returns the message for a user of the command line. A missing permission is then the user's

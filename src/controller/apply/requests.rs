@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::client::{Namespaced, any_version, version_preconditions};
 use crate::controller::change::record::record_object;
-use crate::controller::diff::without_edits;
+use crate::controller::diff::{differs_around, without_edits};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::REVISION;
@@ -208,30 +208,26 @@ impl Namespaced<'_> {
         let resource = Resource::Object(kind);
         let wanted = at(object, "spec");
         let applied = self.apply(resource, object, uid).await;
-        let is_edited = match &applied {
+        let may_be_edited = match &applied {
             Ok(stored) => without_edits(&[], wanted, at(stored, "spec")) != *at(stored, "spec"),
-            Err(error) => error.answer().is_some_and(|rejection| {
-                ["Duplicate value", "may not", "mutually exclusive"]
-                    .into_iter()
-                    .any(|words| rejection.contains(words))
-            }),
+            Err(error) => error.invalid_fields().next().is_some(),
         };
-
-        let Some(uid) = uid else { return applied };
-        if !is_edited {
-            return applied;
-        }
+        let Some(uid) = uid.filter(|_| may_be_edited) else { return applied };
 
         let name = at(object, "metadata.name").as_str().unwrap_or_default();
         let Some(live) = self.get(resource, name).await? else { return applied };
-        let spec = without_edits(&[], wanted, at(&live.data, "spec"));
+        let live_spec = at(&live.data, "spec");
+        let spec = without_edits(&[], wanted, live_spec);
+        // After a rejection for another reason, the repair would apply a part of the new object.
+        if let Err(error) = &applied
+            && !error.invalid_fields().any(|field| differs_around(field, live_spec, &spec))
+        {
+            return applied;
+        }
+
         let resource_version = live.metadata.resource_version.unwrap_or_default();
-        self.merge(
-            resource,
-            &VersionedRef { resource_version, ..any_version(name, uid) },
-            json!({"spec": spec}),
-        )
-        .await?;
+        let as_read = VersionedRef { resource_version, ..any_version(name, uid) };
+        self.merge(resource, &as_read, json!({"spec": spec})).await?;
         self.apply(resource, object, Some(uid)).await
     }
 
