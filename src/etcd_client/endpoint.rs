@@ -113,7 +113,7 @@ impl Endpoint {
     pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, Fault> {
         Self::connect(
             url,
-            tls.map_or(ServerTrust::Nobody, |files| ServerTrust::Authorities(files, name)),
+            tls.map_or(ServerTrust::None, |files| ServerTrust::SignedBy(files, name)),
             None,
             None,
         )
@@ -132,8 +132,8 @@ impl Endpoint {
         let plain = ClientTlsConfig::new();
         let tls: Option<(_, Arc<dyn ServerCertVerifier>)> = match trust {
             _ if !url.starts_with("https:") => None,
-            ServerTrust::Nobody => None,
-            ServerTrust::Authorities(files, name) => {
+            ServerTrust::None => None,
+            ServerTrust::SignedBy(files, name) => {
                 let named = name.into_iter().fold(plain, ClientTlsConfig::domain_name);
                 let verifier =
                     files.verifier().map_err(|error| Fault::from_tls_error(url, &error))?;
@@ -142,7 +142,7 @@ impl Endpoint {
             ServerTrust::Unverified(files) => {
                 Some((with_identity(plain, files), Arc::new(Trusted::Any)))
             }
-            ServerTrust::Anybody => Some((plain, Arc::new(Trusted::Any))),
+            ServerTrust::Any => Some((plain, Arc::new(Trusted::Any))),
         };
 
         let dialled = match tls {

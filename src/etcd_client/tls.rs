@@ -104,12 +104,12 @@ impl Files {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ServerTrust<'a> {
     /// No certificate.
-    Nobody,
+    None,
     /// A certificate of these CAs. With a name, the certificate must be valid for that name instead
     /// of the URL's host.
-    Authorities(&'a Files, Option<&'a str>),
+    SignedBy(&'a Files, Option<&'a str>),
     /// Any certificate: members with etcd's automatic TLS sign their own.
-    Anybody,
+    Any,
     /// Any certificate, and the client presents a client certificate.
     Unverified(&'a Files),
 }

@@ -21,7 +21,7 @@ impl Dialler {
         let trust = if self.skips_verification {
             ServerTrust::Unverified(&self.files)
         } else {
-            ServerTrust::Authorities(&self.files, None)
+            ServerTrust::SignedBy(&self.files, None)
         };
         Ok(self.clients.connect(url, trust, /* shares_key */ false)?.with_patience(self.patience))
     }

@@ -87,9 +87,9 @@ impl Tunnel {
         };
 
         let (scheme, trust) = match &files {
-            Some(files) => ("https", ServerTrust::Authorities(files, Some(&host))),
-            None if etcd.spec.security.client_auto_tls => ("https", ServerTrust::Anybody),
-            None => ("http", ServerTrust::Nobody),
+            Some(files) => ("https", ServerTrust::SignedBy(files, Some(&host))),
+            None if etcd.spec.security.client_auto_tls => ("https", ServerTrust::Any),
+            None => ("http", ServerTrust::None),
         };
         let endpoint =
             clients.connect(&format!("{scheme}://{address}"), trust, /* shares_key */ false);

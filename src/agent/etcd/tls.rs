@@ -118,15 +118,15 @@ impl Mounted {
             || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
 
         match Scheme::from_url(url) {
-            Scheme::Http => self.clients.connect(url, ServerTrust::Nobody, is_of_etcd),
+            Scheme::Http => self.clients.connect(url, ServerTrust::None, is_of_etcd),
             Scheme::Https if self.modes.clients.is_automatic => {
-                self.clients.connect(url, ServerTrust::Anybody, is_of_etcd)
+                self.clients.connect(url, ServerTrust::Any, is_of_etcd)
             }
             Scheme::Https => {
                 let files = self
                     .read(&TlsFiles::CLIENT)
                     .map_err(|error| Fault::from_tls_error(url, &error))?;
-                self.clients.connect(url, ServerTrust::Authorities(&files, own_host), is_of_etcd)
+                self.clients.connect(url, ServerTrust::SignedBy(&files, own_host), is_of_etcd)
             }
         }
     }

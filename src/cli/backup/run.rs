@@ -265,9 +265,9 @@ impl Args {
     fn connect(&self) -> Result<Endpoint, ShipError> {
         let files = self.files()?;
         let trust = match &self.cacert {
-            Some(_) => ServerTrust::Authorities(&files, self.server_name.as_deref()),
+            Some(_) => ServerTrust::SignedBy(&files, self.server_name.as_deref()),
             None if self.insecure_skip_tls_verify => ServerTrust::Unverified(&files),
-            None => ServerTrust::Nobody,
+            None => ServerTrust::None,
         };
         Ok(ClientFactory::new(self.pod.token_key.clone(), self.user()?).connect(
             &self.endpoint,
