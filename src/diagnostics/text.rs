@@ -2,13 +2,12 @@
 
 use super::{Finding, Level, Position, Source};
 use crate::manifest::{Location, Span};
-use crate::text::{escaped, replaced};
+use crate::text::{escaped, replaced, wrapped};
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{
     Annotation, AnnotationKind, Group, Level as SnippetLevel, Origin, Renderer, Snippet,
 };
 use std::ops::{Range, RangeInclusive};
-use textwrap::{Options, WordSplitter::NoHyphenation};
 
 /// Maximum width of a line if the output is no terminal, in columns.
 const DEFAULT_WIDTH: usize = 140;
@@ -75,10 +74,8 @@ pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
         None => shown,
     };
 
-    let Some(width) = style.width else { return shown };
-    let (headline, rest) = shown.split_once('\n').unwrap_or((&shown, ""));
-    let options = Options::new(width).subsequent_indent("    ").word_splitter(NoHyphenation);
-    format!("{}\n{rest}", textwrap::fill(headline, options))
+    let Some((headline, rest)) = shown.split_once('\n') else { return shown };
+    format!("{}\n{rest}", wrapped(headline, style.width, "    "))
 }
 
 /// Corrects the column in the line below the title. The renderer only gets a part of the line, and
