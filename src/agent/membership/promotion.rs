@@ -227,7 +227,8 @@ mod tests {
     }
 
     fn rejected(live: &Live, change: impl FnOnce(&mut View<'_>)) -> Option<WaitReason> {
-        let (learner, leader) = (status(950), status(1000));
+        let learner = status(950);
+        let leader = status(1000);
         let mut view = view(live, &learner, &leader);
         change(&mut view);
         blocker(&view).map(|blocked| blocked.why)

@@ -53,7 +53,8 @@ mod tests {
 
     #[test]
     fn repairs_are_delayed_after_the_third() {
-        let (mut repairs, mut now) = (RecentRepairs::default(), Instant::now());
+        let mut repairs = RecentRepairs::default();
+        let mut now = Instant::now();
         for wait in [0, 0, 0, 5, 10, 20, 40, 80, 120, 120] {
             let due = repairs.due(now);
             assert_eq!(
