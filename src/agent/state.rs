@@ -215,7 +215,7 @@ impl Agent {
         self.reporter.as_mut().ok_or_else(missing)
     }
 
-    /// Reports at once what happened, even if another report was written a moment ago.
+    /// Reports why etcd has ended, without a role, even if a report was written a moment ago.
     pub(super) async fn report_wait_at_once(&mut self, blocked: &Blocked) {
         let Some(reporter) = &mut self.reporter else { return };
         reporter.role(None);

@@ -92,6 +92,24 @@ async fn a_killed_etcd_is_not_blamed_on_its_data() {
     }
 }
 
+/// The pod stays ready until the kubelet notices, so a role would count as a vote.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn member_whose_etcd_has_ended_reports_no_role() {
+    let mut shop = Shop::open(1, &etcd("3.6")).await;
+    shop.form().await;
+    shop.until(0, "leads", |report| report.role == Some(Role::Leader)).await;
+
+    shop.signal(0, true, Signal::KILL);
+
+    shop.until_waiting(0, WaitReason::EtcdCrashLooping, &["signal 9"]).await;
+    let reports = shop.api.reports("main-0");
+    let ended = reports.iter().find(|report| {
+        report.waiting.as_ref().is_some_and(|wait| wait.why == WaitReason::EtcdCrashLooping)
+    });
+    assert_eq!(ended.unwrap().role, None);
+}
+
 /// To a pod, a loopback URL leads to its own etcd.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]

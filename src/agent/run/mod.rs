@@ -66,10 +66,8 @@ impl Agent {
                     self.set_withdrawal(None);
                     self.log_wait(&blocked);
                     let began = Instant::now();
-                    if timeout(wait.max(EXIT_REPORT_TIMEOUT), self.report_wait(Some(&blocked)))
-                        .await
-                        .is_err()
-                    {
+                    let report = self.report_wait_at_once(&blocked);
+                    if timeout(wait.max(EXIT_REPORT_TIMEOUT), report).await.is_err() {
                         tracing::warn!("the report can't be written: no answer");
                     }
                     wait.saturating_sub(began.elapsed())
