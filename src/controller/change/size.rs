@@ -240,6 +240,6 @@ fn has_stayed(observed: &Derived, member: MemberId) -> bool {
         .pods
         .iter()
         .filter(|pod| pod.ordinal < observed.target.members && pod.proves_quorum());
-    let serves = serving.any(|pod| pod.report().is_some_and(|report| report.id == Some(member)));
+    let serves = serving.any(|pod| pod.member_id() == Some(member));
     serves && !observed.pods.iter().any(is_asked)
 }

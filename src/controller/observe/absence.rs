@@ -117,8 +117,7 @@ pub(super) fn requested_members(
         }
 
         let Some(id) = pod.eviction_requested else { continue };
-        let has_evicted_id =
-            |other: &&Pod| other.report().is_some_and(|report| report.id == Some(id));
+        let has_evicted_id = |other: &&Pod| other.member_id() == Some(id);
         match pods.iter().filter(|other| other.ordinal < wanted).find(has_evicted_id) {
             Some(other) => {
                 note(etcd.member(other.ordinal), format!("{} is being replaced", other.name));

@@ -175,9 +175,7 @@ fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
 fn is_known(observed: &Derived, pod: &Pod) -> bool {
     let name = observed.etcd.member(pod.ordinal);
     let mut listed = observed.reports().flat_map(|report| &report.members);
-    pod.report().is_some_and(|report| report.id.is_some())
-        || observed.lists(pod)
-        || listed.any(|member| member.name == name)
+    pod.member_id().is_some() || observed.lists(pod) || listed.any(|member| member.name == name)
 }
 
 /// Lists the learners and the unhealthy voters in the lists that members report.

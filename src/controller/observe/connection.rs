@@ -29,8 +29,7 @@ impl MemberIds {
         let inside = || pods.iter().filter(is_inside);
         let known =
             etcd.status.members.iter().filter_map(|member| member.id.as_ref()?.parse().ok());
-        let own: BTreeSet<MemberId> =
-            inside().filter_map(|pod| pod.report()?.id).chain(known).collect();
+        let own: BTreeSet<MemberId> = inside().filter_map(Pod::member_id).chain(known).collect();
 
         let is_other = |id: &MemberId| !own.contains(id);
         Self {
@@ -87,6 +86,6 @@ fn listed_ids(pod: &Pod) -> impl Iterator<Item = MemberId> {
 /// Whether a pod has a member, or adds a member as soon as the cluster accepts one.
 fn is_member_or_next(pod: &Pod) -> bool {
     use WaitReason::{CatchingUp, OtherLearner, Space, Unhealthy};
-    pod.report().is_some_and(|report| report.id.is_some())
+    pod.member_id().is_some()
         || matches!(pod.wait_reason(), None | Some(CatchingUp | OtherLearner | Space | Unhealthy))
 }

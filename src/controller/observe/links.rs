@@ -47,9 +47,7 @@ impl Inputs {
         let unreached = from.stamp.unreached_since.get(&to.id);
         let since = match target {
             Some(pod)
-                if !pod.proves_quorum()
-                    || pod.is_terminating
-                    || pod.report()?.id != Some(to.id) =>
+                if !pod.proves_quorum() || pod.is_terminating || pod.member_id() != Some(to.id) =>
             {
                 return None;
             }

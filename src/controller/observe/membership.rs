@@ -213,9 +213,11 @@ pub(in crate::controller) fn count_voters(
     without: Option<&str>,
 ) -> Option<VoterCount> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
-    let runs = |name: &str| observed.pod_of(name).is_some_and(|pod| pod.is_running);
-    let is_there = |voter: &&Listed| {
-        if is_own(observed, voter) { runs(&voter.name) } else { !voter.unhealthy }
+    let is_there = |voter: &&Listed| match observed.pod_of(&voter.name) {
+        _ if !is_own(observed, voter) => !voter.unhealthy,
+        // A new pod may have an empty volume.
+        Some(pod) => pod.is_running && (pod.is_ready || pod.member_id() == Some(voter.id)),
+        None => false,
     };
     let remaining = voters.clone().filter(|voter| Some(voter.name.as_str()) != without);
     Some(VoterCount { available: remaining.filter(is_there).count(), all: voters.count() })
@@ -234,7 +236,7 @@ pub(in crate::controller) fn has_quorum(observed: &Derived) -> bool {
 pub(in crate::controller) fn is_own(observed: &Derived, listed: &Listed) -> bool {
     let is_id = |id: &str| id == listed.id.to_string();
     let mut known = observed.etcd.status.members.iter();
-    let mut reported = observed.pods.iter().filter_map(|pod| pod.report()?.id);
+    let mut reported = observed.pods.iter().filter_map(Pod::member_id);
     let mut named = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     known.any(|member| member.name == listed.name || member.id.as_deref().is_some_and(is_id))
         || reported.any(|id| id == listed.id)

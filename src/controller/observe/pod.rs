@@ -157,7 +157,7 @@ impl Pod {
             return other_term > own_term;
         }
 
-        let id = self.report().and_then(|report| report.id);
+        let id = self.member_id();
         let mut seen = leader.report().into_iter().flat_map(|report| &report.members);
         seen.any(|member| Some(member.id) == id && member.unhealthy)
     }
@@ -207,6 +207,11 @@ impl Pod {
     /// Says with which peer the member has no TLS handshake.
     pub(in crate::controller) fn failed_handshake(&self) -> Option<&String> {
         self.security()?.handshake.as_ref()
+    }
+
+    /// Returns the member's reported id.
+    pub(in crate::controller) fn member_id(&self) -> Option<MemberId> {
+        self.report()?.id
     }
 
     /// Returns the member's reported role in the cluster.
@@ -263,8 +268,7 @@ impl Pod {
     /// Whether the removal of the pod's present member was requested. The member may have joined
     /// again under another id meanwhile.
     pub(crate) fn is_leaving(&self) -> bool {
-        let id = self.report().and_then(|report| report.id);
-        self.removal_requested.is_some_and(|member| id.is_none_or(|id| id == member))
+        self.removal_requested.is_some_and(|member| self.member_id().is_none_or(|id| id == member))
     }
 
     /// Returns the result of the task with this occasion.

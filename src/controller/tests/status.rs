@@ -134,10 +134,12 @@ fn quorum_is_lost_if_too_few_voters_are_available() {
     world.pods[1].is_running = false;
     let ConditionState { status, reason, message } = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
-    assert!(
-        message.starts_with("quorum needs 3 voters, and only 2 are available; main-1 has no pod"),
-        "{message}"
-    );
+    let start = "quorum needs 3 voters, and only 2 are available; main-1 has no pod";
+    assert!(message.starts_with(start), "{message}");
+
+    stop(&mut world.pods[1], ReportState::Missing);
+    world.pods[1].is_running = true;
+    assert_eq!(world.condition("Ready").status, "False", "a new pod may have an empty volume");
 }
 
 #[test]

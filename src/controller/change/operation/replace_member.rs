@@ -388,7 +388,7 @@ impl ReplaceMember {
     ) -> Next {
         let name = &self.member;
         let pod = observed.pod(ordinal);
-        let id = pod.and_then(Pod::report).and_then(|report| report.id);
+        let id = pod.and_then(Pod::member_id);
         if let Some(id) = id
             && Some(id) != former
             && pod.is_some_and(Pod::proves_quorum)

@@ -317,8 +317,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Op
     }
 
     let pod = observed.pod(ordinal);
-    let is_another =
-        |pod: &Pod| pod.report().and_then(|report| report.id).is_some_and(|id| id != former);
+    let is_another = |pod: &Pod| pod.member_id().is_some_and(|id| id != former);
 
     // Only the recorded PVC is known to hold nothing that the cluster needs.
     let is_former =
