@@ -393,7 +393,7 @@ const GUARDS: [(&str, Scenario, &str, &str, u64); 12] = [
     // The record of the bootstrapped cluster, and the members in the status.
     ("cluster_record RecallStatus", BOOTSTRAP, "Lose", "there are 2 clusters", 40),
     // Readiness and member lists need a quorum.
-    ("linearizable_read", BOOTSTRAP, "Lose", "says condition Ready True", 85),
+    ("linearizable_read", BOOTSTRAP, "Restore", "says condition Ready True", 6),
     // A learner is promoted only if the cluster can do without it.
     ("promotion_gate", JOIN_THREE, "Stop", "the cluster can't do without it", 11),
     // The controller reads everything again before irreversible steps.
