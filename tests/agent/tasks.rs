@@ -142,6 +142,19 @@ async fn a_member_leads_on_request() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
+async fn defragmentation_without_an_alarm_needs_no_leader_to_end() {
+    let mut shop = Shop::open(3, &etcd("3.6")).await;
+    shop.form().await;
+    shop.end(1, Signal::KILL);
+    shop.end(2, Signal::KILL);
+
+    let result = carried_out(&shop, 0, Task::Defragment { seconds: 60 }).await;
+
+    assert!(!result.failed && result.message.contains("stays as it is"), "{result:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn an_agent_reports_during_a_long_task() {
     let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;

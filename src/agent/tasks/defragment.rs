@@ -40,7 +40,7 @@ impl Agent {
         status: &StatusResponse,
         seconds: u64,
     ) -> Result<DetachedWork, TaskFailure> {
-        let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
+        let is_full = shows_no_space(status);
         if is_full && self.has_only_orphaned_alarms(facts).await {
             return Ok(finished_work("the member whose database was full has left".to_owned()));
         }
@@ -100,21 +100,23 @@ impl Agent {
     ) -> TaskOutcome {
         let quota = facts.config.etcd.quota_bytes;
         let endpoint = self.own_etcd()?;
-        let alarms = endpoint.alarms().await?;
-        let full: Vec<MemberId> = alarms
-            .iter()
-            .filter(|alarm| alarm.kind == "NOSPACE")
-            .map(|alarm| alarm.member)
-            .collect();
+        // Unlike the status, the list of alarms needs a leader.
+        let is_full = shows_no_space(&endpoint.status().await?);
+        let mut full = if is_full { endpoint.alarms().await? } else { Vec::new() };
+        full.retain(|alarm| alarm.kind == "NOSPACE");
         if full.is_empty() || !have_room(&self.observe_for_task().await?, quota) {
             return Ok(done);
         }
 
-        for member in full {
-            endpoint.disarm_no_space(member).await?;
+        for alarm in full {
+            endpoint.disarm_no_space(alarm.member).await?;
         }
         Ok(format!("{done}; the cluster accepts writes again"))
     }
+}
+
+fn shows_no_space(status: &StatusResponse) -> bool {
+    status.errors.iter().any(|error| error.contains("NOSPACE"))
 }
 
 /// Whether the other voters are a quorum. A cluster of one or two can never spare a member.
