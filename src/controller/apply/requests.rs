@@ -212,7 +212,10 @@ impl Namespaced<'_> {
             Ok(stored) => without_edits(&[], wanted, at(stored, "spec")) != *at(stored, "spec"),
             Err(error) => error.invalid_fields().next().is_some(),
         };
-        let Some(uid) = uid.filter(|_| may_be_edited) else { return applied };
+        let Some(uid) = uid else { return applied };
+        if !may_be_edited {
+            return applied;
+        }
 
         let name = at(object, "metadata.name").as_str().unwrap_or_default();
         let Some(live) = self.get(resource, name).await? else { return applied };

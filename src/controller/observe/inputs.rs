@@ -317,8 +317,7 @@ impl Inputs {
 
     /// Returns the id that a member's pod reports, or else the id in the status.
     pub(in crate::controller) fn member_id(&self, ordinal: u32) -> Option<MemberId> {
-        let reported = self.pod(ordinal).and_then(Pod::member_id);
-        reported.or_else(|| self.known_id(ordinal))
+        self.pod(ordinal).and_then(Pod::member_id).or_else(|| self.known_id(ordinal))
     }
 
     /// Returns the id of a member in the status.

@@ -157,9 +157,8 @@ impl Pod {
             return other_term > own_term;
         }
 
-        let id = self.member_id();
         let mut seen = leader.report().into_iter().flat_map(|report| &report.members);
-        seen.any(|member| Some(member.id) == id && member.unhealthy)
+        seen.any(|member| Some(member.id) == self.member_id() && member.unhealthy)
     }
 
     /// Whether the mounted PVC is being deleted, or is gone.
