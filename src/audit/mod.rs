@@ -3,7 +3,6 @@
 //! [`query`] reads a log, and [`report`] renders a log as an HTML page.
 
 mod before;
-mod compat;
 mod counters;
 mod file;
 mod format;
@@ -17,6 +16,7 @@ mod released;
 pub mod report;
 mod seen;
 mod sink;
+mod stored_messages;
 mod writer;
 
 pub use before::{Before, before, restored};

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::member::compat::{self, OVERSHADOWS};
+use crate::member::stored_sentences::{self, OVERSHADOWS};
 use crate::member::{ClusterId, TaskResult};
 
 /// How far the backup of a cluster is, according to one member's backup process.
@@ -40,7 +40,7 @@ impl BackupReport {
 
     /// Whether a fault is the notice of [`Self::overshadows`], with which the backup goes on.
     pub(crate) fn is_notice(fault: &str) -> bool {
-        compat::is_backup_notice(fault)
+        stored_sentences::is_backup_notice(fault)
     }
 
     /// Returns the fault, if the backup goes on despite the fault.

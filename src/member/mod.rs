@@ -24,7 +24,6 @@
 mod backup_report;
 mod cluster_record;
 pub(crate) mod comparison;
-mod compat;
 mod config;
 pub mod format;
 mod id;
@@ -33,6 +32,7 @@ mod requests;
 pub(crate) mod security;
 pub(crate) mod stamp;
 mod starts;
+mod stored_sentences;
 pub(crate) mod succession;
 #[cfg(test)]
 pub(crate) mod testing;

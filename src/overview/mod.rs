@@ -5,10 +5,10 @@
 mod compat;
 mod line;
 mod members;
-mod message_compat;
 mod migration;
 mod outage;
 pub(crate) mod row;
+mod stored_messages;
 mod summary;
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@ use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of};
-use super::message_compat::{
+use super::stored_messages::{
     NextStep, names_spec_field, quotes_member, split_off_step, without_hint, without_pod_name,
 };
 use super::summary::{Event, Summary};

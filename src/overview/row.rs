@@ -5,7 +5,7 @@ use kube::core::DynamicObject;
 use serde::Serialize;
 
 use super::line::{Line, Mark};
-use super::message_compat::without_hint;
+use super::stored_messages::without_hint;
 use crate::controller::Etcd;
 use crate::controller::status::Phase;
 use crate::etcd::{ConditionType, LastError, MemberReadiness, OwnedCondition};

@@ -6,8 +6,8 @@ use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde::Serialize;
 
 use super::members::{self, Member, Votes};
-use super::message_compat::without_hint;
 use super::migration::Migration;
+use super::stored_messages::without_hint;
 use crate::controller::observe::Pod;
 use crate::controller::{self, Etcd};
 use crate::etcd::{

@@ -99,7 +99,7 @@ impl Server {
 
     /// Binds like [`Self::bind`], and validates with the built-in rules instead of
     /// `config.validate`.
-    pub(crate) fn bind_with_rules(config: Config, rules: Arc<Rules>) -> Result<Self, StartError> {
+    pub fn bind_with_rules(config: Config, rules: Arc<Rules>) -> Result<Self, StartError> {
         let levels = rules.settings.levels.clone();
         Self::bind_with(config, Reviewer::Rules(rules), &levels)
     }

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::{NoReview, Outcome, Reply, ReviewSettings, Stored, reply, reply_too_late};
+use crate::admission::{
+    Audited, Enforcement, NoReview, Outcome, Reply, ReviewSettings, Stored, reply, reply_too_late,
+};
 use crate::audit::Stage;
 
 use super::answer::HttpRejection;
@@ -26,10 +28,18 @@ pub trait Validator: Send + Sync {
 }
 
 /// Validates reviews with the catalogue of rules.
-pub(crate) struct Rules {
+pub struct Rules {
     pub(crate) settings: ReviewSettings,
     /// `None` if there is no cluster.
     pub(crate) stored: Option<Arc<dyn Stored>>,
+}
+
+impl Rules {
+    /// Creates the validator of a server without a cluster, with the default settings.
+    pub fn new(audited: Audited, enforcement: Enforcement) -> Self {
+        let settings = ReviewSettings { enforcement, audited, ..ReviewSettings::default() };
+        Self { settings, stored: None }
+    }
 }
 
 impl Validator for Rules {

@@ -12,7 +12,7 @@ mod compat;
 mod config;
 mod connections;
 mod deadline;
-pub(crate) mod decide;
+pub mod decide;
 mod descriptors;
 mod direct_trust;
 mod handler;

@@ -21,10 +21,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use etcd_warden::admission::Audited;
+use etcd_warden::admission::{Audited, Enforcement};
 use etcd_warden::audit::{Format, Rotation, Target};
 use etcd_warden::pki;
-use etcd_warden::rules::Settings;
+use etcd_warden::server::decide::Rules;
 use etcd_warden::server::{
     Addresses, Attached, Audit, Config, Limits, RunError, Server, Shutdown, Source, Tls, TlsVersion,
 };
@@ -68,16 +68,12 @@ pub fn config(directory: &Path) -> Config {
         limits: Limits::default(),
         drain_time: Duration::ZERO,
         shutdown_grace: SOON,
-        #[allow(deprecated)]
-        validate: Arc::new(etcd_warden::server::Rules::new(
-            Settings::default(),
-            Audited::Rejections,
-        )),
+        validate: Arc::new(Rules::new(Audited::Rejections, Enforcement::Deny)),
         attached: Attached::default(),
     }
 }
 
-/// Starts a server in this process, with the released adapter. `change` can change its
+/// Starts a server in this process, with the rules of `serve`. `change` can change its
 /// configuration before.
 ///
 /// Prefer [`serving::serve`], unless the test needs a stopped clock, a test double, or a setting
@@ -87,12 +83,25 @@ pub fn start(change: impl FnOnce(&mut Config)) -> Running {
 }
 
 pub fn start_in(directory: tempfile::TempDir, change: impl FnOnce(&mut Config)) -> Running {
+    start_with_rules(directory, Rules::new(Audited::Rejections, Enforcement::Deny), change)
+}
+
+pub fn start_with_rules(
+    directory: tempfile::TempDir,
+    rules: Rules,
+    change: impl FnOnce(&mut Config),
+) -> Running {
     // Another test in this process may have installed it already.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let mut config = config(directory.path());
+    let rules = Arc::new(rules);
+    config.validate = rules.clone();
     change(&mut config);
 
-    let server = Server::bind(config).unwrap();
+    let has_double = !std::ptr::addr_eq(Arc::as_ptr(&config.validate), Arc::as_ptr(&rules));
+    let server =
+        if has_double { Server::bind(config) } else { Server::bind_with_rules(config, rules) };
+    let server = server.unwrap();
     let (addresses, shutdown) = (server.addresses(), server.shutdown());
     let ca = directory.path().join("certs/ca.crt");
     Running { addresses, shutdown, done: tokio::spawn(server.run()), directory, ca }

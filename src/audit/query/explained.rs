@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::entry::Found;
 use super::item::Recorded;
-use crate::audit::compat;
+use crate::audit::stored_messages;
 use crate::diagnostics::{Sentence, is_about_its_key};
 
 /// A violation with the parts of its message.
@@ -45,7 +45,7 @@ fn explain(
     MessageParts { problem, fix, at_key }: MessageParts,
 ) -> ExplainedViolation<'_> {
     let Some(what) = problem else {
-        let sentence = compat::split_message(&found.message, &found.rule);
+        let sentence = stored_messages::split_message(&found.message, &found.rule);
         let is_at_key = is_about_its_key(&found.field, &sentence.what);
         return ExplainedViolation { found, sentence, is_at_key };
     };

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::audit::{Decision, compat};
+use crate::audit::{Decision, stored_messages};
 
 use super::entry::Entry;
 
@@ -48,7 +48,8 @@ impl Filter {
         }
 
         let mut violated_rules = entry.violations.iter().map(|violation| &violation.rule);
-        let mut warning_ids = entry.warnings.iter().filter_map(|text| compat::warning_id(text));
+        let mut warning_ids =
+            entry.warnings.iter().filter_map(|text| stored_messages::warning_id(text));
         violated_rules.any(|rule| self.rules.iter().any(|pattern| pattern.takes(rule)))
             || warning_ids.any(|id| self.warnings.contains(&id))
     }

@@ -7,12 +7,12 @@
 //! The live page of `ui` makes its list with `repeats`, `records`, `page.css` and `list.js`, too.
 
 mod chart;
-mod compat;
 mod evidence;
 mod html;
 mod page;
 mod records;
 mod repeats;
+mod stored_warnings;
 mod tables;
 mod violations;
 

@@ -1,7 +1,7 @@
 //! Writes a record's violations and warnings. Each rule is named once, and each fix has its own
 //! line.
 
-use super::compat;
+use super::stored_warnings;
 use crate::audit::query::{Entry, ExplainedViolation};
 use crate::diagnostics::Sentence;
 use crate::text::shortened;
@@ -39,8 +39,10 @@ pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[Explained
 
     html.markup("</span><span class=\"brief\">");
     if let Some(first) = explained.first() {
-        let what =
-            shortened(&compat::shorten_quoted_value(&first.sentence.what, VALUE_MAX), PROBLEM_MAX);
+        let what = shortened(
+            &stored_warnings::shorten_quoted_value(&first.sentence.what, VALUE_MAX),
+            PROBLEM_MAX,
+        );
         write_violation(
             html,
             &first.found.field,
@@ -94,7 +96,7 @@ pub(super) fn write_violations(
 
 /// Writes the warnings, except the warnings that repeat a violation.
 pub(super) fn write_warnings(html: &mut Html, entry: &Entry) {
-    let warnings = compat::warnings_without_violations(entry);
+    let warnings = stored_warnings::warnings_without_violations(entry);
     html.list("warnings", &warnings, |html, warning| {
         html.short_text(warning);
     });

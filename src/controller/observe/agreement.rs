@@ -1,11 +1,11 @@
 //! Derives from the agents' reports whether the members have the same keys, and so which source
 //! members may leave.
 
-use super::compat::read_clearances;
 use super::derived::Derived;
 use super::membership::{is_dead, is_down, is_own, listed};
 use super::pod::Pod;
 use super::source_set::{SourceSet, leaving};
+use super::stored_clearances::read_clearances;
 use crate::controller::render::{Clearance, Clearances, Cleared};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, member_names};

@@ -201,6 +201,15 @@ fn recorded_status_is_recalled_whole() {
 }
 
 #[test]
+fn clearances_of_source_members_are_read_whole() {
+    for stored in read_stored("source-clearances.jsonl") {
+        let config_map = json!({"data": {"source-clearances": stored.to_string()}});
+        let read = crate::controller::render::Clearances::read(&config_map).unwrap();
+        assert_kept(&stored, &parse(&encode(&read)));
+    }
+}
+
+#[test]
 fn wanted_users_are_read_whole() {
     for stored in read_stored("users.jsonl") {
         decode_whole::<crate::member::users::Users>(&stored);

@@ -20,7 +20,7 @@ const NEW_IMAGE: &str = concat!("registry.example/etcd-warden:", env!("CARGO_PKG
 const OLD_IMAGE: &str = "registry.example/etcd-warden:earlier";
 
 /// The commit of the last release.
-const RELEASED: &str = "eac4e661";
+const RELEASED: &str = "178b864b";
 
 /// A removal waits until the servers have drained.
 const REMOVED: Duration = Duration::from_mins(2);

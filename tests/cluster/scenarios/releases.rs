@@ -187,6 +187,12 @@ fn upgrade_from_eac4e661_keeps_every_write() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_178b864b_keeps_every_write() {
+    upgrade_from("178b864b");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn move_that_eac4e661_ended_keeps_its_writes_after_an_upgrade() {
     let installed = install_release("eac4e661");
     let shop = installed.namespace();

@@ -74,6 +74,11 @@ fn log_of_eac4e661_is_printed_as_that_release_printed_it() {
 }
 
 #[test]
+fn log_of_178b864b_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("178b864b");
+}
+
+#[test]
 fn harmless_record_of_a_release_is_listed_unchanged() {
     let text = include_str!("../../compat/eac4e661/audit.log");
     let mut record: Value = serde_json::from_str(text.lines().next().unwrap()).unwrap();

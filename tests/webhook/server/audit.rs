@@ -10,15 +10,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use etcd_warden::admission::{Audited, Enforcement};
 use etcd_warden::audit::{Format, Rotation, Target};
 use etcd_warden::server::Config;
+use etcd_warden::server::decide::Rules;
 
 use crate::support::client::{Options, connect, connect_with, post};
 use crate::support::clock::StoppedClock;
 use crate::support::long::by_depth;
 use crate::support::process::{Process, command, spawn};
 use crate::support::serving::serve;
-use crate::support::{accepted, rejected, review_of, start, until};
+use crate::support::{accepted, rejected, review_of, start, start_with_rules, until};
 
 fn records(log: &str) -> Vec<serde_json::Value> {
     log.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
@@ -29,20 +31,15 @@ fn target(config: &mut Config, target: Target, required: bool) {
 }
 
 #[tokio::test]
-#[allow(deprecated, reason = "only a server in this process has a stopped clock")]
 async fn other_decisions_are_written_before_the_answer_too() {
-    use etcd_warden::admission::{Audited, Enforcement};
-
     let _clock = StoppedClock::new();
-    let rules =
-        etcd_warden::server::Rules::new(etcd_warden::rules::Settings::default(), Audited::All);
     for (enforcement, path, review, decision) in [
         (Enforcement::Deny, "/mutate", rejected(), "found"),
         (Enforcement::Deny, "/validate", accepted(), "allowed"),
         (Enforcement::Warn, "/validate", rejected(), "warned"),
     ] {
-        let rules = etcd_warden::server::Rules { enforcement, ..rules.clone() };
-        let server = start(|config| config.validate = Arc::new(rules));
+        let rules = Rules::new(Audited::All, enforcement);
+        let server = start_with_rules(tempfile::tempdir().unwrap(), rules, |_| {});
         connect(server.addresses.https, &server.ca).await.post(path, &review).await.unwrap();
         assert_eq!(records(&server.audit())[0]["decision"], decision);
     }

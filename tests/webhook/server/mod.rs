@@ -1,8 +1,7 @@
 //! Tests the server over real sockets.
 //!
-//! `serve` starts the program. `start` runs a server in this process, through the released
-//! `Validator`: only there can a test stop the clock, replace the rules, or change a setting that
-//! has no flag.
+//! `serve` starts the program. `start` runs a server in this process: only there can a test stop
+//! the clock, replace the rules, or change a setting that has no flag.
 
 mod adapter;
 mod audit;

@@ -9,11 +9,11 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::compat::minor_in_snapshot_result;
 use super::kind::{
     NOT_READY, Next, OpFault, OperationKind, SHARED, StageEntry, available_pods, end_with,
     follow_task,
 };
+use super::stored_results::minor_in_snapshot_result;
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
 use crate::controller::etcd::Etcd;

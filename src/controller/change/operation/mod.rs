@@ -10,7 +10,6 @@
 
 mod authenticate;
 mod compact;
-mod compat;
 mod defragment;
 mod discard;
 mod downgrade;
@@ -27,6 +26,7 @@ mod revert;
 mod rotate_ca;
 mod snapshot;
 mod sources;
+mod stored_results;
 mod succession;
 
 use serde::de::DeserializeOwned;

@@ -5,8 +5,8 @@
 //! At the middle level, a member has certificates and still listens without TLS. The members'
 //! ConfigMap stores the level.
 
-mod compat;
 mod port;
+mod stored_dormancy;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{SecretError, Secrets};
@@ -21,7 +21,7 @@ use crate::etcd::desired::{Port, SecretNames};
 use crate::member::Authentication;
 use port::PortSwitch;
 
-pub(in crate::controller) use compat::DORMANT;
+pub(in crate::controller) use stored_dormancy::DORMANT;
 
 /// Sets the target's next TLS and authentication settings.
 pub(super) fn shape(observed: &mut Derived) -> Security {
@@ -120,7 +120,7 @@ impl Security {
         let etcd = &observed.etcd;
         let stored = observed.target.frozen.as_ref().map(|frozen| &frozen.protection);
         let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
-            || compat::reports_dormant_reference(&etcd.status);
+            || stored_dormancy::reports_dormant_reference(&etcd.status);
         let is_dormant = was_dormant
             && etcd.spec.security.authentication.is_none()
             && etcd.spec.etcd.auth_secret_ref.is_some();

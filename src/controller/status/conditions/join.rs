@@ -1,10 +1,10 @@
 //! The conditions about a migration: the join, the comparison of the members' keys, and the removal
 //! of the source.
 
-use super::compat::without_uncompared_members;
+use super::stored_messages::without_uncompared_members;
 use super::{Assessment, finding};
 use crate::controller::observe::Observed;
-use crate::controller::observe::compat::{OF_THE_OTHERS, UNCOMPARED};
+use crate::controller::observe::stored_clearances::{OF_THE_OTHERS, UNCOMPARED};
 use crate::controller::plan::Plan;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
 use crate::member::comparison::Verdict;

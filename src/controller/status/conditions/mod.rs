@@ -3,11 +3,11 @@
 
 mod autoscaling;
 mod backup;
-mod compat;
 mod health;
 mod join;
 mod progress;
 mod security;
+mod stored_messages;
 
 use super::unsupported::{unsupported_fields, unsupported_security, unsupported_sizes};
 use super::{MESSAGE_MAX, time};
@@ -147,7 +147,7 @@ fn stopped(observed: &Observed) -> Assessment {
 }
 
 fn supported(observed: &Observed, _: &Plan) -> Option<Assessment> {
-    // Security comes first, since `tls::compat` and earlier releases read the message back, and a
+    // Security comes first, since `tls::stored_dormancy` and earlier releases read the message back, and a
     // long message is cut at the end.
     let mut unsupported = unsupported_security(&observed.security);
     unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));

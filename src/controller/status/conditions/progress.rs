@@ -1,7 +1,7 @@
 //! The conditions about changes, which follow from the mechanisms' progress.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
-use super::compat::quotes_learner_with_difference;
+use super::stored_messages::quotes_learner_with_difference;
 use super::{Assessment, finding, stopped};
 use crate::controller::observe::deadline::PATIENCE;
 use crate::controller::observe::membership::new_members;

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 
 use super::{ANSWER_TIMEOUT, DataOrigin, NO_DATA, SPLIT_WARNING, Successor, awake_size};
 use crate::controller::change::operation::OpFault;
-use crate::controller::change::operation::compat::last_entry_in_result;
 use crate::controller::change::operation::kind::{
     MEMBER_FAILED, NOT_READY, Next, StageEntry, follow_task, why_no_voter,
 };
+use crate::controller::change::operation::stored_results::last_entry_in_result;
 use crate::controller::change::size::advise_size;
 use crate::controller::observe::copies::LostCopies;
 use crate::controller::observe::node::command_to_delete;

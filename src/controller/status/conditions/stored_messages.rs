@@ -1,6 +1,6 @@
 //! Keeps a message from repeating what a stored message or a report says already.
 
-use crate::controller::observe::compat::OF_THE_OTHERS;
+use crate::controller::observe::stored_clearances::OF_THE_OTHERS;
 use crate::member::comparison::SEE_PAGE;
 
 /// Returns a stored message of `MembersAgree` without the members that weren't compared.

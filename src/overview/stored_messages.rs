@@ -1,7 +1,5 @@
 //! Reads the facts that the stored status and the agents' reports have only in their messages.
 //! Controllers and agents of any release may have written these messages.
-//!
-//! This is no part of `compat`, whose adapters depend on the summary.
 
 use super::members::Member;
 use crate::controller::SEE_STATUS;
