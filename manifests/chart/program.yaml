@@ -73,7 +73,6 @@ controller:
   probes-listen: {"default":"127.0.0.1:8080","heading":"Listening","kind":"ADDRESS"}
   service-accounts: {"heading":"Controller","kind":"NAMES"}
   volume-types: {"default":"configMap downwardAPI emptyDir projected secret","heading":"Controller","kind":"TYPES"}
-formerNames: {"loop-lease":"controller-lease","loop-user":"controller-user"}
 ids:
 - bootstrap-create-only
 - bootstrap-frozen

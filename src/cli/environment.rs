@@ -10,7 +10,6 @@ use clap::{Command, Error};
 
 use crate::text::escaped;
 use crate::text::typos::rank_similar;
-use crate::util::renamed::former_variable;
 
 /// Prefix of every flag's variable.
 const PREFIX: &str = "ETCD_WARDEN_";
@@ -51,7 +50,7 @@ fn flag_variables(command: &Command) -> BTreeSet<String> {
 }
 
 fn find_unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<UnknownVariable> {
-    let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !is_known(name, variables));
+    let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !variables.contains(*name));
     let unknown = ours.filter(|name| !is_service_link(name, names));
     unknown
         .map(|name| UnknownVariable {
@@ -59,11 +58,6 @@ fn find_unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<U
             nearest: suggest_variable(name, variables),
         })
         .collect()
-}
-
-/// Whether a name is a flag's variable, or the former name of such a variable.
-fn is_known(name: &str, variables: &BTreeSet<String>) -> bool {
-    variables.iter().any(|known| known == name || former_variable(known) == Some(name))
 }
 
 /// Whether Kubernetes set a variable for a Service, in a pod with `enableServiceLinks`. For a

@@ -282,7 +282,6 @@ fn parse_arguments(
 
 fn with_variables(command: clap::Command, read_variable: ReadVariable) -> clap::Command {
     command
-        .mut_args(crate::util::renamed::with_former_names)
         .mut_args(|argument| unset_if_empty(argument, read_variable))
         .mut_subcommands(|subcommand| with_variables(subcommand, read_variable))
 }

@@ -13,8 +13,6 @@ const PROGRAM_NAME: &str = "etcd-warden";
 const KEYWORD: &str = "allow";
 /// Errors that a comment can allow, since the cluster may have a newer CRD.
 const ALLOWED_ERRORS: [&str; 2] = [UNKNOWN_FIELD, FOREIGN_ETCD];
-/// A rule that was a warning up to 0.2.0. The comments that allow this rule stay valid.
-const FORMER_WARNING: &str = "long-name";
 
 /// A comment that allows warnings.
 struct AllowComment<'c> {
@@ -143,8 +141,7 @@ fn is_error(entry: &Entry, levels: &Levels) -> bool {
     if ALWAYS.contains(&entry.id) {
         return true;
     }
-    if entry.kind != Kind::Rule || ALLOWED_ERRORS.contains(&entry.id) || entry.id == FORMER_WARNING
-    {
+    if entry.kind != Kind::Rule || ALLOWED_ERRORS.contains(&entry.id) {
         return false;
     }
 

@@ -35,11 +35,12 @@ fn a_comment_allows_a_warning() {
     for (spec, rules) in [
         ("  replicas: 2\n", &["even-replicas"][..]),
         ("  replicas: 2 # etcd-warden: allow(even-replicas) a test\n", &[]),
-        ("  replicas: 2 #etcd-warden:allow( long-name , even-replicas )\n", &[]),
+        ("  replicas: 2 #etcd-warden:allow( large-quota , even-replicas )\n", &[]),
         ("  replicas: 2 #etcd-warden:allow( ports , even-replicas )\n", &["allow"]),
         ("  # etcd-warden: allow(even-replicas) a test\n  replicas: 2\n", &[]),
         ("  # etcd-warden: allow(even-replicas) a test,\n  # for a day\n\n  replicas: 2\n", &[]),
-        ("  # etcd-warden: allow(long-name)\n  replicas: 2\n", &["even-replicas"]),
+        ("  # etcd-warden: allow(large-quota)\n  replicas: 2\n", &["even-replicas"]),
+        ("  replicas: 3 # etcd-warden: allow(long-name)\n", &["allow"]),
         (
             "  # etcd-warden: allow(even-replicas)\n  storageClass: x\n  replicas: 2\n",
             &["even-replicas"],

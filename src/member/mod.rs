@@ -25,6 +25,7 @@ mod backup_report;
 mod cluster_record;
 pub(crate) mod comparison;
 mod config;
+mod first_annotations;
 pub mod format;
 mod id;
 mod report;
@@ -42,6 +43,7 @@ pub(crate) mod users;
 pub use backup_report::BackupReport;
 pub use cluster_record::ClusterRecord;
 pub use config::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, TlsFiles};
+pub(crate) use first_annotations::{find_annotation, former_annotation};
 pub use id::{ClusterId, MemberId};
 pub use report::{
     Alarm, Eviction, Expiring, Listed, Progress, Report, Role, TaskResult, TooLong, Volume,

@@ -344,5 +344,5 @@ pub(super) fn register_build(registry: &mut Registry) {
 pub(super) fn encode(registry: &Registry) -> Result<String, std::fmt::Error> {
     let mut rendered = String::new();
     text::encode(&mut rendered, registry)?;
-    Ok(crate::util::renamed::with_former_metrics(&rendered))
+    Ok(rendered)
 }

@@ -3,7 +3,6 @@
 pub(crate) mod credentials;
 pub(crate) mod crypto;
 pub(crate) mod moment;
-pub(crate) mod renamed;
 pub(crate) mod signals;
 pub(crate) mod table;
 pub(crate) mod time;

@@ -174,8 +174,8 @@ fn snapshot_that_e4811943_imported_is_recovered() {
 fn json_keys_of_backup_commands_stay() {
     let directory = tempfile::tempdir().unwrap();
     unpack(Path::new(TIMELINES), directory.path());
-    let lines = include_str!("../project/released.txt").lines();
-    let lines: Vec<&str> = lines.filter_map(|line| line.strip_prefix("backup-json ")).collect();
+    // Each line has the arguments of a command, and the paths that its output must have.
+    let lines: Vec<&str> = include_str!("json-keys.txt").lines().collect();
     assert!(!lines.is_empty());
 
     for line in lines {

@@ -1,5 +1,5 @@
 //! Tests that the repository agrees with the program: the manual, the manifests, and what releases
-//! have promised.
+//! have stored.
 #![cfg(test)]
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
@@ -9,7 +9,6 @@ mod history;
 mod layers;
 mod links;
 mod manifests;
-mod released;
 #[path = "../support/mod.rs"]
 mod support;
 mod tiers;

@@ -38,7 +38,7 @@ Collects the flags of a process, the server or the controller. A process is a ma
 
 {{/* Validates the name of one `flag`, converts what is `given` to text, and sets the flag. */}}
 {{- define "etcd-warden.readFlag" -}}
-{{- $flag := get .program.formerNames .flag | default .flag -}}
+{{- $flag := .flag -}}
 {{- $known := get .process.known $flag -}}
 {{- if not $known -}}
   {{- $isServer := eq .process.name "server" -}}

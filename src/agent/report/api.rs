@@ -408,7 +408,7 @@ fn decode_annotation<T: serde::de::DeserializeOwned>(
     metadata: &ObjectMeta,
     name: &'static str,
 ) -> Result<Option<T>, AnnotationError> {
-    let Some(text) = crate::util::renamed::annotation(metadata.annotations.as_ref(), name) else {
+    let Some(text) = crate::member::find_annotation(metadata.annotations.as_ref(), name) else {
         return Ok(None);
     };
     if text.len() > Report::BYTES_MAX && name == MEMBER_REPORT {

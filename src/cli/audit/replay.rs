@@ -14,7 +14,6 @@ use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
 use crate::cli::{Failure, usage};
 use crate::text::counted;
-use crate::util::renamed::WithFormerKeys;
 
 use super::OUTPUT;
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
@@ -199,17 +198,13 @@ impl ReplayPrinter {
                 table.below(&describe_counts(counts))
             }
             Self::Yaml { out, is_first } => {
-                let summary = yaml(&serde_json::json!({"summary": WithFormerKeys::new(counts)}))
-                    .map_err(io::Error::other)?;
+                let summary =
+                    yaml(&serde_json::json!({"summary": counts})).map_err(io::Error::other)?;
                 write!(out, "{}{summary}", if *is_first { " []\n" } else { "" })?;
                 out.flush()
             }
             Self::Json { out, .. } => {
-                writeln!(
-                    out,
-                    "],\n\"summary\":{}}}",
-                    serde_json::to_string(&WithFormerKeys::new(counts))?
-                )?;
+                writeln!(out, "],\n\"summary\":{}}}", serde_json::to_string(counts)?)?;
                 out.flush()
             }
         }

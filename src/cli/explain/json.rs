@@ -7,7 +7,6 @@ use super::text::unwrapped;
 use crate::etcd::conditions::explanation::Explanation;
 use crate::etcd::crd::Enforcement;
 use crate::rules::{Entry, Kind, Page, Section};
-use crate::util::renamed::WithFormerKeys;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -78,7 +77,7 @@ pub(super) fn explain_entry(entry: &Entry) -> Value {
     let markdown = |title: &str| page.section(title).map(Section::markdown).unwrap_or_default();
     let enforced = Enforcement::of(entry.id);
 
-    json!(WithFormerKeys::new(ExplainedEntry {
+    json!(ExplainedEntry {
         listed: entry.into(),
         crd: CrdEnforcement {
             schema: enforced.schema,
@@ -97,7 +96,7 @@ pub(super) fn explain_entry(entry: &Entry) -> Value {
         example: read_example(&page, "Example"),
         fixed: read_example(&page, "Fix"),
         related: page.section("Related").map(Section::named).unwrap_or_default(),
-    }))
+    })
 }
 
 impl<'a> From<&'a Entry> for ListedEntry<'a> {

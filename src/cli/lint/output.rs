@@ -10,7 +10,6 @@ use crate::lint::batch::BatchResult;
 use crate::lint::{Counts, Linted, entries};
 use crate::rules::{Entry, Kind};
 use crate::text::{counted, escaped};
-use crate::util::renamed::WithFormerKeys;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -50,7 +49,7 @@ struct ComparisonCounts {
 #[derive(Serialize)]
 struct JsonDocument<'l> {
     version: u32,
-    summary: WithFormerKeys<LintSummary>,
+    summary: LintSummary,
     findings: Vec<json::Entry<'l>>,
 }
 
@@ -98,11 +97,7 @@ fn json_document(found: &BatchResult) -> JsonDocument<'_> {
     let entries = found.all().flat_map(|Linted { report, .. }| {
         report.findings.iter().map(|finding| json::Entry::new(&report.source, finding))
     });
-    JsonDocument {
-        version: JSON_VERSION,
-        summary: WithFormerKeys::new(summarize(found)),
-        findings: entries.collect(),
-    }
+    JsonDocument { version: JSON_VERSION, summary: summarize(found), findings: entries.collect() }
 }
 
 fn sarif_log(found: &BatchResult) -> serde_json::Value {

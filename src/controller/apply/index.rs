@@ -38,7 +38,7 @@ pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<CacheKey> {
 
 /// Returns the clusters of a pod's member, unless the member has left.
 pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<CacheKey> {
-    let text = crate::util::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
+    let text = crate::member::find_annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
     let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);
     report.iter().flat_map(clusters).map(|cluster| CacheKey::Cluster(cluster.to_string())).collect()
 }

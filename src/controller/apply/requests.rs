@@ -22,11 +22,11 @@ use crate::etcd::raw::at;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
 use crate::kubernetes::{CallError, Target};
 use crate::member::format::encode;
+use crate::member::former_annotation;
 use crate::member::{
     BOOTSTRAP_PERMIT, Config, EVICTION_REQUEST, REMOVAL_REQUEST, RemovalRequest, SNAPSHOT_REQUEST,
     TASK_REQUEST,
 };
-use crate::util::renamed::former_annotation;
 
 /// How often, and how far apart, the controller checks whether a StatefulSet has let go of its
 /// pods. If that takes longer, a later reconciliation creates the new StatefulSet.

@@ -106,7 +106,7 @@ type StartsByEtcd = HashMap<Name, BTreeMap<String, SeenStarts>>;
 impl LastReports {
     fn record(&self, pod: &DynamicObject) -> Option<()> {
         let metadata = &pod.metadata;
-        let text = crate::util::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?;
+        let text = crate::member::find_annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?;
         let report = Report::read(text).ok()?;
         self.all()
             .entry(belongs_to(pod)?)

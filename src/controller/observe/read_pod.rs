@@ -22,7 +22,6 @@ use crate::member::{
     MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport,
     SnapshotRequest, TASK_REQUEST, Usage, WaitReason, Waiting,
 };
-use crate::util::renamed;
 
 impl ReportState {
     /// An agent that reports under the former annotation can't read a permit. Such a pod is
@@ -69,7 +68,8 @@ impl Pod {
         let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
         let ordinal =
             crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
-        let annotation = |key: &str| renamed::annotation(metadata.annotations.as_ref(), key);
+        let annotation =
+            |key: &str| crate::member::find_annotation(metadata.annotations.as_ref(), key);
         let present_report = pod.annotations().get(MEMBER_REPORT);
         let started = container(pod).and_then(running_since);
 

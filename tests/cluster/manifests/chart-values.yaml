@@ -8,8 +8,8 @@ accepted:
   - serve: {MAX_CONNECTIONS: "1000000", TLS_MIN_VERSION: "1.3", DELETION_PROTECTION: "false", AUDIT: "off", ALLOWED_IMAGES: "a/,b/"}
 - - 'server: {flags: {log-format: null, listen: "", drain-time: "", controller-user: "", allowed-images: [], log-level: off}}'
   - serve: {LOG_FORMAT: json, LISTEN: "[::]:9443", DRAIN_TIME: 10s, CONTROLLER_USER: "", ALLOWED_IMAGES: "", LOG_LEVEL: "off"}
-- - 'server: {flags: {loop-user: someone, namespace: etcd-warden, controller: false, leaf-lifetime: 1h30m, ca-settle-time: 0}}'
-  - serve: {CONTROLLER_USER: someone, LOOP_USER: null, NAMESPACE: etcd-warden, LEAF_LIFETIME: 1h30m, CA_SETTLE_TIME: "0"}
+- - 'server: {flags: {controller-user: someone, namespace: etcd-warden, controller: false, leaf-lifetime: 1h30m, ca-settle-time: 0}}'
+  - serve: {CONTROLLER_USER: someone, NAMESPACE: etcd-warden, LEAF_LIFETIME: 1h30m, CA_SETTLE_TIME: "0"}
 - - 'server: {flags: {drain-time: 1m0.5s, shutdown-grace: 4500ms}, pod: {terminationGracePeriodSeconds: 86}}'
   - serve: {DRAIN_TIME: 1m0.5s, SHUTDOWN_GRACE: 4500ms}
 - - >-

@@ -313,7 +313,6 @@ mod tests {
             Some("ca" | "leaves" | "leader" | "lease") => "certificates",
             Some("reconcile" | "reconciles" | "etcd" | "etcds") => "controller",
             Some("controller") if name.starts_with("etcd_warden_") => "controller",
-            Some("loop") => "deprecated",
             _ => "server",
         }
     }

@@ -98,20 +98,6 @@ fn describe_flags(command: &str) -> BTreeMap<String, Value> {
     described.collect()
 }
 
-/// Returns the released flags of `serve` that have another name now, each with its present name.
-fn find_former_names(flags: &BTreeMap<String, Value>) -> BTreeMap<&'static str, String> {
-    let released =
-        between(include_str!("../released.txt"), "\ncommand serve ", '\n').expect("serve");
-    let names = released.split(' ').filter_map(|word| word.strip_prefix("--"));
-
-    // The error about the missing value names the flag as it is called now.
-    let renamed = names.filter(|name| !flags.contains_key(*name)).filter_map(|name| {
-        let error = parse_error("serve", &format!("--{name}"))?;
-        Some((name, between(&error, "is required for '--", ' ')?.to_owned()))
-    });
-    renamed.collect()
-}
-
 /// Returns the ids that `--rule-levels` accepts. Most are accepted, so it asks for many at once.
 fn select_ids_with_levels<'a>(ids: &[&'a str]) -> Vec<&'a str> {
     if parse_error("serve", &format!("--rule-levels={}=warn", ids.join("=warn,"))).is_none() {
@@ -134,7 +120,7 @@ fn chart_knows_the_programs_flags_and_rule_ids() {
         }
     }
 
-    let _ = writeln!(text, "formerNames: {}\nids:", json!(find_former_names(&server)));
+    text += "ids:\n";
     for id in select_ids_with_levels(&etcd_warden::rules::ids().collect::<Vec<_>>()) {
         let _ = writeln!(text, "- {id}");
     }
