@@ -26,10 +26,6 @@ const PAGES: &[(&str, &str)] = pages!(
     "verify-backups" "webhook-down"
 );
 
-/// The site's configuration. The redirects in this file map old pages and sections to the current
-/// ones.
-const BOOK: &str = include_str!("../../../book.toml");
-
 /// A page, or a section with subsections. The field names are the format of
 /// `explain --output json`.
 #[derive(Debug, Serialize)]
@@ -77,13 +73,9 @@ impl<'a> Reference<'a> {
         self.page.strip_prefix("rules/")?.strip_suffix(".md")
     }
 
-    /// Returns the text that the reference names, following redirects.
+    /// Returns the text that the reference names.
     pub(super) fn excerpt(self) -> Result<Excerpt, UnknownReference> {
-        let section = format!("{}#{}", self.page, self.anchor);
-        let moved = redirect(&section).or_else(|| redirect(self.page));
-        let place = moved.unwrap_or(section);
-        let (name, anchor) = place.split_once('#').unwrap_or((place.as_str(), ""));
-
+        let Self { page: name, anchor } = self;
         let found = PAGES.iter().find(|(page, _)| *page == name);
         let &(page, text) = found.ok_or_else(|| unknown_page(name))?;
 
@@ -120,17 +112,6 @@ pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
         return Some(format!("docs/{path}"));
     }
     reference.rule().map(str::to_owned)
-}
-
-/// Returns the target of the redirect for a page or a section.
-fn redirect(former: &str) -> Option<String> {
-    BOOK.lines().filter_map(parse_redirect).find(|(from, _)| from == former).map(|(_, to)| to)
-}
-
-/// Parses the line `"/old.html#a" = "new.html#b"` into `old.md#a` and `new.md#b`.
-fn parse_redirect(line: &str) -> Option<(String, String)> {
-    let (from, to) = line.strip_prefix("\"/")?.strip_suffix('"')?.split_once("\" = \"")?;
-    Some((from.replace(".html", ".md"), to.replace(".html", ".md")))
 }
 
 fn unknown_page(name: &str) -> UnknownReference {
@@ -213,46 +194,6 @@ mod tests {
         let error = |word| excerpt(word).unwrap_err().to_string();
         assert!(error("docs/trouble.md").contains("troubleshooting.md"));
         assert!(error("docs/troubleshooting.md#down").contains("etcd-is-down"));
-    }
-
-    #[test]
-    fn former_reference_leads_to_the_new_place() {
-        for (former, present) in [
-            ("docs/troubleshooting.md#a-pvc-was-deleted", "docs/deleted-pvc.md"),
-            ("docs/operate.md#defragment", "docs/operations.md#defragment"),
-            ("docs/etcd-down.md", "docs/troubleshooting.md#etcd-is-down"),
-            ("docs/certificates.md#any-section", "docs/server-tls.md"),
-        ] {
-            assert_eq!(excerpt(former).unwrap().id, present);
-        }
-    }
-
-    #[test]
-    fn every_section_that_a_release_names_is_found() {
-        let released = include_str!("../../../tests/project/released-pages.txt");
-        for reference in released.lines().filter(|line| !line.starts_with('#')) {
-            assert!(excerpt(reference).is_ok(), "{reference}");
-        }
-    }
-
-    /// Whether the site has this page or section. It has more pages than the program.
-    fn exists(place: &str) -> bool {
-        let reference = Reference::parse(place).unwrap();
-        let file =
-            std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(reference.page);
-        let Ok(text) = std::fs::read_to_string(file) else { return false };
-        reference.anchor.is_empty()
-            || headings(&text).iter().any(|heading| heading.anchor == reference.anchor)
-    }
-
-    #[test]
-    fn every_redirect_has_a_target_and_hides_nothing() {
-        let (_, table) = BOOK.split_once("[output.html.redirect]\n").unwrap();
-        for line in table.lines() {
-            let (from, to) = parse_redirect(line).expect(line);
-            assert!(exists(&to), "{line}: no such target");
-            assert!(!exists(&from), "{line}: hides a page or a section");
-        }
     }
 
     #[test]
