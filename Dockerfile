@@ -8,7 +8,7 @@ WORKDIR /src
 COPY . .
 ARG REVISION
 # dev compiles in a third of the time, without optimisation.
-ARG IMAGE_PROFILE=dist
+ARG IMAGE_PROFILE=release
 # The caches keep the compiled dependencies. cargo compares only times, so without `touch` an older checkout would get the
 # program of a newer one.
 RUN --mount=type=cache,id=etcd-warden-crates,target=/cargo/registry,sharing=locked \

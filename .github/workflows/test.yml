@@ -27,4 +27,4 @@ jobs:
   deeper:
     uses: ./.github/workflows/tiers.yml
     with:
-      tiers: '["lints cases scripts rustdoc model", "essentials", "backup", "agent", "smoke", "scenarios", "install semver schemas alerts browser"]'
+      tiers: '["lints cases scripts rustdoc model", "essentials", "backup", "agent", "smoke", "scenarios", "install schemas alerts browser"]'

@@ -1,4 +1,4 @@
-# Made by: BLESS=1 cargo test --test manifests
+# Made by: BLESS=1 cargo test --test project manifests
 server:
   agent-architecture: {"heading":"Controller","kind":"NAME","values":["amd64","arm64"]}
   agent-image: {"heading":"Controller","kind":"IMAGE"}

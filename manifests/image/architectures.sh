@@ -14,7 +14,7 @@ cpu_of() {
 target_of() { echo "$(cpu_of "$1")-unknown-linux-gnu"; }
 
 # Where manifests/image/build leaves the static program.
-directory_of() { echo "target/$(target_of "$1")/dist"; }
+directory_of() { echo "target/$(target_of "$1")/release"; }
 
 # Where it leaves the files of the image.
 contents_of() { echo "$(directory_of "$1")/contents"; }

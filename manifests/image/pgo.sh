@@ -47,7 +47,7 @@ train_profile() { # train_profile FILE
   require_program curl curl
   provide_profdata
   rm -rf "$contents" "$raw"
-  IMAGE_PROFILE=dist IMAGE_PGO=instrument manifests/image/contents "$contents"
+  IMAGE_PROFILE=release IMAGE_PGO=instrument manifests/image/contents "$contents"
   echo 'training the instrumented program' >&2
   manifests/image/train "$contents/etcd-warden" "$raw"
   llvm-profdata merge --output "$1" "$raw"/*.profraw

@@ -1,7 +1,7 @@
 //! Tests that this release reads everything that earlier releases have stored or sent. Never delete
-//! a folder in `tests/compat`. If a format has changed, `BLESS=1 cargo test --test compat` writes
-//! it to a folder that is named after this release. `tests/webhook/audit/sample.log` covers the
-//! format of the audit log.
+//! a folder in `tests/compat`. If a format has changed, `BLESS=1 cargo test --test project compat`
+//! writes it to a folder that is named after this release. `tests/webhook/audit/sample.log` covers
+//! the format of the audit log.
 
 #[cfg(test)]
 #[allow(deprecated, reason = "earlier releases wrote these types")]
@@ -407,7 +407,7 @@ mod tests {
 
             assert!(
                 is_kept(),
-                "{name} is written otherwise than before: run BLESS=1 cargo test --test compat"
+                "{name} has a new format: run BLESS=1 cargo test --test project compat"
             );
         }
     }

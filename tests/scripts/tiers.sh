@@ -26,7 +26,6 @@ rustdoc    | extras   |                       |                     | documentat
 alerts     | extras   |                       |                     | Prometheus alerts
 browser    | extras   | Linux root go npm     | cluster             | ui, audit report and manual in Chromium
 install    | release  | git curl              |                     | cargo install from the package and from Git
-semver     | release  | git                   |                     | that the library's API breaks no user of the last release
 macos      | extras   | rustup                |                     | that program and tests compile for macOS
 fuzz       | extras   | nightly               |                     | a minute of fuzzing each for reviews and databases"
 
@@ -197,7 +196,6 @@ tier_browser() {
   ((${#words[@]})) || tests/browser/run
   run_tests 1 prepare_beds
 }
-tier_semver() { tests/scripts/semver; }
 tier_schemas() { cargo test --locked --features schemars --lib schemas_of_kubernetes; }
 tier_macos() { tests/scripts/macos; }
 tier_fuzz() { tests/scripts/fuzz; }

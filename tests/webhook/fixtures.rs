@@ -1,6 +1,6 @@
 //! Sends every fixture to a real server over HTTPS, and compares the whole response.
 //!
-//! `BLESS=1 cargo test --test fixtures` writes the responses again.
+//! `BLESS=1 cargo test --test webhook fixtures` writes the responses again.
 
 #[cfg(test)]
 mod tests {

@@ -123,7 +123,7 @@ impl Finding {
     }
 
     /// Names the other fields that the finding depends on.
-    /// `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.
+    /// `PLACEHOLDER_CHANCE=1 cargo test --test webhook any_field` finds missing ones.
     pub(super) fn reads(self, fields: &'static [&'static str]) -> Self {
         Self { reads: fields, ..self }
     }

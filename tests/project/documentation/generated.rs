@@ -42,6 +42,6 @@ pub(crate) fn check_part(file: &str, name: &str, generated: &str) {
 
     assert_eq!(
         part, generated,
-        "{file}: run BLESS=1 cargo test --test documentation, and read the difference"
+        "{file}: run BLESS=1 cargo test --test project documentation, and read the difference"
     );
 }

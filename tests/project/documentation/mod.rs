@@ -1,7 +1,7 @@
 //! Tests that the documentation of rules, flags and metrics matches the code.
 //!
-//! `BLESS=1 cargo test --test documentation` writes the generated parts again. `BLESS=pictures`
-//! also renews the screenshots, which needs Node.js and Chromium.
+//! `BLESS=1 cargo test --test project documentation` writes the generated parts again.
+//! `BLESS=pictures` also renews the screenshots, which needs Node.js and Chromium.
 
 mod examples;
 mod fields;
@@ -172,7 +172,10 @@ mod tests {
         }
 
         let installed = fs::read_to_string(path(FILE)).unwrap();
-        assert!(installed == printed, "{FILE}: run BLESS=1 cargo test --test documentation");
+        assert!(
+            installed == printed,
+            "{FILE}: run BLESS=1 cargo test --test project documentation"
+        );
     }
 
     /// Returns the exit status and the output of `lint` about an example.

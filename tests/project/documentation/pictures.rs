@@ -30,7 +30,7 @@ fn check_picture(name: &str, folder: &Path, source: &str) {
         let taken = fs::read_to_string(stamp).unwrap();
         assert!(
             taken == current,
-            "docs/images/{name}.png: run BLESS=pictures cargo test --test documentation"
+            "docs/images/{name}.png: run BLESS=pictures cargo test --test project documentation"
         );
     }
 }

@@ -88,7 +88,7 @@ async fn sample_and_output_of_audit_are_up_to_date() {
     if blesses() {
         fs::write(path(SAMPLE), &log).unwrap();
     } else {
-        assert!(stored == log, "{SAMPLE}: run BLESS=1 cargo test --test documentation");
+        assert!(stored == log, "{SAMPLE}: run BLESS=1 cargo test --test project documentation");
     }
 
     let folder = tempfile::tempdir().unwrap();

@@ -1,7 +1,7 @@
 //! Generates `manifests/chart/program.yaml`: the flags and rule ids against which the chart
 //! validates values.
 //!
-//! `BLESS=1 cargo test --test manifests` writes it again.
+//! `BLESS=1 cargo test --test project manifests` writes it again.
 
 use super::yaml::{help_of, path};
 use crate::support::process;
@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 use std::fs;
 
 const FILE: &str = "manifests/chart/program.yaml";
-const BLESS: &str = "BLESS=1 cargo test --test manifests";
+const BLESS: &str = "BLESS=1 cargo test --test project manifests";
 
 /// A flag that accepts this number, or as many seconds, has no maximum that anybody would reach.
 const UNBOUNDED: u64 = 1 << 31;

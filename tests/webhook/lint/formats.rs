@@ -1,6 +1,6 @@
 //! Tests every output format with the project's own manifests.
 //!
-//! `BLESS=1 cargo test --test lint` writes the snapshots again.
+//! `BLESS=1 cargo test --test webhook lint` writes the snapshots again.
 
 use super::program::{Run, etcd, folder, git, lint, project, write};
 use serde_json::{Value, json};
@@ -30,7 +30,7 @@ fn check_snapshot(format: &str, file: &str) {
     let expected = fs::read_to_string(&path).expect("a snapshot");
     assert!(
         out == expected,
-        "{file}: run BLESS=1 cargo test --test lint, and read the difference; got\n{out}"
+        "{file}: run BLESS=1 cargo test --test webhook lint, and read the difference; got\n{out}"
     );
 }
 
