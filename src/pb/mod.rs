@@ -1,16 +1,8 @@
-//! Protobuf messages: etcd's API with the clients of its services, its log, and the log in backups.
+//! Protobuf messages: etcd's API, its log, and the log in backups.
 //! Generated from `proto/` by `cargo run --manifest-path proto/generator/Cargo.toml`.
 
 /// etcd's API.
-#[allow(
-    missing_docs,
-    clippy::all,
-    clippy::pedantic,
-    clippy::unwrap_used,
-    unreachable_pub,
-    unused_qualifications,
-    reason = "generated"
-)]
+#[allow(missing_docs, clippy::all, clippy::pedantic, unreachable_pub, reason = "generated")]
 pub mod etcdserverpb {
     include!("etcdserverpb.rs");
 }

@@ -10,11 +10,14 @@ use etcd_warden::member::{
     EVICTION_REQUEST, EvictionRequest, REMOVAL_REQUEST, RemovalRequest, Report, Role, TASK_REQUEST,
     Task, TaskResult, WaitReason,
 };
-use etcd_warden::pb::etcdserverpb::maintenance_client::MaintenanceClient;
-use etcd_warden::pb::etcdserverpb::{AlarmRequest, AlarmType};
+use etcd_warden::pb::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType};
+use http::uri::PathAndQuery;
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use tonic::Request;
+use tonic::client::Grpc;
 use tonic::transport::Channel;
+use tonic_prost::ProstCodec;
 
 use super::shop::{SOON, Shop, etcd};
 
@@ -235,10 +238,11 @@ async fn corruption_is_cleared_only_once_the_voters_agree() {
         let alarm =
             AlarmRequest { action: ACTIVATE, member_id: bad.0, alarm: AlarmType::Corrupt.into() };
         let address = format!("http://{}:{}", shop.address(0), shop.config.endpoints.client_port);
-        MaintenanceClient::new(Channel::from_shared(address).unwrap().connect_lazy())
-            .alarm(alarm)
-            .await
-            .unwrap();
+        let mut client = Grpc::new(Channel::from_shared(address).unwrap().connect_lazy());
+        let method = PathAndQuery::from_static("/etcdserverpb.Maintenance/Alarm");
+        let codec = ProstCodec::<AlarmRequest, AlarmResponse>::default();
+        client.ready().await.unwrap();
+        client.unary(Request::new(alarm), method, codec).await.unwrap();
 
         let (wrong, early) = tokio::join!(
             carried_out(&shop, 0, json!({"compare": {"without": good}})),

@@ -1,4 +1,4 @@
-//! Generates the client of etcd's API and the other messages from their definitions in `proto/`.
+//! Generates the messages of etcd's API and of the logs from their definitions in `proto/`.
 
 use std::error::Error;
 use std::path::Path;
@@ -11,9 +11,7 @@ const CHECKSUMS: &str = "proto/checksums";
 
 fn main() -> Result<(), Box<dyn Error>> {
     std::env::set_current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."))?;
-    tonic_prost_build::configure()
-        .build_server(false)
-        .build_transport(false)
+    prost_build::Config::new()
         .out_dir("src/pb")
         .compile_fds(protox::compile(DEFINITIONS, ["proto"])?)?;
 
