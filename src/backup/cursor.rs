@@ -122,7 +122,7 @@ pub(crate) fn prefetch<'p>(
 
 /// Returns the parts with the entries from after a snapshot up to `last`.
 pub(crate) fn parts_until(history: &History, full: &Full, last: Option<u64>) -> Vec<Part> {
-    let mut parts = history.timeline.chain(full).parts;
+    let mut parts = history.timeline.chain(full);
     parts.retain(|part| {
         part.first <= part.last
             && part.last > full.at_least

@@ -12,7 +12,6 @@ use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
 use super::history::History;
 use super::marks::{index_at, time_of};
-use super::moment::Moment;
 use super::object::{Full, Part};
 use super::plan::{RecoveryPlan, Refusal, has_deltas, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
@@ -23,6 +22,7 @@ use super::tools::Tools;
 use crate::etcd::Minor;
 use crate::member::ClusterId;
 use crate::pb::backuppb::Mark;
+use crate::util::moment::Moment;
 
 /// A plan, completed by the facts that only the content of a few parts shows.
 #[derive(Debug)]
@@ -359,7 +359,7 @@ async fn read_last_revision(
     history: &History,
     full: &Full,
 ) -> Result<i64, ReplayError> {
-    let parts: Vec<Part> = history.timeline.chain(full).parts;
+    let parts: Vec<Part> = history.timeline.chain(full);
     for part in parts.iter().rev() {
         if let Some(revision) = read_part(store, history.directory(), part).await?.revision() {
             return Ok(revision.max(full.revision));

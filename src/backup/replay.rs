@@ -112,14 +112,6 @@ pub enum ReplayError {
     /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
-    /// The backup ends before a revision.
-    #[error("revision {wanted} can't be recovered: the backup ends with revision {last}")]
-    Revision {
-        /// The revision.
-        wanted: i64,
-        /// The backup's last revision.
-        last: i64,
-    },
     /// An entry is missing.
     #[error(
         "entry {0} is missing in the store: to accept the loss of all later writes, recover with \
@@ -150,15 +142,6 @@ impl Recovery<'_> {
             Some(written) => Err(ReplayError::TooOld { written, found: self.tools.release }),
             None => Ok(()),
         }
-    }
-}
-
-impl Recovered {
-    /// Writes the database as a snapshot in etcd's own format: the database, followed by its
-    /// checksum.
-    pub fn export(&self, path: &Path) -> io::Result<()> {
-        io::copy(&mut File::open(&self.database)?, &mut create_private(path)?)?;
-        append_checksum(path)
     }
 }
 

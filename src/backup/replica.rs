@@ -21,7 +21,7 @@ use serde::Deserialize;
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::request::{NO_SPACE, disarm, end_marks_with, track_alarms};
+use super::request::{NO_SPACE, disarm, end_marks, track_alarms};
 use super::tools::{Etcd, Member, Tools, ToolsError, reserve_port};
 use crate::data_dir::{database, wal};
 use crate::etcd::Release;
@@ -185,7 +185,7 @@ impl Replica {
         for _ in self.next.entries.len()..self.size / ENTRY_AVERAGE_BYTES {
             self.push(Vec::new());
         }
-        for request in end_marks_with(self.alarms.first().map_or(NO_SPACE, |(_, alarm)| *alarm)) {
+        for request in end_marks(self.alarms.first().map_or(NO_SPACE, |(_, alarm)| *alarm)) {
             self.push(request);
         }
 

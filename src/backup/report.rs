@@ -33,16 +33,6 @@ pub struct OwnPod {
     pub uid: String,
 }
 
-/// Reports every change that matters, for ever. Faults are only logged: a backup continues without
-/// its report.
-pub async fn run(pod: OwnPod, states: watch::Receiver<State>) {
-    // A caller of the released API has only a `State`, in which the fault is text.
-    report_changes(pod, states, |state| {
-        state.fault.as_deref().is_some_and(BackupReport::is_notice)
-    })
-    .await;
-}
-
 /// Reports every change that matters, for ever. `has_notice` says whether a state's fault is the
 /// notice about a hidden backup, which is reported at once. `has_notice` runs while the state is
 /// locked.

@@ -63,14 +63,9 @@ pub(super) fn is_v2_write(entry: &Entry) -> bool {
 /// Returns two requests that change the database and leave no trace: one raises an alarm, and one
 /// disarms the alarm. etcd saves only the position of the last change, so these requests make etcd
 /// save the position of the second request.
-#[deprecated = "use `etcd-warden backup` instead"]
-pub fn end_marks() -> [Vec<u8>; 2] {
-    end_marks_with(NO_SPACE)
-}
-
-/// Returns requests that raise and disarm an alarm of this type. Pass the type of a raised alarm,
-/// if any: etcd 3.5 would forget a raised alarm of another type.
-pub(super) fn end_marks_with(alarm: i32) -> [Vec<u8>; 2] {
+///
+/// Pass the type of a raised alarm, if any: etcd 3.5 would forget a raised alarm of another type.
+pub(super) fn end_marks(alarm: i32) -> [Vec<u8>; 2] {
     [RAISE, DISARM].map(|action| encode_alarm(Alarm { action, member_id: ABSENT_MEMBER, alarm }))
 }
 
@@ -262,7 +257,7 @@ mod tests {
             assert!(!is_replayed(&entry), "{case}");
         }
 
-        let marks = end_marks_with(NO_SPACE).map(|data| Entry { data, ..Entry::default() });
+        let marks = end_marks(NO_SPACE).map(|data| Entry { data, ..Entry::default() });
         assert!(marks.iter().all(is_replayed));
     }
 

@@ -212,14 +212,12 @@ fn all_objects(history: &History) -> (Vec<Object>, Vec<Label>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(deprecated)]
-
     use proptest::prelude::*;
 
     use super::super::object::Part;
     use super::super::timeline::{Target, timelines};
     use super::*;
-    use crate::backup::testing::{at_second, full_at};
+    use crate::backup::testing::{at_second, best_full, full_at};
 
     const CLUSTER: ClusterId = ClusterId(7);
     const HOUR: i64 = 3600;
@@ -386,7 +384,7 @@ mod tests {
             ]
             let time = now * HOUR - ((hours * HOUR) as f64 * ago) as i64;
             if (0..=24 * HOUR).contains(&time) {
-                prop_assert!(left.chain_to(Target::Time(at_second(time))).is_ok());
+                prop_assert!(best_full(&left, Target::Time(at_second(time))).is_ok());
             }
         }
     }

@@ -33,37 +33,9 @@ pub(super) const BLOCK: usize = 1024 * 1024;
 const CORES_MAX: usize = 4;
 
 /// The description of a full snapshot, in JSON.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Metadata {
-    /// The version of this format. Later versions only add fields.
-    pub(super) version: u32,
-    /// The release of the member that the snapshot was taken from.
-    pub(super) etcd: String,
-    /// The member that the snapshot was taken from.
-    pub(super) member: MemberId,
-    /// Size of the database, in bytes.
-    pub(super) size: u64,
-    /// The SHA-256 of the database, in hexadecimal.
-    pub(super) sha256: String,
-    /// The cluster's hash at the time of the snapshot, or soon afterwards. A recovered copy is
-    /// compared with this hash.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) check: Option<Check>,
-    /// The last request before the snapshot. A member whose WAL has this request continues the
-    /// snapshot's history.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) entry: Option<Fingerprint>,
-    /// Whether the cluster had keys of the v2 API, which the snapshot lacks.
-    #[serde(default, rename = "lacksV2Keys", skip_serializing_if = "std::ops::Not::not")]
-    pub(super) lacks_v2: bool,
-}
-
-/// The fields that the description of a full snapshot had in the first release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[deprecated = "use `etcd-warden backup` instead"]
-pub struct Description {
+pub struct Metadata {
     /// The version of this format. Later versions only add fields.
     pub version: u32,
     /// The release of the member that the snapshot was taken from.
@@ -78,6 +50,13 @@ pub struct Description {
     /// compared with this hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<Check>,
+    /// The last request before the snapshot. A member whose WAL has this request continues the
+    /// snapshot's history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry: Option<Fingerprint>,
+    /// Whether the cluster had keys of the v2 API, which the snapshot lacks.
+    #[serde(default, rename = "lacksV2Keys", skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_v2: bool,
 }
 
 /// A hash of a cluster's keys, with its position in the WAL.
@@ -110,7 +89,7 @@ pub enum SnapshotError {
 /// Identifies an entry across histories. This works because a request's id contains the time of the
 /// request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Fingerprint {
+pub struct Fingerprint {
     pub(super) index: u64,
     term: u64,
     sha256: String,
@@ -141,14 +120,6 @@ impl Taken {
         store.create(&self.full.name(directory), json.map_err(io::Error::from)?.into()).await?;
         Ok(self.full)
     }
-}
-
-/// Takes a full snapshot of the member behind an endpoint, and puts the snapshot into the store.
-#[deprecated = "use `etcd-warden backup` instead"]
-pub async fn take(endpoint: &Endpoint, store: &Store) -> Result<(ClusterId, Full), SnapshotError> {
-    let taken = upload(endpoint, store, &CancellationToken::new()).await?;
-    let cluster = taken.cluster;
-    Ok((cluster, taken.describe(store, cluster, None).await?))
 }
 
 /// Uploads a snapshot of a member that has a quorum. If `stop` is cancelled, no part of the

@@ -25,15 +25,6 @@ pub struct Timeline {
 /// at least every five minutes.
 const SILENCE_MAX: SignedDuration = SignedDuration::from_mins(6);
 
-/// A full snapshot, and the WAL that follows the snapshot without a gap.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Chain {
-    /// The snapshot.
-    pub full: Full,
-    /// The parts of the WAL, the oldest first.
-    pub parts: Vec<Part>,
-}
-
 /// An unbroken period in which every moment can be recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Period {
@@ -98,18 +89,6 @@ pub fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
     timelines
 }
 
-impl Chain {
-    /// Returns the index of the chain's last entry.
-    pub fn last(&self) -> u64 {
-        self.parts.iter().map(|part| part.last).fold(self.full.at_least, u64::max)
-    }
-
-    /// Returns the newest moment that the chain leads to.
-    pub fn until(&self) -> Timestamp {
-        self.parts.iter().map(|part| part.until).fold(self.full.taken, Timestamp::max)
-    }
-}
-
 impl Timeline {
     /// Returns the timeline of a cluster without backups.
     pub const fn empty(cluster: ClusterId) -> Self {
@@ -151,16 +130,16 @@ impl Timeline {
             && self.newest().is_some_and(|newest| now.duration_since(newest) < SILENCE_MAX)
     }
 
-    /// Returns the WAL that follows a full snapshot without a gap.
-    pub fn chain(&self, full: &Full) -> Chain {
-        let mut chain = Chain { full: *full, parts: Vec::new() };
+    /// Returns the WAL that follows a full snapshot without a gap, the oldest part first.
+    pub fn chain(&self, full: &Full) -> Vec<Part> {
+        let mut chain = Vec::new();
         let mut last = full.at_least;
         let mut until = full.taken;
         for part in &self.parts {
             // A part without entries still shows that nothing was written until the part's time.
             let adds = part.last > last || (part.last == last && part.until > until);
             if adds && part.first <= last + 1 {
-                chain.parts.push(*part);
+                chain.push(*part);
                 last = part.last;
                 until = until.max(part.until);
             }
@@ -235,12 +214,11 @@ impl Runs {
 
 #[cfg(test)]
 mod tests {
-    #![allow(deprecated)]
-
     use proptest::prelude::*;
 
     use super::*;
-    use crate::backup::testing::{at_second, full_at};
+    use crate::backup::plan::Refusal;
+    use crate::backup::testing::{at_second, best_full, full_at};
 
     const CLUSTER: ClusterId = ClusterId(7);
 
@@ -256,12 +234,21 @@ mod tests {
         timelines(objects.iter().copied()).pop().unwrap()
     }
 
+    /// Returns the last entry and the last time that the first snapshot and its chain lead to.
+    fn end(timeline: &Timeline) -> (u64, Timestamp) {
+        let full = &timeline.fulls[0];
+        let chain = timeline.chain(full);
+        let last = chain.iter().map(|part| part.last).fold(full.at_least, u64::max);
+        let until = chain.iter().map(|part| part.until).fold(full.taken, Timestamp::max);
+        (last, until)
+    }
+
     #[test]
     fn log_is_followed_to_its_first_gap() {
         let objects = [full(10, 12, 100), part(5, 20, 110), part(21, 30, 120), part(32, 40, 130)];
         let timeline = timeline(&objects);
-        let chain = timeline.chain(&timeline.fulls[0]);
-        assert_eq!((chain.last(), chain.until(), chain.parts.len()), (30, at_second(120), 2));
+        assert_eq!(end(&timeline), (30, at_second(120)));
+        assert_eq!(timeline.chain(&timeline.fulls[0]).len(), 2);
         assert_eq!(timeline.periods(), [Period { from: at_second(100), until: at_second(120) }]);
     }
 
@@ -275,9 +262,7 @@ mod tests {
             part(1, 15, 112),
             part(26, 25, 400),
         ];
-        let timeline = timeline(&objects);
-        let chain = timeline.chain(&timeline.fulls[0]);
-        assert_eq!((chain.last(), chain.until()), (25, at_second(400)));
+        assert_eq!(end(&timeline(&objects)), (25, at_second(400)));
     }
 
     #[test]
@@ -285,7 +270,7 @@ mod tests {
         let timeline = timeline(&[full(0, 0, 100), part(1, 30, 110), full(30, 30, 150)]);
         let period = |from, until| Period { from: at_second(from), until: at_second(until) };
         assert_eq!(timeline.periods(), [period(100, 110), period(150, 150)]);
-        assert!(timeline.chain_to(Target::Time(at_second(130))).is_err());
+        assert!(best_full(&timeline, Target::Time(at_second(130))).is_err());
     }
 
     #[test]
@@ -298,7 +283,7 @@ mod tests {
             part(61, 70, 510),
         ];
         let timeline = timeline(&objects);
-        let found = |target| timeline.chain_to(target).map(|chain| chain.full.at_least);
+        let found = |target| best_full(&timeline, target).map(|full| full.at_least);
         assert_eq!(found(Target::Latest), Ok(60));
         assert_eq!(found(Target::Time(at_second(150))), Ok(10));
         assert_eq!(found(Target::Time(at_second(195))), Ok(25));
@@ -307,12 +292,12 @@ mod tests {
         assert_eq!(found(Target::Before(31)), Ok(25));
         assert_eq!(found(Target::Before(71)), Ok(60));
 
-        for target in [
-            Target::Time(at_second(99)),
-            Target::Time(at_second(300)),
-            Target::Before(12),
-            Target::Before(40),
-        ] {
+        for index in [12, 40] {
+            let ranges = vec![(13, 31), (62, 71)];
+            assert_eq!(found(Target::Before(index)), Err(Refusal::Index { index, ranges }));
+        }
+
+        for target in [Target::Time(at_second(99)), Target::Time(at_second(300))] {
             let error = found(target).unwrap_err().to_string();
             assert!(
                 error.ends_with(
@@ -333,7 +318,8 @@ mod tests {
             timelines.iter().map(|timeline| timeline.cluster).collect::<Vec<_>>(),
             [old, new]
         );
-        assert_eq!(Timeline::empty(old).chain_to(Target::Latest), Err(Unrecoverable::Empty(old)));
+        let refusal = best_full(&Timeline::empty(old), Target::Latest);
+        assert!(matches!(refusal, Err(Refusal::NoSnapshot(id)) if id.cluster == old));
     }
 
     proptest! {
@@ -349,15 +335,13 @@ mod tests {
             )));
             let timeline = timeline(&objects);
             let chain = timeline.chain(&timeline.fulls[0]);
-            for index in base + 1..=chain.last() {
-                prop_assert!(chain.parts.iter().any(|part| part.first <= index && index <= part.last));
+            let (last, _) = end(&timeline);
+            for index in base + 1..=last {
+                prop_assert!(chain.iter().any(|part| part.first <= index && index <= part.last));
             }
             // Nothing that continues it was left out.
-            prop_assert_eq!(
-                Runs::from_parts(&timeline.parts).reach(&chain.full).last,
-                chain.last()
-            );
-            let next = chain.last() + 1;
+            prop_assert_eq!(Runs::from_parts(&timeline.parts).reach(&timeline.fulls[0]).last, last);
+            let next = last + 1;
             prop_assert!(!timeline.parts.iter().any(|part| part.first <= next && part.last >= next));
         }
     }

@@ -104,13 +104,8 @@ impl WalCursor {
 }
 
 impl Follower {
-    /// Creates a follower of the WAL in a data directory. The first entry to return has the index
+    /// Creates a follower of a directory of WAL files. The first entry to return has the index
     /// `next`.
-    pub fn new(data: &Path, next: u64) -> Self {
-        Self::in_directory(&wal::directory(data), next)
-    }
-
-    /// Creates a follower like [`Self::new`], for a directory of WAL files.
     pub(crate) fn in_directory(directory: &Path, next: u64) -> Self {
         Self {
             directory: directory.to_owned(),
@@ -329,7 +324,7 @@ mod tests {
         }
 
         fn follow(&self, next: u64) -> Follower {
-            Follower::new(self.data.path(), next)
+            Follower::in_directory(&wal::directory(self.data.path()), next)
         }
     }
 
@@ -432,7 +427,8 @@ mod tests {
         ));
 
         let nowhere = tempfile::tempdir().unwrap();
-        assert!(matches!(Follower::new(nowhere.path(), 1).entries(1, 1), Err(FollowError::Wal(_))));
+        let mut follower = Follower::in_directory(&wal::directory(nowhere.path()), 1);
+        assert!(matches!(follower.entries(1, 1), Err(FollowError::Wal(_))));
     }
 
     #[test]

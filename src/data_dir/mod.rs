@@ -1,6 +1,5 @@
 //! Reads etcd's data directory: the write-ahead log (WAL), and the bbolt database.
 
-pub mod append;
 pub mod database;
 pub(crate) mod doubt;
 pub mod follower;

@@ -252,7 +252,8 @@ pub fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'static str
 }
 
 /// Returns a record with frame and padding, as in a WAL file.
-pub fn framed(record: &Record) -> Vec<u8> {
+#[cfg(test)]
+pub(crate) fn framed(record: &Record) -> Vec<u8> {
     let mut content = record.encode_to_vec();
     let length = content.len() as u64;
     let padding = (8 - length % 8) % 8;

@@ -26,7 +26,7 @@ pub enum Target {
 
 /// A moment in the history of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Moment {
+pub(crate) struct Moment {
     /// The moment.
     pub target: Target,
     /// The cluster. If `None`, the newest cluster whose backups contain the moment.
@@ -40,7 +40,7 @@ pub struct Moment {
      \"before INDEX of CLUSTER\" with the index of a request: etcd-warden backup log shows cluster \
      and index"
 )]
-pub struct NoMoment;
+pub(crate) struct NoMoment;
 
 impl FromStr for Moment {
     type Err = NoMoment;
@@ -137,5 +137,49 @@ impl TimelineId {
 impl fmt::Display for TimelineId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}, timeline {}", self.cluster, self.number)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn moments_are_read_and_written() {
+        for text in [
+            "latest",
+            "2026-11-29T14:05:00Z",
+            "before 4711 of 8e9e05c52164694d",
+            "revision 9 of 1f",
+            "latest of 1f",
+        ] {
+            assert_eq!(
+                text.parse::<Moment>().map(|moment| moment.to_string()).as_deref(),
+                Ok(text)
+            );
+        }
+        for text in [
+            "",
+            "true",
+            "14:05",
+            "before",
+            "before 4711",
+            "before x of 1f",
+            "revision 9",
+            "revision -1 of 1f",
+            "latest of main",
+            "2026-11-29",
+        ] {
+            assert_eq!(text.parse::<Moment>(), Err(NoMoment), "{text}");
+        }
+    }
+
+    #[test]
+    fn timeline_is_written_after_the_cluster() {
+        let second = TimelineId { cluster: ClusterId(0x1f), number: 2 };
+        for text in [format!("before 9 of {second}"), "before 9 of 1f timeline 2".to_owned()] {
+            assert_eq!(text.parse::<Moment>().unwrap().cluster, Some(second.selector()));
+        }
+        assert_eq!("before 9 of 1f timeline 0".parse::<Moment>(), Err(NoMoment));
     }
 }

@@ -16,7 +16,7 @@ mod tests {
     use etcd_warden::agent::volume::record::{MembershipState, Record as VolumeRecord, RecordFile};
     use etcd_warden::backup::cipher::{NoKey, Opener};
     use etcd_warden::backup::part::PartContent;
-    use etcd_warden::backup::snapshot::{Check, Description};
+    use etcd_warden::backup::snapshot::{Check, Metadata};
     use etcd_warden::etcd_client::endpoint::KeyHash;
     use etcd_warden::member::format::{decode, encode};
     use etcd_warden::member::{
@@ -204,8 +204,8 @@ mod tests {
         }
     }
 
-    fn full_snapshot() -> Description {
-        Description {
+    fn full_snapshot() -> Metadata {
+        Metadata {
             version: 1,
             etcd: text("3.6.16"),
             member: MEMBER,
@@ -215,6 +215,8 @@ mod tests {
                 index: 812,
                 hash: KeyHash { revision: 640, hash: 3_605_385_550, compacted: 600 },
             }),
+            entry: None,
+            lacks_v2: false,
         }
     }
 

@@ -46,19 +46,8 @@ impl<R: BufRead> Lines<R> {
         Self { input, unfinished: Vec::new(), length: 0, number: 0, whole_bytes: 0 }
     }
 
-    /// Returns the next line that has its newline, or `None` at the current end of the input.
-    pub fn next_whole(&mut self) -> io::Result<Option<Line>> {
-        loop {
-            match self.next_step()? {
-                ReadStep::Line(line) => return Ok(Some(line)),
-                ReadStep::Chunk(_) => {}
-                ReadStep::End => return Ok(None),
-            }
-        }
-    }
-
-    /// Like [`Self::next_whole`], but first returns the bytes of a line that is too long, in
-    /// chunks.
+    /// Reads the next line that has its newline. Before a line that is too long, returns its bytes
+    /// in chunks.
     pub(super) fn next_step(&mut self) -> io::Result<ReadStep> {
         loop {
             let available = match self.input.fill_buf() {
@@ -143,10 +132,20 @@ mod tests {
     use super::*;
     use std::io::{BufReader, Read};
 
+    fn next_whole(lines: &mut Lines<impl BufRead>) -> Option<Line> {
+        loop {
+            match lines.next_step().unwrap() {
+                ReadStep::Line(line) => return Some(line),
+                ReadStep::Chunk(_) => {}
+                ReadStep::End => return None,
+            }
+        }
+    }
+
     fn all(input: impl Read, buffer: usize) -> Vec<Line> {
         let mut lines = Lines::new(BufReader::with_capacity(buffer, input));
         let mut found = Vec::new();
-        while let Some(line) = lines.next_whole().unwrap() {
+        while let Some(line) = next_whole(&mut lines) {
             found.push(line);
         }
 
@@ -172,9 +171,9 @@ mod tests {
         let length = 3 * LINE_MAX as u64;
         let input = io::repeat(b'x').take(length).chain("\nshort\n".as_bytes());
         let mut lines = Lines::new(BufReader::new(input));
-        assert_eq!(lines.next_whole().unwrap(), Some(Line::TooLong(length)));
+        assert_eq!(next_whole(&mut lines), Some(Line::TooLong(length)));
         assert!(lines.unfinished.capacity() <= 2 * LINE_MAX);
-        assert_eq!(lines.next_whole().unwrap(), Some(whole("short")));
+        assert_eq!(next_whole(&mut lines), Some(whole("short")));
         assert_eq!((lines.number(), lines.read()), (2, (length + 7, length + 7)));
     }
 

@@ -13,10 +13,10 @@ pub(crate) use self::refusal::Refusal;
 use super::catalog::Catalog;
 use super::druid::{self, Shortfall};
 use super::history::History;
-use super::moment::Moment;
 use super::object::Full;
 use super::timeline::Reach;
 use super::timeline::{Period, Target, Unrecoverable};
+use crate::util::moment::Moment;
 use crate::util::time::shown;
 
 /// The names of snapshots have whole seconds.

@@ -120,6 +120,21 @@ fn time_without_marks_offers_indices() {
 }
 
 #[test]
+fn moment_is_looked_for_in_all_clusters() {
+    let names = [full(FIRST, 10, 10), recovered(1, 30)];
+    let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
+    assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
+    assert_eq!(chosen(Target::Time(at_second(10)), None), Ok(FIRST));
+    assert_eq!(chosen(Target::Revision(20), None), Ok(FIRST));
+    assert_eq!(chosen(Target::Latest, Some(FIRST.cluster)), Ok(FIRST));
+
+    refuses(&names, Target::Time(at_second(20)), "What can be: ");
+    refuses(&[], Target::Latest, "has no backup");
+    let unknown = chosen(Target::Latest, Some(ClusterId(3))).unwrap_err();
+    assert!(unknown.contains("has no backup of cluster"), "{unknown}");
+}
+
+#[test]
 fn number_in_several_timelines_must_be_chosen() {
     let names = [
         full(FIRST, 10, 100),

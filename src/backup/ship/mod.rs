@@ -4,7 +4,6 @@
 
 mod attach;
 mod chores;
-mod compat;
 mod full;
 mod observer;
 mod proof;
@@ -25,8 +24,6 @@ use tokio::task::JoinError;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-#[allow(deprecated)]
-pub use self::compat::{Settings, Shipper, run};
 use self::observer::Observer;
 use self::upload::Upload;
 use super::catalog::Catalog;

@@ -9,12 +9,12 @@ use super::{StoreArgs, failed, shown, shown_origin, shown_timeline};
 use crate::backup::catalog::Catalog;
 use crate::backup::druid;
 use crate::backup::history::History;
-use crate::backup::moment::Moment;
 use crate::backup::plan::describe_losses;
 use crate::backup::plan::{RecoveryPlan, Refusal, has_deltas, newest_foreign, plan};
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
 use crate::text::size;
+use crate::util::moment::Moment;
 
 const LATEST: Moment = Moment { target: Target::Latest, cluster: None };
 

@@ -11,7 +11,6 @@ use super::damage::{
 use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
 use crate::backup::error::RecoveryError;
-use crate::backup::moment::Moment;
 use crate::backup::object::OWN;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
@@ -21,6 +20,7 @@ use crate::cli::Failure;
 use crate::data_dir::search::{locate, locate_lost, search};
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::text::{escaped, in_shell};
+use crate::util::moment::Moment;
 
 /// The file that `-` stands for.
 pub(super) const STDIN: &str = "/dev/stdin";

@@ -19,7 +19,6 @@ use super::{TimelineArgs, end_progress, failed, save, show_progress, shown, warn
 use crate::backup::activity::visit_writes;
 use crate::backup::keys::state::KeysError;
 use crate::backup::keys::usage::{Group, Grouping, Tally, Usage};
-use crate::backup::moment::Moment;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
@@ -31,6 +30,7 @@ use crate::controller::render::backup_store;
 use crate::data_dir::database::Revisions;
 use crate::data_dir::snapshot::{Changes, SnapshotFile};
 use crate::text::{escaped, printable, size};
+use crate::util::moment::Moment;
 
 const ROWS: &str = "Rows";
 

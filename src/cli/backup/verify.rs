@@ -17,7 +17,6 @@ use super::{
 use crate::backup::catalog::Catalog;
 use crate::backup::error::RecoveryError;
 use crate::backup::history::History;
-use crate::backup::moment::Moment;
 use crate::backup::object::{Full, Note};
 use crate::backup::plan::describe_losses;
 use crate::backup::plan::{RecoveryPlan, plan};
@@ -31,6 +30,7 @@ use crate::backup::tools::Tools;
 use crate::backup::verified::Verified;
 use crate::cli::Failure;
 use crate::text::counted;
+use crate::util::moment::Moment;
 
 /// The flags of `backup verify`.
 #[derive(Debug, clap::Args)]

@@ -5,7 +5,6 @@ use serde_json::json;
 
 use super::Confirmed;
 use super::succession::{STOPS, request, with_member};
-use crate::backup::moment::Moment;
 use crate::backup::prepared::Prepared;
 use crate::backup::timeline::Target as Wanted;
 use crate::cli::backup::{MomentArgs, describe_plan};
@@ -14,6 +13,7 @@ use crate::controller::Etcd;
 use crate::controller::operation::OpRequest;
 use crate::etcd::Minor;
 use crate::remote::Named;
+use crate::util::moment::Moment;
 
 /// The flags of `restore`.
 #[derive(Debug, clap::Args)]

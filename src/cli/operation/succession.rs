@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 use super::Confirmed;
 use super::submit::{admit, submit_confirmed};
-use crate::backup::moment::Moment;
 use crate::backup::prepared::Prepared;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
@@ -19,6 +18,7 @@ use crate::etcd::{FormerCluster, Reason};
 use crate::member::{ClusterId, MEMBER_REPORT, Report, Volume};
 use crate::remote::Named;
 use crate::text::escaped;
+use crate::util::moment::Moment;
 
 /// What every succession does to the running cluster.
 pub(super) const STOPS: &str = "\

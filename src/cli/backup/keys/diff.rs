@@ -11,7 +11,6 @@ use super::{KeyArgs, OUTPUT, OpenedSource, RunningArgs};
 use crate::backup::keys::continuity;
 use crate::backup::keys::filter::{ChangedKey, Filter};
 use crate::backup::keys::state::{Reader, Values};
-use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
 use crate::cli::backup::damage::{SalvageArgs, WalArgs, conclude, describe_suspect, verify};
 use crate::cli::backup::moment::IntervalArgs;
@@ -21,6 +20,7 @@ use crate::cli::format::Output;
 use crate::cli::{Failure, usage};
 use crate::data_dir::snapshot::SnapshotFile;
 use crate::text::printable;
+use crate::util::moment::Moment;
 
 /// The flags of `backup diff`.
 #[derive(Debug, clap::Args)]

@@ -15,7 +15,6 @@ use crate::backup::keys::live::Running;
 use crate::backup::keys::plan::{KeyVerdict, Options, States, UndoPlan, choose_values, plan};
 use crate::backup::keys::state::{KeysError, Reader, State};
 use crate::backup::keys::undo::Undo;
-use crate::backup::moment::Moment;
 use crate::backup::plan::Refusal;
 use crate::backup::prepared::Prepared;
 use crate::backup::replay::create_private;
@@ -30,6 +29,7 @@ use crate::cli::output::confirm;
 use crate::cli::progress::{end_progress, show_items};
 use crate::cli::{Failure, usage};
 use crate::text::{escaped, in_shell, printable};
+use crate::util::moment::Moment;
 
 const WHAT: &str = "What to undo (default: deletions)";
 const WRITING: &str = "Writing";
