@@ -33,28 +33,20 @@ pub struct OwnPod {
     pub uid: String,
 }
 
-/// Reports every change that matters, for ever. `has_notice` says whether a state's fault is the
-/// notice about a hidden backup, which is reported at once. `has_notice` runs while the state is
-/// locked.
-pub(crate) async fn report_changes(
-    pod: OwnPod,
-    mut states: watch::Receiver<State>,
-    has_notice: impl Fn(&State) -> bool,
-) {
+/// Reports every change that matters, for ever. The notice about a hidden backup is reported at
+/// once. A failed report is only logged: a backup continues without its report.
+pub(crate) async fn report_changes(pod: OwnPod, mut states: watch::Receiver<State>) {
     // A fault that is there from the start comes from the previous process.
     let mut lasts_at = states.borrow().fault.as_ref().map(|_| Instant::now());
     let mut reported = State::default();
 
     loop {
-        let (mut state, is_notice) = {
-            let locked = states.borrow_and_update();
-            (locked.clone(), has_notice(&locked))
-        };
+        let mut state = states.borrow_and_update().clone();
 
         lasts_at =
             state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + FAULT_DELAY));
         let early = lasts_at.filter(|at| Instant::now() < *at);
-        if early.is_some() && !is_notice {
+        if early.is_some() && !state.fault_is_notice {
             state.fault = None;
         }
 

@@ -13,8 +13,6 @@ mod upload;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -73,28 +71,13 @@ pub struct State {
     pub verified: Option<Timestamp>,
     /// What keeps the backup from going on.
     pub fault: Option<String>,
+    /// Whether the fault is the notice that this cluster began empty over another cluster's
+    /// backups.
+    pub fault_is_notice: bool,
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
     /// Whether this member was the last to upload. Such a member continues after an interruption.
     pub is_working: bool,
-}
-
-/// Whether [`State::fault`] is the notice that this cluster began empty over another cluster's
-/// backups.
-///
-/// `State` is released, and can't get this field. To stay consistent with the fault, the flag is
-/// only read and written while the state's channel is locked.
-#[derive(Clone, Default)]
-pub(crate) struct NoticeFlag(Arc<AtomicBool>);
-
-impl NoticeFlag {
-    pub(crate) fn get(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    fn set(&self, is_notice: bool) {
-        self.0.store(is_notice, Ordering::Relaxed);
-    }
 }
 
 /// An etcd that is backed up.
@@ -205,15 +188,9 @@ pub(crate) struct Session {
     store_failed: bool,
     /// Whether the warning about a write to the v2 API was logged.
     has_seen_v2: bool,
-    fault_is_notice: NoticeFlag,
 }
 
 impl Session {
-    /// Returns the flag that belongs to the states which [`Self::run`] sends.
-    pub(crate) fn notice_flag(&self) -> NoticeFlag {
-        self.fault_is_notice.clone()
-    }
-
     /// Backs up until `stop` is cancelled, and then uploads the rest. Whatever fails is tried
     /// again, with a new connection and freshly read credentials.
     pub(crate) async fn run(
@@ -241,7 +218,7 @@ impl Session {
             tracing::error!(error = fault, "the backup is interrupted, and resumes soon");
             state.send_modify(|state| {
                 state.fault = Some(fault);
-                self.fault_is_notice.set(false);
+                state.fault_is_notice = false;
             });
 
             if began.elapsed() > Duration::from_mins(1) {
@@ -253,7 +230,7 @@ impl Session {
 
     async fn back_up(&mut self, backup: Backup, stop: &CancellationToken) -> Result<(), ShipError> {
         self.observer.watch(&backup.endpoint);
-        let link = Link::new(backup, &self.observer, self.notice_flag());
+        let link = Link::new(backup, &self.observer);
         while let Some(start) = self.attach(&link, stop).await? {
             let store = link.store().location();
             let timeline = start.place.timeline;
@@ -276,16 +253,14 @@ struct Link {
     observer: observer::Handle,
     /// The notice that this cluster began empty over another cluster's backups.
     notice: watch::Sender<Option<String>>,
-    fault_is_notice: NoticeFlag,
 }
 
 impl Link {
-    fn new(backup: Backup, observer: &Observer, fault_is_notice: NoticeFlag) -> Self {
+    fn new(backup: Backup, observer: &Observer) -> Self {
         Self {
             backup,
             bookmark: watch::Sender::default(),
             notice: watch::Sender::default(),
-            fault_is_notice,
             observer: observer.handle(),
         }
     }
@@ -309,7 +284,7 @@ impl Link {
         self.backup.state.send_modify(|state| {
             if notice.is_some() {
                 state.fault = notice;
-                self.fault_is_notice.set(true);
+                state.fault_is_notice = true;
             }
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
@@ -324,7 +299,7 @@ impl Link {
         let fault = fault.or(notice);
 
         self.backup.state.send_if_modified(|state| {
-            self.fault_is_notice.set(is_notice);
+            state.fault_is_notice = is_notice;
             std::mem::replace(&mut state.fault, fault) != state.fault
         });
     }

@@ -207,12 +207,9 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     }
 
     let mut session = Session::default();
-    let fault_is_notice = session.notice_flag();
     let reports = async {
         match pod {
-            Some(pod) => {
-                report::report_changes(pod, state.subscribe(), |_| fault_is_notice.get()).await;
-            }
+            Some(pod) => report::report_changes(pod, state.subscribe()).await,
             None => std::future::pending().await,
         }
     };
