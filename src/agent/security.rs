@@ -94,7 +94,7 @@ impl Agent {
 
         match found {
             Ok(found) => self.report_authentication(found),
-            Err(fault) if fault.kind == Kind::Authentication => {
+            Err(fault) if fault.is(Kind::Authentication) => {
                 self.report_authentication(Some(Authentication::Denied));
             }
             Err(_) => {}

@@ -9,12 +9,12 @@ use jiff::Timestamp;
 use prost::Message;
 use tokio::time::timeout;
 use tonic::client::Grpc;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 use tonic_prost::ProstCodec;
 
 use super::endpoint::{CHANGE_TIMEOUT, Client, request_with_timeout};
 use super::method::{Method, RequiredVersion};
-use super::{Endpoint, Fault, FaultCause, Kind};
+use super::{Endpoint, Fault, Kind};
 use crate::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 impl Endpoint {
@@ -48,7 +48,7 @@ impl Endpoint {
         let has_token = token.is_some();
 
         let login = match (attempt(token).await, &self.login) {
-            (Err(fault), Some(_)) if is_logged_in && fault.says(FaultCause::PermissionDenied) => {
+            (Err(fault), Some(_)) if is_logged_in && fault.is(Kind::PermissionDenied) => {
                 return Err(fault);
             }
             (Err(fault), Some(login)) if needs_login(&fault, has_token) => login,
@@ -112,15 +112,18 @@ impl Endpoint {
             send(client, method.path(), request).await
         };
 
-        let fault = match timeout(time, call).await {
+        let (fault, is_timeout) = match timeout(time, call).await {
             Ok(Ok(answer)) => return Ok(answer.into_inner()),
-            Ok(Err(status)) => Fault::of_status(self.url(), &status),
-            Err(_) => Fault::late(self.url(), time),
+            Ok(Err(status)) => {
+                let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
+                (Fault::of_status(self.url(), &status), is_timeout)
+            }
+            Err(_) => (Fault::late(self.url(), time), true),
         };
 
         // With a token from before a rewind, etcd doesn't answer before reaching the token's index.
         if let Some(login) = &self.login
-            && fault.says(FaultCause::Timeout)
+            && is_timeout
         {
             login.token.store(None);
         }
@@ -131,7 +134,7 @@ impl Endpoint {
 /// Whether a login may cure a fault. Without a token, an unknown user is that of the client
 /// certificate. With a token, the request itself names the unknown user.
 fn needs_login(fault: &Fault, has_token: bool) -> bool {
-    fault.kind == Kind::Authentication && !(has_token && fault.says(FaultCause::UnknownUser))
+    fault.is(Kind::Authentication) && !(has_token && fault.is(Kind::UnknownUser))
 }
 
 async fn send_unary<M: Message + 'static, A: Message + Default + 'static>(
@@ -182,12 +185,12 @@ mod tests {
                 [Method::AuthStatus, Method::Downgrade, Method::UserAdd, Method::UserChangePassword]
             {
                 assert_eq!(
-                    fail(method).await.is_withheld(),
+                    fail(method).await.is(Kind::Withheld),
                     is_withheld,
                     "{method:?} with {versions}"
                 );
             }
-            assert!(!fail(Method::Status).await.is_withheld());
+            assert!(!fail(Method::Status).await.is(Kind::Withheld));
         }
     }
 }

@@ -223,7 +223,7 @@ impl Endpoint {
     /// confirmed the read.
     pub(crate) async fn confirm_quorum(&self) -> Result<(), Fault> {
         match self.read().await {
-            Err(fault) if fault.kind == Kind::Authentication => Ok(()),
+            Err(fault) if fault.is(Kind::Authentication) => Ok(()),
             read => read,
         }
     }
@@ -406,6 +406,6 @@ mod tests {
         let url = format!("https://{}", listener.local_addr().unwrap());
         let endpoint = Endpoint::new(&url, Some(&files()), None).unwrap();
         let fault = timeout(Duration::from_secs(90), endpoint.status()).await.unwrap().unwrap_err();
-        assert_eq!(fault.kind, Kind::Unknown);
+        assert_eq!(fault.class(), Kind::Unknown);
     }
 }

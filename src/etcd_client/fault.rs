@@ -15,16 +15,14 @@ use crate::text::{causes, tail};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}{}", .advice.text())]
 pub struct Fault {
-    /// The kind of fault.
-    pub kind: Kind,
+    kind: Kind,
     /// The endpoint, and the error there.
     message: String,
-    /// What exactly happened, if a caller needs more than the kind.
-    cause: Option<FaultCause>,
     advice: FaultAdvice,
 }
 
-/// Kinds of faults.
+/// Kinds of faults. The kinds up to [`Kind::Unknown`] are classes, and each later kind is a special
+/// case of one class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// The endpoint doesn't answer.
@@ -51,19 +49,16 @@ pub enum Kind {
     NotLeader,
     /// The request may have taken effect or not. Only a new member list shows the result.
     Unknown,
-}
 
-/// The causes that callers tell apart within a [`Kind`]. `Kind` is released, and gets no variant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FaultCause {
     /// The request wasn't sent, since the cluster's version doesn't allow the method.
     Withheld,
+    /// The cluster has no such user.
     UnknownUser,
+    /// The password isn't the user's.
     WrongPassword,
     /// The user is known, and lacks the permission.
     PermissionDenied,
-    /// The request has timed out, here or in etcd.
-    Timeout,
+    /// The request needs authentication to be enabled.
     AuthenticationDisabled,
     /// etcd has dropped the requested revision.
     Compacted,
@@ -79,33 +74,40 @@ pub(crate) enum FaultCause {
     NoSpace,
     /// The alarm `CORRUPT` is raised.
     Corrupt,
+    /// No downgrade is in progress.
     NoDowngrade,
+    /// A downgrade is in progress.
     DowngradeEnabled,
+    /// The cluster already has this user or role.
     AlreadyExists,
 }
 
-/// Parts of error messages from etcd and tonic, and the cause that each part shows. The first match
-/// counts.
-const CAUSE_BY_WORDS: &[(&str, FaultCause)] = &[
-    ("user name not found", FaultCause::UnknownUser),
-    ("authentication failed", FaultCause::WrongPassword),
-    ("permission denied", FaultCause::PermissionDenied),
-    ("too many operations", FaultCause::TooManyOperations),
-    ("authentication is not enabled", FaultCause::AuthenticationDisabled),
-    ("has been compacted", FaultCause::Compacted),
-    ("future revision", FaultCause::FutureRevision),
-    ("request is too large", FaultCause::RequestTooLarge),
-    ("message larger than max", FaultCause::RequestTooLarge),
-    ("message length too large", FaultCause::ResponseTooLarge),
-    ("database space exceeded", FaultCause::NoSpace),
-    ("corrupt cluster", FaultCause::Corrupt),
-    ("no inflight downgrade job", FaultCause::NoDowngrade),
-    ("downgrade job in progress", FaultCause::DowngradeEnabled),
-    ("already exists", FaultCause::AlreadyExists),
-];
+impl Kind {
+    /// Returns the class that this kind is a special case of. A class returns itself.
+    const fn class(self) -> Self {
+        match self {
+            Self::UnknownUser | Self::WrongPassword | Self::PermissionDenied => {
+                Self::Authentication
+            }
+            Self::Withheld
+            | Self::AuthenticationDisabled
+            | Self::Compacted
+            | Self::FutureRevision
+            | Self::RequestTooLarge
+            | Self::TooManyOperations
+            | Self::ResponseTooLarge
+            | Self::NoSpace
+            | Self::Corrupt
+            | Self::NoDowngrade
+            | Self::DowngradeEnabled
+            | Self::AlreadyExists => Self::Unknown,
+            class => class,
+        }
+    }
+}
 
-/// Parts of error messages from etcd and TLS, and the kind of fault that each part shows. The first
-/// match counts.
+/// Parts of error messages from etcd, tonic and TLS, and the kind of fault that each part shows.
+/// The first match counts.
 const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("too many learner members", Kind::OtherLearner),
     ("in sync with leader", Kind::CatchingUp),
@@ -118,10 +120,10 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("not supported for learner", Kind::Learner),
     ("not leader", Kind::NotLeader),
     ("user name is empty", Kind::Authentication),
-    ("user name not found", Kind::Authentication),
-    ("authentication failed", Kind::Authentication),
+    ("user name not found", Kind::UnknownUser),
+    ("authentication failed", Kind::WrongPassword),
     ("invalid auth token", Kind::Authentication),
-    ("permission denied", Kind::Authentication),
+    ("permission denied", Kind::PermissionDenied),
     ("revision of auth store is old", Kind::Authentication),
     ("certificate", Kind::Certificate),
     ("CertificateRequired", Kind::Certificate),
@@ -129,6 +131,18 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("InvalidContentType", Kind::Certificate),
     ("request timed out", Kind::Unknown),
     ("no leader", Kind::Unknown),
+    ("too many operations", Kind::TooManyOperations),
+    ("authentication is not enabled", Kind::AuthenticationDisabled),
+    ("has been compacted", Kind::Compacted),
+    ("future revision", Kind::FutureRevision),
+    ("request is too large", Kind::RequestTooLarge),
+    ("message larger than max", Kind::RequestTooLarge),
+    ("message length too large", Kind::ResponseTooLarge),
+    ("database space exceeded", Kind::NoSpace),
+    ("corrupt cluster", Kind::Corrupt),
+    ("no inflight downgrade job", Kind::NoDowngrade),
+    ("downgrade job in progress", Kind::DowngradeEnabled),
+    ("already exists", Kind::AlreadyExists),
 ];
 
 /// How a connection ends after the server rejected the client's certificate. With TLS 1.3, the
@@ -138,9 +152,9 @@ const REJECTED_CERTIFICATE_WORDS: [&str; 4] =
     ["received fatal alert", "connection closed", "broken pipe", "connection reset by peer"];
 
 impl Fault {
-    /// Creates a fault without a known cause, and without advice.
+    /// Creates a fault without advice.
     const fn new(kind: Kind, message: String) -> Self {
-        Self { kind, message, cause: None, advice: FaultAdvice::None }
+        Self { kind, message, advice: FaultAdvice::None }
     }
 
     /// Creates the fault for an error status, which comes from etcd or from the connection.
@@ -148,11 +162,7 @@ impl Fault {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
         let unanswered = status.source().is_some() || status.code() == Code::Unavailable;
         let otherwise = if unanswered { Kind::Unreachable } else { Kind::Unknown };
-        let fault = Self::classify(url, &text, otherwise, "client certificate");
-
-        let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
-        let timeout = is_timeout.then_some(FaultCause::Timeout);
-        Self { cause: fault.cause.or(timeout), ..fault }
+        Self::classify(url, &text, otherwise, "client certificate")
     }
 
     /// Creates the fault for an error at a peer URL.
@@ -177,15 +187,15 @@ impl Fault {
             };
         }
 
-        let kind = first_match(KIND_BY_WORDS, text).unwrap_or(otherwise);
-        let cause = first_match(CAUSE_BY_WORDS, text);
-        let advice = match (kind, cause) {
-            (_, Some(FaultCause::WrongPassword)) => FaultAdvice::CorrectPassword,
-            (Kind::Certificate, _) => FaultAdvice::CompareCertificates,
-            (Kind::Authentication, _) => FaultAdvice::GiveUser,
+        let known = KIND_BY_WORDS.iter().find(|(words, _)| text.contains(words));
+        let kind = known.map_or(otherwise, |(_, kind)| *kind);
+        let advice = match kind.class() {
+            Kind::Certificate => FaultAdvice::CompareCertificates,
+            Kind::Authentication if kind == Kind::WrongPassword => FaultAdvice::CorrectPassword,
+            Kind::Authentication => FaultAdvice::GiveUser,
             _ => FaultAdvice::None,
         };
-        Self { kind, message: format!("{url}: {}", tail(text)), cause, advice }
+        Self { kind, message: format!("{url}: {}", tail(text)), advice }
     }
 
     /// Creates the fault for an endpoint that can't even be connected to, because the URL or the
@@ -230,18 +240,13 @@ impl Fault {
         let message = format!(
             "{url}: {method:?} wasn't sent, since it needs the cluster version {needed}, and {why}"
         );
-        Self { cause: Some(FaultCause::Withheld), ..Self::new(Kind::Unknown, message) }
-    }
-
-    pub(super) fn is_withheld(&self) -> bool {
-        self.says(FaultCause::Withheld)
+        Self::new(Kind::Withheld, message)
     }
 
     /// Creates the fault for a request without an answer in time. The request may have taken
     /// effect.
     pub fn late(url: &str, time: Duration) -> Self {
-        let message = format!("{url}: no answer within {} s", time.as_secs());
-        Self { cause: Some(FaultCause::Timeout), ..Self::new(Kind::Unknown, message) }
+        Self::new(Kind::Unknown, format!("{url}: no answer within {} s", time.as_secs()))
     }
 
     /// Creates the fault for an answer that makes no sense.
@@ -270,25 +275,20 @@ impl Fault {
         )
     }
 
-    /// Whether a request exceeds etcd's `--max-request-bytes`.
-    pub(crate) fn is_too_large(&self) -> bool {
-        self.says(FaultCause::RequestTooLarge)
+    /// Whether the fault is of this kind, or is a special case of it.
+    pub fn is(&self, kind: Kind) -> bool {
+        self.kind == kind || self.class() == kind
     }
 
-    /// Whether the database has reached its quota.
-    pub(crate) fn is_out_of_space(&self) -> bool {
-        self.says(FaultCause::NoSpace)
-    }
-
-    /// Whether the fault has this cause.
-    pub(crate) fn says(&self, cause: FaultCause) -> bool {
-        self.cause == Some(cause)
+    /// Returns the fault's class, which is never a special case.
+    pub const fn class(&self) -> Kind {
+        self.kind.class()
     }
 
     /// Whether etcd rejected the request, so that the request had no effect.
     pub const fn is_rejection(&self) -> bool {
         matches!(
-            self.kind,
+            self.class(),
             Kind::Authentication
                 | Kind::Learner
                 | Kind::OtherLearner
@@ -299,19 +299,14 @@ impl Fault {
 
     /// Returns the reason to wait that a member reports for this fault.
     pub const fn why(&self) -> WaitReason {
-        match self.kind {
+        match self.class() {
             Kind::Certificate => WaitReason::Certificate,
             Kind::Authentication => WaitReason::Authentication,
             Kind::OtherLearner => WaitReason::OtherLearner,
             Kind::CatchingUp => WaitReason::CatchingUp,
             Kind::Exists => WaitReason::Collision,
             Kind::Unhealthy => WaitReason::Unhealthy,
-            Kind::Unreachable
-            | Kind::Learner
-            | Kind::Promoted
-            | Kind::NotFound
-            | Kind::NotLeader
-            | Kind::Unknown => WaitReason::Unreachable,
+            _ => WaitReason::Unreachable,
         }
     }
 }
@@ -320,11 +315,6 @@ impl Fault {
 /// ways.
 fn innermost(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
-}
-
-/// Returns the meaning of the first words in the table that the text contains.
-fn first_match<T: Copy>(table: &[(&str, T)], text: &str) -> Option<T> {
-    table.iter().find(|(words, _)| text.contains(words)).map(|(_, meaning)| *meaning)
 }
 
 /// What a person can do about a fault. The advice follows the message.
@@ -387,6 +377,22 @@ mod tests {
             let fault = Fault::of_status("http://source:2379", &Status::new(code, message));
             assert_eq!(fault.kind, kind, "{message}");
             assert!(fault.to_string().starts_with("http://source:2379: "), "{fault}");
+        }
+    }
+
+    #[test]
+    fn special_case_is_also_of_its_class() {
+        for (message, kind, class) in [
+            ("etcdserver: permission denied", Kind::PermissionDenied, Kind::Authentication),
+            ("etcdserver: user name not found", Kind::UnknownUser, Kind::Authentication),
+            ("mvcc: required revision has been compacted", Kind::Compacted, Kind::Unknown),
+            ("etcdserver: role name already exists", Kind::AlreadyExists, Kind::Unknown),
+            ("etcdserver: Peer URLs already exists", Kind::Exists, Kind::Exists),
+        ] {
+            let fault = Fault::of_status("http://source:2379", &Status::unknown(message));
+            assert!(fault.is(kind) && fault.is(class), "{message}");
+            assert!(!fault.is(Kind::WrongPassword), "{message}");
+            assert_eq!(fault.class(), class, "{message}");
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use prost::Message;
 
 use super::method::Method;
-use super::{Endpoint, Fault, FaultCause};
+use super::{Endpoint, Fault, Kind};
 use crate::member::ClusterId;
 use crate::pb::etcdserverpb::ResponseHeader;
 use crate::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
@@ -179,7 +179,7 @@ impl Endpoint {
             .range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision, serializable: false })
             .await
         {
-            Err(fault) if fault.says(FaultCause::Compacted) => Ok(None),
+            Err(fault) if fault.is(Kind::Compacted) => Ok(None),
             page => page.map(Some),
         }
     }

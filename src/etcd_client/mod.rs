@@ -16,7 +16,6 @@ pub(crate) mod watch;
 
 pub(crate) use clients::ClientFactory;
 pub use endpoint::{Endpoint, List};
-pub(crate) use fault::FaultCause;
 pub use fault::{Fault, Kind};
 pub(crate) use http::{V2Keys, Versions};
 pub(crate) use login::EtcdUser;

@@ -5,7 +5,7 @@ use prost::Message;
 use super::endpoint::READ_TIMEOUT;
 use super::kv::RangeRequest;
 use super::method::Method;
-use super::{Endpoint, Fault, FaultCause};
+use super::{Endpoint, Fault, Kind};
 use crate::etcd::settings::TXN_OPS_MAX;
 use crate::pb::etcdserverpb::{DowngradeAction, StatusRequest};
 
@@ -61,7 +61,7 @@ impl Endpoint {
 
         // etcd 3.5 shows it only by rejecting a validation.
         let fault = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
-        fault.says(FaultCause::DowngradeEnabled).then(|| "3.4".to_owned())
+        fault.is(Kind::DowngradeEnabled).then(|| "3.4".to_owned())
     }
 
     /// Returns how many operations a transaction is proved to take, and at least the default.
@@ -87,7 +87,7 @@ impl Endpoint {
         let request = UnusedReads { failure: vec![ReadOp { range: Some(read_one_key(0)) }; count] };
         match self.unary(Method::Txn, READ_TIMEOUT, request).await {
             Ok(()) => Ok(true),
-            Err(fault) if fault.says(FaultCause::TooManyOperations) => Ok(false),
+            Err(fault) if fault.is(Kind::TooManyOperations) => Ok(false),
             Err(fault) => Err(fault),
         }
     }

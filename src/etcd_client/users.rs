@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::endpoint::{CHANGE_TIMEOUT, READ_TIMEOUT};
 use super::kv::prefix_range;
 use super::method::Method;
-use super::{Endpoint, Fault, FaultCause, Kind};
+use super::{Endpoint, Fault, Kind};
 use crate::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
     AuthenticateRequest, Permission, PermissionType,
@@ -52,7 +52,7 @@ impl Endpoint {
     pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, Fault> {
         match self.unary(Method::AuthStatus, READ_TIMEOUT, AuthRequest {}).await {
             Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
-            Err(fault) if fault.is_withheld() => {
+            Err(fault) if fault.is(Kind::Withheld) => {
                 Ok(self.demands_user().await?.then_some(UNKNOWN_AUTH_REVISION))
             }
             Err(fault) => Err(fault),
@@ -64,13 +64,13 @@ impl Endpoint {
     async fn demands_user(&self) -> Result<bool, Fault> {
         let anonymous = self.without_tokens();
         match anonymous.read().await {
-            Err(fault) if fault.kind == Kind::Authentication => return Ok(true),
+            Err(fault) if fault.is(Kind::Authentication) => return Ok(true),
             read => read?,
         }
 
         // The client certificate may name a user. A failed login tells the two cases apart, but
         // makes etcd log a warning.
-        tolerate(anonymous.accepts("", "").await, FaultCause::AuthenticationDisabled)
+        tolerate(anonymous.accepts("", "").await, Kind::AuthenticationDisabled)
     }
 
     /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on
@@ -113,7 +113,7 @@ impl Endpoint {
         let added: Result<(), _> = self
             .unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
-        tolerate(added, FaultCause::AlreadyExists).map(drop)
+        tolerate(added, Kind::AlreadyExists).map(drop)
     }
 
     /// Lets a role use the keys with a prefix. The empty prefix means all keys.
@@ -143,7 +143,7 @@ impl Endpoint {
             .await;
 
         // Every change of a user invalidates the tokens of all clients.
-        if !tolerate(found, FaultCause::UnknownUser)? {
+        if !tolerate(found, Kind::UnknownUser)? {
             self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await.map(|()| true)
         } else if self.log_in(name, password).await.is_err() {
             self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await.map(|()| true)
@@ -154,14 +154,14 @@ impl Endpoint {
 
     /// Whether a user can log in with a password.
     pub(crate) async fn accepts(&self, name: &str, password: &str) -> Result<bool, Fault> {
-        tolerate(self.log_in(name, password).await, FaultCause::WrongPassword)
+        tolerate(self.log_in(name, password).await, Kind::WrongPassword)
     }
 }
 
-/// Returns whether a request has succeeded. A fault with this cause is no error.
-fn tolerate<T>(answer: Result<T, Fault>, cause: FaultCause) -> Result<bool, Fault> {
+/// Returns whether a request has succeeded. A fault of this kind is no error.
+fn tolerate<T>(answer: Result<T, Fault>, kind: Kind) -> Result<bool, Fault> {
     match answer {
-        Err(fault) if fault.says(cause) => Ok(false),
+        Err(fault) if fault.is(kind) => Ok(false),
         answer => answer.map(|_| true),
     }
 }

@@ -316,7 +316,7 @@ async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
 }
 
 fn explain_faults(faults: &[Fault]) -> String {
-    let has = |kind| faults.iter().any(|fault| fault.kind == kind);
+    let has = |kind| faults.iter().any(|fault| fault.is(kind));
     let remedy = if has(Kind::Authentication) {
         "give root's password with --user and ETCDCTL_PASSWORD"
     } else if has(Kind::Certificate) {

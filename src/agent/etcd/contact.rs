@@ -127,14 +127,14 @@ impl Contact {
 
         if let Ok(client) = &self.client {
             match client.endpoint.comparable_hash(revision).await {
-                Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => {}
+                Err(fault) if matches!(fault.class(), Kind::Authentication | Kind::Learner) => {}
                 answer => return answer.map(Some),
             }
         }
 
         match &self.peer {
             // The port may answer the next time.
-            Err(fault) if fault.kind != Kind::Certificate => Err(fault.clone()),
+            Err(fault) if !fault.is(Kind::Certificate) => Err(fault.clone()),
             _ => Ok(None),
         }
     }

@@ -14,7 +14,7 @@ use crate::member::{Config, Role, Scheme};
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::METRICS_PORT;
-use crate::etcd_client::{Endpoint, Fault, FaultCause, Kind, List};
+use crate::etcd_client::{Endpoint, Fault, Kind, List};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
 
 /// How the agent reaches this pod's running etcd.
@@ -139,7 +139,7 @@ impl Local {
         let is_learner = match endpoint.status().await {
             Ok(status) if status.leader == 0 => return Err(NotReady::NoLeader),
             Ok(status) => status.is_learner,
-            Err(fault) if fault.kind == Kind::Authentication => {
+            Err(fault) if fault.is(Kind::Authentication) => {
                 self.role_without_user().await? == Role::Learner
             }
             Err(fault) => return Err(fault.into()),
@@ -169,10 +169,10 @@ impl Local {
 
         match endpoint.write_nothing().await {
             // An agent without a user can't check writes.
-            Err(fault) if fault.kind == Kind::Authentication => Ok(()),
+            Err(fault) if fault.is(Kind::Authentication) => Ok(()),
             // An alarm rejects the writes of all members. If no member were ready, the cluster
             // couldn't be repaired.
-            Err(fault) if fault.says(FaultCause::Corrupt) => Ok(()),
+            Err(fault) if fault.is(Kind::Corrupt) => Ok(()),
             written => written.map_err(NotReady::WriteCheck),
         }
     }

@@ -116,7 +116,7 @@ impl Seen {
         let mut rejected = Fault::odd("the service endpoints", "none of them");
         for endpoint in &self.endpoints {
             match ask(endpoint).await {
-                Err(fault) if fault.kind == Kind::Unhealthy => rejected = fault,
+                Err(fault) if fault.is(Kind::Unhealthy) => rejected = fault,
                 answered => return answered,
             }
         }
@@ -382,7 +382,7 @@ impl Observer {
         }
 
         match seen.promote(learner).await {
-            Err(fault) if fault.kind == Kind::Unknown => Err(Fault::of_answer(
+            Err(fault) if fault.is(Kind::Unknown) => Err(Fault::of_answer(
                 &fault.to_string(),
                 "with authentication, the leader itself must be asked for a promotion, and it \
                  answers at no known client URL. Run etcdctl move-leader to a member in \
@@ -514,7 +514,7 @@ fn describe_alarm(alarm: &Alarm) -> String {
 fn explain_no_answer(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
     if faults.len() > 1 {
         let own = faults.remove(0);
-        let is_silent = matches!(own.kind, Kind::Unreachable | Kind::Unknown);
+        let is_silent = matches!(own.class(), Kind::Unreachable | Kind::Unknown);
         if has_past || !is_silent {
             faults.push(own);
         }
@@ -527,8 +527,7 @@ fn explain_no_answer(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
 fn combine_faults(faults: &[Fault]) -> Unseen {
     const TELLING_KINDS: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
 
-    let telling =
-        TELLING_KINDS.iter().find_map(|kind| faults.iter().find(|fault| fault.kind == *kind));
+    let telling = TELLING_KINDS.iter().find_map(|kind| faults.iter().find(|fault| fault.is(*kind)));
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     Unseen {
         why: telling.map_or(WaitReason::Unreachable, Fault::why),
@@ -620,7 +619,7 @@ mod tests {
                         )),
                     }
                 };
-                (seen.ask_in_turn(answer).await.map_err(|fault| fault.kind), asked.get())
+                (seen.ask_in_turn(answer).await.map_err(|fault| fault.class()), asked.get())
             }
         };
 

@@ -298,7 +298,7 @@ mod tests {
         drop(listener);
         let fault = ask(&nothing_mounted(), &url).await.unwrap_err();
         assert_eq!(
-            (fault.kind, fault.why()),
+            (fault.class(), fault.why()),
             (Kind::Unreachable, WaitReason::Unreachable),
             "{fault}"
         );

@@ -59,7 +59,7 @@ pub(in crate::agent) async fn find_unreached(
         list.members.iter().filter(|member| !member.is_learner && Some(MemberId(member.id)) != own);
     let checks = voters.map(async |voter| {
         let fault = dial(mounted, &voter.peer_urls).await.err()?;
-        matches!(fault.kind, Kind::Unreachable | Kind::Unknown).then_some(MemberId(voter.id))
+        matches!(fault.class(), Kind::Unreachable | Kind::Unknown).then_some(MemberId(voter.id))
     });
     join_all(checks).await.into_iter().flatten().collect()
 }

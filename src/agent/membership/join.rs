@@ -239,7 +239,7 @@ pub(in crate::agent) async fn remove(seen: Option<CheckedLists<Seen>>, id: Membe
             tracing::info!(member = %id, "removed");
             AfterStep::Now
         }
-        Err(fault) if fault.kind == Kind::NotFound => AfterStep::Now,
+        Err(fault) if fault.is(Kind::NotFound) => AfterStep::Now,
         Err(fault) => Blocked::new(fault.why(), fault.to_string()).into(),
     }
 }

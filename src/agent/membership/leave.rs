@@ -29,7 +29,7 @@ pub(in crate::agent) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Bl
             Ok(())
         }
         // A member that lags gives this answer too.
-        Err(fault) if fault.kind == Kind::NotFound => Err(awaits_list()),
+        Err(fault) if fault.is(Kind::NotFound) => Err(awaits_list()),
         Err(fault) => Err(blocked_by(&fault)),
     }
 }

@@ -97,7 +97,7 @@ impl Agent {
                 other.peer_urls.iter().all(|url| Scheme::from_url(url) == Scheme::Https);
             if has_switched
                 && let Err(fault) = dial(&self.context.mounted, &other.peer_urls).await
-                && fault.kind == Kind::Certificate
+                && fault.is(Kind::Certificate)
             {
                 return Err(fault);
             }

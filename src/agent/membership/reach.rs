@@ -155,13 +155,13 @@ fn check_voter_answers(
 
     let faults: Vec<&Fault> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
     let telling =
-        faults.iter().find(|fault| fault.kind == Kind::Certificate).or_else(|| faults.first())?;
-    if telling.kind != Kind::Certificate && voter.healthy_for.is_none() {
+        faults.iter().find(|fault| fault.is(Kind::Certificate)).or_else(|| faults.first())?;
+    if !telling.is(Kind::Certificate) && voter.healthy_for.is_none() {
         return None;
     }
 
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    let remedy = match telling.kind {
+    let remedy = match telling.class() {
         Kind::Certificate => {
             ". etcd also checks the caller's IP address: the peer certificate must have the \
              address that this member sees, or a name that resolves to it there"

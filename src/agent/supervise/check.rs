@@ -50,7 +50,7 @@ impl Agent {
 
         let has_leader = match &status {
             Some(Ok(status)) => status.leader != 0,
-            Some(Err(fault)) if fault.kind == Kind::Authentication => {
+            Some(Err(fault)) if fault.is(Kind::Authentication) => {
                 self.context.local.serves().await.is_ok()
             }
             _ => false,
@@ -67,7 +67,7 @@ impl Agent {
 
         let status = match status {
             Some(Ok(status)) => status,
-            Some(Err(fault)) if fault.kind == Kind::Authentication => {
+            Some(Err(fault)) if fault.is(Kind::Authentication) => {
                 return Ok(self.supervise_without_user(facts).await);
             }
             // The member keeps its role, so that the controller doesn't take the request for the

@@ -112,7 +112,7 @@ impl Agent {
                 tracing::info!(member = %own, "promoted");
                 None
             }
-            Err(fault) if fault.kind == Kind::Promoted => None,
+            Err(fault) if fault.is(Kind::Promoted) => None,
             Err(fault) => Some(Blocked::new(fault.why(), fault.to_string())),
         }
     }
@@ -140,7 +140,7 @@ impl Agent {
         self.context.volume.record().write(&run.record)?;
 
         match seen.remove(id).await {
-            Err(fault) if !matches!(fault.kind, Kind::NotFound | Kind::Unknown) => {
+            Err(fault) if !matches!(fault.class(), Kind::NotFound | Kind::Unknown) => {
                 tracing::warn!(member = %id, %fault, "can't be taken out");
                 run.record.membership = MembershipState::Running { id, cluster };
                 self.context.volume.record().write(&run.record)?;

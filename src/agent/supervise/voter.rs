@@ -108,7 +108,7 @@ impl Agent {
         let list = match endpoint.list(status.version.parse().ok()).await {
             Ok(list) => Ok(list),
             // The member list may require a user even if the status doesn't.
-            Err(fault) if fault.kind == Kind::Authentication => {
+            Err(fault) if fault.is(Kind::Authentication) => {
                 self.context.local.list_without_user().await
             }
             Err(fault) => Err(fault),

@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use super::TaskOutcome;
-use crate::etcd_client::{Endpoint, FaultCause};
+use crate::etcd_client::{Endpoint, Kind};
 
 const COMPACTION_TIMEOUT: Duration = Duration::from_mins(15);
 const LEASE_SECONDS: i64 = 2;
@@ -33,7 +33,7 @@ pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Task
         Ok(()) => Ok(format!(
             "the history before revision {revision} is dropped; defragment to give the space back"
         )),
-        Err(fault) if fault.says(FaultCause::Compacted) => {
+        Err(fault) if fault.is(Kind::Compacted) => {
             Ok(format!("the history before revision {revision} was dropped already"))
         }
         Err(fault) => Err(fault.into()),

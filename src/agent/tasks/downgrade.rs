@@ -10,7 +10,7 @@ use crate::agent::etcd::peer::storage_minor;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::state::Agent;
 use crate::etcd::Minor;
-use crate::etcd_client::{Endpoint, FaultCause};
+use crate::etcd_client::{Endpoint, Kind};
 use crate::pb::etcdserverpb::DowngradeAction;
 
 /// How long the members may take to convert their data.
@@ -93,9 +93,7 @@ async fn find_unconverted(
 pub(super) async fn cancel(own: Endpoint) -> TaskOutcome {
     match own.downgrade(DowngradeAction::Cancel, "").await {
         Ok(()) => Ok("the downgrade is cancelled".to_owned()),
-        Err(fault) if fault.says(FaultCause::NoDowngrade) => {
-            Ok("no downgrade is enabled".to_owned())
-        }
+        Err(fault) if fault.is(Kind::NoDowngrade) => Ok("no downgrade is enabled".to_owned()),
         Err(fault) => Err(fault.into()),
     }
 }

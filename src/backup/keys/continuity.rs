@@ -5,7 +5,7 @@ use super::live::Running;
 use super::state::{Keys, State, Version};
 use super::trail::Trail;
 use crate::etcd_client::kv::KeyValue;
-use crate::etcd_client::{Fault, FaultCause, Kind};
+use crate::etcd_client::{Fault, Kind};
 use crate::member::ClusterId;
 use crate::text::printable;
 
@@ -167,9 +167,7 @@ impl Running {
         revision: i64,
     ) -> Result<bool, Discontinuity> {
         let found = match self.endpoint.get_at(key, revision).await {
-            Err(fault)
-                if fault.kind == Kind::Authentication || fault.says(FaultCause::Compacted) =>
-            {
+            Err(fault) if fault.is(Kind::Authentication) || fault.is(Kind::Compacted) => {
                 return Ok(false);
             }
             found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),
@@ -207,7 +205,7 @@ impl Running {
         let others = || moment.keys.keys().filter(|key| !key.starts_with(prefix));
         for key in others().step_by(others().count().div_ceil(SAMPLED_KEYS).max(1)) {
             match self.endpoint.get(key).await {
-                Err(fault) if fault.kind == Kind::Authentication => break,
+                Err(fault) if fault.is(Kind::Authentication) => break,
                 found => is_proven |= check(&versions(found?.as_slice()))?,
             }
         }

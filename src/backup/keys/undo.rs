@@ -19,6 +19,7 @@ use super::live::Running;
 use super::names::NAMESPACES;
 use super::plan::{KeyVerdict, Prerequisite, Role, UndoPlan, UndoStep};
 use super::state::{Keys, KeysError, Values, Version};
+use crate::etcd_client::Kind;
 use crate::etcd_client::kv::{KeyValue, TxnCondition, WriteOp};
 use crate::text::printable;
 
@@ -106,7 +107,7 @@ impl Undo<'_> {
                 }
                 Ok(None) => step
                     .overtaken("it, or a key that it needs, was written after the plan was made"),
-                Err(KeysError::Etcd(fault)) if fault.is_too_large() => {
+                Err(KeysError::Etcd(fault)) if fault.is(Kind::RequestTooLarge) => {
                     KeyVerdict::Refused(TOO_LARGE_REASON.to_owned())
                 }
                 Err(error) => return Err(error),

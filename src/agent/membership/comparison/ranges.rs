@@ -16,7 +16,7 @@ use super::verdict::MemberSample;
 use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
 use crate::etcd_client::scan::{PageRange, PageSummary, checksum};
-use crate::etcd_client::{Endpoint, Fault, FaultCause, Kind};
+use crate::etcd_client::{Endpoint, Fault, Kind};
 
 /// How often one page may fail. The pauses in between add up to a minute, for a defragmentation.
 const PAGE_ATTEMPTS_MAX: u32 = 8;
@@ -117,7 +117,7 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64
         match client.endpoint.summarize(contact.id(), PageRange::first_key(), Hashed::LATEST).await
         {
             Ok(page) => all = page.in_range.unsigned_abs(),
-            Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => continue,
+            Err(fault) if matches!(fault.class(), Kind::Authentication | Kind::Learner) => continue,
             Err(fault) => return Err(fault),
         }
         readers.push(MemberReader {
@@ -138,9 +138,7 @@ async fn read_with_retries(
 ) -> Result<(Vec<PageSummary>, Duration), Fault> {
     for attempt in 0..PAGE_ATTEMPTS_MAX {
         match read_from_each(readers, &cursor.span()).await {
-            Err(fault)
-                if fault.says(FaultCause::Compacted)
-                    || fault.says(FaultCause::ResponseTooLarge) => {}
+            Err(fault) if fault.is(Kind::Compacted) || fault.is(Kind::ResponseTooLarge) => {}
             Err(_) if is_patient => sleep(FIRST_PAUSE * (1 << attempt)).await,
             answer => return answer,
         }
@@ -166,7 +164,7 @@ async fn read_from_each(
         loop {
             let began = Instant::now();
             match reader.endpoint.summarize(reader.contact.id(), span.clone(), revision).await {
-                Err(fault) if fault.says(FaultCause::FutureRevision) && began < deadline => {
+                Err(fault) if fault.is(Kind::FutureRevision) && began < deadline => {
                     sleep(POLL_INTERVAL).await;
                 }
                 answer => {

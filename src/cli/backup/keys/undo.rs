@@ -28,6 +28,7 @@ use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::progress::{end_progress, show_items};
 use crate::cli::{Failure, usage};
+use crate::etcd_client::Kind;
 use crate::text::{escaped, in_shell, printable};
 use crate::util::moment::Moment;
 
@@ -198,7 +199,7 @@ fn check_values(plan: &UndoPlan<'_>, opened: &OpenedSource) -> Result<(), Failur
 impl Args {
     /// Says how to go on after a failed write. The cluster has reached `revision`.
     fn describe_stop(&self, error: &KeysError, revision: i64) -> Failure {
-        if !matches!(error, KeysError::Etcd(fault) if fault.is_out_of_space()) {
+        if !matches!(error, KeysError::Etcd(fault) if fault.is(Kind::NoSpace)) {
             return Failure::Failed(escaped(&format!(
                 "{error}; run the same command again to continue"
             )));
