@@ -6,6 +6,8 @@
 //! is bound to its position, to the end of the object and to the object's name. So an object can't
 //! be truncated, and can't take the place of another object.
 
+use std::io;
+use std::path::Path;
 use std::str::FromStr;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -13,6 +15,8 @@ use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use zeroize::Zeroizing;
+
+use crate::text::file::FileText;
 
 /// The first bytes of an encrypted object. The last byte is the version of the format.
 pub const MAGIC: &[u8; 8] = b"warden\0\x01";
@@ -45,12 +49,19 @@ impl std::fmt::Debug for Key {
 #[error("an encryption key must be 32 bytes in base64, one in each line: openssl rand -base64 32")]
 pub struct NoKey;
 
+impl Keys {
+    /// Reads the keys in a file.
+    pub(crate) fn read(path: &Path) -> io::Result<Self> {
+        let text = Zeroizing::new(FileText::read(path)?.exact()?);
+        text.parse::<Self>().map_err(io::Error::other)
+    }
+}
+
 impl FromStr for Keys {
     type Err = NoKey;
 
     fn from_str(text: &str) -> Result<Self, NoKey> {
-        let lines = text.trim_start_matches('\u{feff}').split_whitespace();
-        let keys: Vec<Key> = lines.map(parse_key).collect::<Result<_, _>>()?;
+        let keys: Vec<Key> = text.split_whitespace().map(parse_key).collect::<Result<_, _>>()?;
         if keys.is_empty() { Err(NoKey) } else { Ok(Self(keys)) }
     }
 }
@@ -266,6 +277,7 @@ impl Opener {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::testing::saved_by_powershell;
 
     fn key(byte: u8) -> Keys {
         STANDARD.encode([byte; 32]).parse().unwrap()
@@ -355,6 +367,17 @@ mod tests {
         }
         for text in ["", "c2hvcnQ=", "no base64"] {
             assert_eq!(text.parse::<Keys>().unwrap_err(), NoKey, "{text}");
+        }
+    }
+
+    #[test]
+    fn keys_that_powershell_saved_are_read() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = format!("{}\n{}\n", STANDARD.encode([1; 32]), STANDARD.encode([2; 32]));
+        for bytes in saved_by_powershell(&text) {
+            std::fs::write(file.path(), bytes).unwrap();
+            let Keys(keys) = Keys::read(file.path()).unwrap();
+            assert_eq!(keys.iter().map(|key| *key.0).collect::<Vec<_>>(), [[1; 32], [2; 32]]);
         }
     }
 }

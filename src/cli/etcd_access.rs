@@ -8,6 +8,7 @@ use super::{Failure, usage};
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{ClientFactory, EtcdUser};
 use crate::import::{Dialler, discover_endpoints};
+use crate::text::file::FileText;
 
 const CONNECTION: &str = "Connection, as for etcdctl";
 
@@ -130,6 +131,37 @@ fn with_default_scheme(url: &str, scheme: &str) -> String {
 /// Reads a certificate or a key. Returns no bytes if the flag isn't given.
 fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, Failure> {
     let Some(path) = path else { return Ok(Vec::new()) };
-    std::fs::read(path)
+    FileText::read(path)
+        .map(|text| text.lossy().into_bytes())
         .map_err(|error| Failure::Unreadable(format!("can't read {}: {error}", path.display())))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::time::SystemTime;
+
+    use super::*;
+    use crate::pki;
+    use crate::text::testing::saved_by_powershell;
+
+    #[test]
+    fn certificates_that_powershell_saved_are_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let (made, _) = pki::ensure(directory.path(), SystemTime::now()).unwrap();
+        let saved = directory.path().join("saved.pem");
+        for encoding in 0..2 {
+            let read = |path: &PathBuf| {
+                let text = fs::read_to_string(path).unwrap();
+                fs::write(&saved, &saved_by_powershell(&text)[encoding]).unwrap();
+                read_pem(Some(&saved)).unwrap()
+            };
+            let files = Files {
+                ca: read(&made.ca_certificate),
+                certificate: read(&made.certificate),
+                key: read(&made.key).into(),
+            };
+            files.client_config().unwrap();
+        }
+    }
 }

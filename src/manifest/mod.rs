@@ -18,7 +18,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use encoding::{EncodingError, decode, is_git_crypt};
+pub(crate) use encoding::{Encrypted, decode, is_git_crypt};
 pub use locate::{Location, Part};
 pub use node::Span;
 

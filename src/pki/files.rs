@@ -6,6 +6,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use crate::text::file::FileText;
+
 /// Paths of the four files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
@@ -87,7 +89,7 @@ impl Files {
 }
 
 pub(super) fn read(path: &Path) -> Result<String, CertsError> {
-    fs::read_to_string(path).map_err(|cause| unusable("read", path, cause))
+    FileText::read(path).and_then(FileText::exact).map_err(|cause| unusable("read", path, cause))
 }
 
 /// Writes a new file next to `path`, with the given mode from the first byte on, and renames the

@@ -23,6 +23,7 @@ use crate::etcd::DEFINITION;
 use crate::kubernetes::{CallError, Cluster, Target};
 use crate::member::PasswordRef;
 use crate::text::escaped;
+use crate::text::file::FileText;
 
 pub(crate) use absence::ControllerLease;
 
@@ -159,7 +160,7 @@ impl Named {
     }
 
     async fn credentials(&self, secret: &str) -> Result<Credentials, RemoteError> {
-        let text = |value: ByteString| String::from_utf8_lossy(&value.0).into_owned();
+        let text = |value: ByteString| FileText::decode(&value.0).lossy();
         let files =
             self.secret_data(secret).await?.into_iter().map(|(name, value)| (name, text(value)));
         let found = Credentials::of_files(&format!("the Secret {secret}"), files);

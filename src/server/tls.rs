@@ -17,6 +17,7 @@ use rustls::{
 use zeroize::Zeroizing;
 
 use crate::pki::{self, Validity};
+use crate::text::file::FileText;
 use crate::util::crypto;
 
 use super::certificate_handle::PemPair;
@@ -238,7 +239,9 @@ fn no_certificate(tls: &Tls) -> TlsError {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    fs::read(path).map_err(|cause| TlsError::Unreadable { path: path.to_owned(), cause })
+    let text = FileText::read(path)
+        .map_err(|cause| TlsError::Unreadable { path: path.to_owned(), cause })?;
+    Ok(text.lossy().into_bytes())
 }
 
 /// Resolves both paths to the same version of a Secret's volume, or returns `None` if they aren't
@@ -254,4 +257,42 @@ fn resolve_in_secret_volume(certificate: &Path, key: &Path) -> Option<(PathBuf, 
     let certificate = data.join(certificate.file_name()?);
     let key = data.join(key.file_name()?);
     (certificate.exists() && key.exists()).then_some((certificate, key))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+    use crate::text::testing::saved_by_powershell;
+
+    /// Loads a certificate, its key and a client CA, after `save` has rewritten each file.
+    fn load(save: impl Fn(&str) -> Vec<u8>) -> LoadedConfig {
+        let directory = tempfile::tempdir().unwrap();
+        let (files, _) = pki::ensure(directory.path(), SystemTime::now()).unwrap();
+        for path in [&files.certificate, &files.key, &files.ca_certificate] {
+            fs::write(path, save(&fs::read_to_string(path).unwrap())).unwrap();
+        }
+
+        let tls = Tls {
+            source: Source::Files { certificate: files.certificate, key: files.key },
+            clients: Some(Clients { ca: files.ca_certificate, names: Vec::new() }),
+            minimum: TlsVersion::V1_2,
+            poll: Tls::POLL,
+        };
+        PemFiles::read(&tls).unwrap().check(&tls).unwrap()
+    }
+
+    #[test]
+    fn certificates_that_powershell_saved_are_read() {
+        for encoding in 0..2 {
+            assert!(load(|pem| saved_by_powershell(pem)[encoding].clone()).validity.is_some());
+        }
+    }
+
+    #[test]
+    fn comment_in_pem_may_have_any_bytes() {
+        let loaded = load(|pem| [&b"friendlyName: M\xfcller\n"[..], pem.as_bytes()].concat());
+        assert!(loaded.validity.is_some());
+    }
 }

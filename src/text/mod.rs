@@ -1,8 +1,11 @@
-//! Escapes and shortens untrusted text for messages, and hashes text.
+//! Escapes and shortens untrusted text for messages, hashes text, and reads text files.
 
+pub(crate) mod file;
 pub(crate) mod known_fields;
 pub(crate) mod phrase;
 pub(crate) mod placeholder;
+#[cfg(test)]
+pub(crate) mod testing;
 pub(crate) mod typos;
 
 use std::borrow::Cow;

@@ -27,6 +27,7 @@ pub use self::upload::Upload;
 use super::cipher::{CipherError, Keys, NoKey};
 use super::object::{OWN, Object};
 use crate::text::causes;
+use crate::text::file::FileText;
 use crate::text::{escaped, sha256};
 
 /// How long a store may be silent. No request has a total timeout, since a large snapshot can take
@@ -167,10 +168,8 @@ impl Credentials {
 
             // Kubernetes mounts a Secret with links, whose targets are in hidden directories.
             if !name.starts_with('.') && path.is_file() {
-                files.push((
-                    name,
-                    fs::read_to_string(&path).map_err(|error| unreadable(&path, &error))?,
-                ));
+                let text = FileText::read(&path).and_then(FileText::exact);
+                files.push((name, text.map_err(|error| unreadable(&path, &error))?));
             }
         }
 
@@ -186,12 +185,11 @@ impl Credentials {
     ) -> Result<Self, StoreError> {
         let mut found = BTreeMap::new();
         for (name, text) in files {
-            let text = text.trim_start_matches('\u{feff}');
             // The file of a Google service account is used unchanged.
             if Path::new(&name).extension().is_some_and(|extension| extension == "json")
                 && name != SERVICE_ACCOUNT
             {
-                let fields: BTreeMap<String, serde_json::Value> = serde_json::from_str(text)
+                let fields: BTreeMap<String, serde_json::Value> = serde_json::from_str(&text)
                     .map_err(|error| {
                         StoreError::Credentials(format!("can't read {name} of {origin}: {error}"))
                     })?;
@@ -543,6 +541,25 @@ mod tests {
 
     use super::upload::CHUNK;
     use super::*;
+    use crate::text::testing::saved_by_powershell;
+
+    #[test]
+    fn credentials_that_powershell_saved_are_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = |name| directory.path().join(name);
+        let json = saved_by_powershell("{\n\"region\": \"north\"\n}\n");
+        for (id, json) in saved_by_powershell("me\n").into_iter().zip(json) {
+            fs::write(file("accessKeyID"), id).unwrap();
+            fs::write(file("more.json"), json).unwrap();
+            let credentials = Credentials::read(directory.path()).unwrap();
+            assert_eq!(credentials.get("accessKeyID"), Some("me"));
+            assert_eq!(credentials.get("region"), Some("north"));
+        }
+
+        fs::write(file("secretAccessKey"), b"s\xe9cret").unwrap();
+        let error = Credentials::read(directory.path()).unwrap_err().to_string();
+        assert!(error.contains("secretAccessKey: the text isn't UTF-8"), "{error}");
+    }
 
     #[test]
     fn changed_secret_is_noticed() {

@@ -31,7 +31,7 @@ pub(super) use self::recover::describe_plan;
 use super::progress::{end_progress, show_progress};
 use super::which::ClusterAccess;
 use super::{Failure, failed, run_until_done};
-use crate::backup::cipher::NoKey;
+use crate::backup::cipher::Keys;
 use crate::backup::druid;
 use crate::backup::store::{Credentials, Location, NoLocation, Provider, Store, StoreError};
 use crate::controller::Etcd;
@@ -286,12 +286,9 @@ impl StoreAccess {
         let mut credentials = credentials.unwrap_or_default();
 
         if let Some(path) = &self.encryption_key {
-            let failed = |error: &dyn std::fmt::Display| {
-                StoreError::Credentials(format!("{}: {error}", path.display()))
-            };
-            let keys = std::fs::read_to_string(path).map_err(|error| failed(&error))?;
-            credentials.encryption_keys =
-                Some(keys.parse().map_err(|error: NoKey| failed(&error))?);
+            let keys = Keys::read(path)
+                .map_err(|error| StoreError::Credentials(format!("{}: {error}", path.display())))?;
+            credentials.encryption_keys = Some(keys);
         }
 
         Store::open(location, &credentials)

@@ -1,6 +1,6 @@
 //! `backup run`: backs up the etcd of this machine.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use jiff::SignedDuration;
@@ -24,6 +24,7 @@ use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, ServerTrust};
 use crate::member::security::without_line_end;
+use crate::text::file::FileText;
 use crate::util::signals::Signals;
 
 /// Help heading of the flags about what is kept.
@@ -275,9 +276,7 @@ impl Args {
 
     fn user(&self) -> Result<Option<EtcdUser>, ShipError> {
         let (Some(name), Some(path)) = (&self.user, &self.password_file) else { return Ok(None) };
-        let unreadable = |cause| ShipError::Certificate { path: path.clone(), cause };
-        let text = Zeroizing::new(std::fs::read_to_string(path).map_err(unreadable)?);
-        Ok(Some(EtcdUser::with_password(name, without_line_end(&text))))
+        Ok(Some(EtcdUser::with_password(name, &read_password(path)?)))
     }
 
     /// Fails if the flags don't fit the member. A member that doesn't answer may still be starting,
@@ -333,5 +332,35 @@ impl Args {
 /// Reads a certificate or a key. Returns no bytes if the flag isn't given.
 fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, ShipError> {
     let Some(path) = path else { return Ok(Vec::new()) };
-    std::fs::read(path).map_err(|cause| ShipError::Certificate { path: path.clone(), cause })
+    let text = FileText::read(path)
+        .map_err(|cause| ShipError::Certificate { path: path.clone(), cause })?;
+    Ok(text.lossy().into_bytes())
+}
+
+/// Reads a password, without its line end.
+fn read_password(path: &Path) -> Result<Zeroizing<String>, ShipError> {
+    let text = FileText::read(path).and_then(FileText::exact).map(Zeroizing::new);
+    let text = text.map_err(|cause| ShipError::Certificate { path: path.to_owned(), cause })?;
+    Ok(Zeroizing::new(without_line_end(&text).to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::text::testing::saved_by_powershell;
+
+    #[test]
+    fn password_is_read_exactly_or_not_at_all() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for bytes in saved_by_powershell(" sé cret \n") {
+            fs::write(file.path(), bytes).unwrap();
+            assert_eq!(read_password(file.path()).unwrap().as_str(), " sé cret ");
+        }
+
+        fs::write(file.path(), b"s\xe9 cret").unwrap();
+        let error = read_password(file.path()).unwrap_err().to_string();
+        assert!(error.contains("save it as UTF-8"), "{error}");
+    }
 }

@@ -1,6 +1,6 @@
 //! Finds and reads the files to validate.
 
-use crate::manifest::{self, EncodingError};
+use crate::manifest::{self, Encrypted};
 use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::fs;
@@ -42,7 +42,7 @@ pub(crate) enum ReadError {
     #[error("has more than {LINES_MAX} lines: split it into several files")]
     TooManyLines,
     #[error(transparent)]
-    Encoding(#[from] EncodingError),
+    Encrypted(#[from] Encrypted),
 }
 
 impl ReadError {
@@ -128,7 +128,7 @@ impl Input {
             Origin::File(path) => fs::File::open(path).and_then(read_bounded),
             Origin::Unreadable(why) => return Err(why.clone()),
         };
-        decode_within_limits(bytes.map_err(|error| ReadError::from_io(self.path(), error))?)
+        decode_within_limits(&bytes.map_err(|error| ReadError::from_io(self.path(), error))?)
     }
 
     /// Whether the input is a pipe that had no text. The command before the pipe may have failed.
@@ -150,7 +150,7 @@ fn read_bounded(from: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn decode_within_limits(bytes: Vec<u8>) -> Result<String, ReadError> {
+fn decode_within_limits(bytes: &[u8]) -> Result<String, ReadError> {
     if bytes.len() as u64 > SIZE_MAX {
         return Err(ReadError::TooLarge);
     }

@@ -194,8 +194,8 @@ impl GitRevision {
             // An unchanged link may lead to a changed file.
             (Some(true), _) => self.follow_link(repository, &file)?,
         };
-        manifest::decode(bytes)
-            .map_err(|cause| FormerTextError::Encoding { revision: self.name.clone(), cause })
+        manifest::decode(&bytes)
+            .map_err(|cause| FormerTextError::Encrypted { revision: self.name.clone(), cause })
     }
 
     /// Returns Git's name for an input at the revision.
@@ -328,7 +328,7 @@ impl Repository {
 
     fn former_text(&self, file: &Path) -> Option<String> {
         match self.changed.get(file) {
-            Some(former) => manifest::decode(former.clone()).ok(),
+            Some(former) => manifest::decode(former).ok(),
             None => self.present_text(file),
         }
     }

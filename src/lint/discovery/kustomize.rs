@@ -39,7 +39,6 @@ struct Patch {
 impl Kustomization {
     /// Parses a kustomization. `resolve` turns each relative path into the path of a file.
     fn parse(text: &str, resolve: impl Fn(&str) -> Option<PathBuf>) -> Self {
-        let text = text.trim_start_matches('\u{feff}');
         let file = manifest::read(text);
         let Some(root) = file.documents.first().map(|document| document.root(text)) else {
             return Self::default();
@@ -198,7 +197,10 @@ mod tests {
 
     #[test]
     fn patches_are_found_in_every_notation() {
-        let files = |text| patches_in(Path::new("prod/kustomization.yaml"), text);
+        let files = |text: &str| {
+            let text = manifest::decode(text.as_bytes()).unwrap();
+            patches_in(Path::new("prod/kustomization.yaml"), &text)
+        };
         let text = "\u{feff}patches:\n- path: ./a.yaml\n- patch: |-\n    kind: Etcd\n\
                     patchesStrategicMerge: [../b.yaml]\n\
                     patchesJson6902:\n- target: {kind: Etcd}\n  path: c.yaml\nresources: \

@@ -56,8 +56,7 @@ fn unreadable_file_does_not_stop_the_others() {
         " --> a.yaml:2:7",
         "error[unreadable]: can't be read: No such file or directory",
         "--> absent.yaml",
-        "error[unreadable]: is UTF-16 without a byte order mark, which kubectl can't read: save it \
-         as UTF-8",
+        "error[syntax]: control character U+0000 can't stand in YAML\n --> b.yaml:1:2",
         "error[replicas-range]: ",
         "3 of them not readable",
     ];
