@@ -6,11 +6,9 @@ use super::{CheckResult, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
+use chrono::DateTime;
 use croner::parser::CronParser;
-use croner::{CivilDateTime, CronDateTime, CronError, Resolution, Weekday};
 use jiff::Timestamp;
-use jiff::civil::DateTime;
-use jiff::tz::Offset;
 
 /// The values of one field of a schedule.
 struct CronField {
@@ -206,8 +204,9 @@ impl Schedule {
             .build()
             .parse(&self.for_kubernetes())
             .ok()?;
-        let start = CronerTime(Timestamp::from_second(after.as_second()).ok()?);
-        let CronerTime(next) = cron.find_next_occurrence(&start, false).ok()?;
+        let start = DateTime::from_timestamp(after.as_second(), 0)?;
+        let next = cron.find_next_occurrence(&start, false).ok()?;
+        let next = Timestamp::from_second(next.timestamp()).ok()?;
         (next.as_second() - after.as_second() <= FIVE_YEARS_IN_SECONDS).then_some(next)
     }
 
@@ -254,63 +253,6 @@ fn format_field(numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bo
         .map(|number| number.to_string())
         .collect();
     if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
-}
-
-/// A time for croner, whose own adapter needs a later jiff than kube has.
-#[derive(Clone)]
-struct CronerTime(Timestamp);
-
-impl CronDateTime for CronerTime {
-    fn to_civil(&self) -> CivilDateTime {
-        let time = Offset::UTC.to_datetime(self.0);
-        let part = |part: i8| u32::from(part.unsigned_abs());
-        CivilDateTime::new(
-            croner::CivilDate::from_parts_unchecked(
-                time.year().into(),
-                part(time.month()),
-                part(time.day()),
-            ),
-            croner::CivilTime::from_parts_unchecked(
-                part(time.hour()),
-                part(time.minute()),
-                part(time.second()),
-            ),
-        )
-    }
-
-    fn civil_weekday(&self) -> Weekday {
-        Weekday::from_days_from_sunday(
-            Offset::UTC.to_datetime(self.0).weekday().to_sunday_zero_offset().unsigned_abs().into(),
-        )
-    }
-
-    fn resolve_civil(&self, civil: CivilDateTime) -> Result<Resolution<Self>, CronError> {
-        let [month, day, hour, minute, second] =
-            [civil.month(), civil.day(), civil.hour(), civil.minute(), civil.second()]
-                .map(|part| i8::try_from(part).unwrap_or(-1));
-        let time = DateTime::new(
-            i16::try_from(civil.year()).unwrap_or(i16::MAX),
-            month,
-            day,
-            hour,
-            minute,
-            second,
-            0,
-        );
-
-        let time = time
-            .and_then(|time| Offset::UTC.to_timestamp(time))
-            .map_err(|_| CronError::InvalidTime)?;
-        Ok(Resolution::Single(Self(time)))
-    }
-
-    fn cmp_instant(&self, other: &Self) -> std::cmp::Ordering {
-        self.0.cmp(&other.0)
-    }
-
-    fn checked_add_seconds(&self, seconds: i64) -> Option<Self> {
-        Timestamp::from_second(self.0.as_second().checked_add(seconds)?).ok().map(Self)
-    }
 }
 
 /// Checks that a field is a five-field cron expression.
