@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use url::Url;
 
-use crate::server::go_duration;
+use crate::etcd::checks::{Quantity, go_duration};
 
 /// Maximum length of a website's address in bytes. The address is part of warnings, which can have
 /// 256 characters.
@@ -48,10 +48,8 @@ pub(super) fn duration_up_to<const SECONDS: u64>(text: &str) -> Result<Duration,
 
 /// Parses a number of bytes, such as `1048576`, `512Ki`, `100Mi` or `2Gi`.
 pub(super) fn bytes(text: &str) -> Result<u64, String> {
-    let units = [("Ki", 1024), ("Mi", 1024 * 1024), ("Gi", 1024 * 1024 * 1024)];
-    let with_unit = units.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, *unit)));
-    let (number, unit) = with_unit.unwrap_or((text, 1));
-    let bytes = number.parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
+    let whole = Quantity::read(text).and_then(Quantity::whole);
+    let bytes = whole.and_then(|bytes| u64::try_from(bytes).ok());
     bytes.ok_or_else(|| "write a number of bytes, such as 1048576, 512Ki or 100Mi".to_owned())
 }
 
@@ -82,13 +80,18 @@ mod tests {
     }
 
     #[test]
-    fn sizes_have_binary_units() {
+    fn sizes_are_whole_quantities() {
         for (text, expected) in [
             ("0", Some(0)),
             ("1048576", Some(1024 * 1024)),
             ("512Ki", Some(512 * 1024)),
             ("100Mi", Some(100 * 1024 * 1024)),
             ("2Gi", Some(2 * 1024 * 1024 * 1024)),
+            ("+5", Some(5)),
+            ("18446744073709551615", Some(u64::MAX)),
+            ("1G", Some(1_000_000_000)),
+            ("1.5Ki", Some(1536)),
+            ("100m", None),
             ("", None),
             ("Mi", None),
             ("10MB", None),

@@ -42,7 +42,6 @@ pub use certificate_handle::CertificateHandle;
 #[allow(deprecated)]
 pub use compat::Rules;
 pub use config::{Audit, Clients, Config, Source, Tls, TlsVersion};
-pub use deadline::go_duration;
 pub use decide::Validator;
 pub use lifecycle::RunError;
 pub use limits::Limits;

@@ -1,4 +1,7 @@
-//! Durations in the format of the CRD's pattern: `1h2m3s`, `1.5h`, `300ms`.
+//! Durations in Go's format: `1h2m3s`, `1.5h`, `300ms`. The CRD's pattern allows fewer spellings
+//! than flags do.
+
+use std::time;
 
 use super::{CheckResult, advise_default, invalid};
 use crate::etcd::json::field::Field;
@@ -43,10 +46,14 @@ impl Duration {
     /// Parses a duration that may also have days, such as `90d`. Go can't parse days, so
     /// etcd-druid's fields don't allow them.
     pub(crate) fn read_with_days(text: &str) -> Option<Self> {
+        Self::parse(text, Syntax::Crd)
+    }
+
+    fn parse(text: &str, syntax: Syntax) -> Option<Self> {
         let mut rest = text;
         let mut nanoseconds = 0_u128;
         while !rest.is_empty() {
-            let (part, tail) = parse_part(rest)?;
+            let (part, tail) = parse_part(rest, syntax)?;
             nanoseconds = nanoseconds.saturating_add(part);
             rest = tail;
         }
@@ -72,15 +79,46 @@ impl Duration {
     }
 }
 
+/// Parses a duration as Go does, which also allows `0`, `+5s`, `.5s` and the Greek `μs`. Returns
+/// `None` if the duration is negative, or longer than a century.
+pub(crate) fn go_duration(text: &str) -> Option<time::Duration> {
+    if text == "0" {
+        return Some(time::Duration::ZERO);
+    }
+    if text.contains('d') {
+        return None;
+    }
+
+    let text = text.strip_prefix('+').unwrap_or(text).replace('\u{3bc}', "µ");
+    let duration = Duration::parse(&text, Syntax::Go).filter(|read| *read < Duration::TOO_LONG)?;
+    u64::try_from(duration.nanoseconds).ok().map(time::Duration::from_nanos)
+}
+
+/// Where a number needs digits.
+#[derive(Clone, Copy)]
+enum Syntax {
+    /// On both sides of a decimal point.
+    Crd,
+    /// On either side.
+    Go,
+}
+
 /// Returns the first `<number><unit>` in nanoseconds, and the rest of the text.
-fn parse_part(text: &str) -> Option<(u128, &str)> {
-    let (whole, rest) = split_digits(text)?;
-    let (fraction, rest) = match rest.strip_prefix('.') {
-        Some(rest) => split_digits(rest)?,
-        None => ("", rest),
+fn parse_part(text: &str, syntax: Syntax) -> Option<(u128, &str)> {
+    let (whole, rest) = split_digits(text);
+    let has_point = rest.starts_with('.');
+    let (fraction, rest) = rest.strip_prefix('.').map_or(("", rest), split_digits);
+    let lacks_digits = match syntax {
+        Syntax::Crd => whole.is_empty() || (has_point && fraction.is_empty()),
+        Syntax::Go => whole.is_empty() && fraction.is_empty(),
     };
+    if lacks_digits {
+        return None;
+    }
+
     let (unit, length) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
-    let whole = whole.parse::<u128>().unwrap_or(u128::MAX).saturating_mul(*length);
+    let whole = if whole.is_empty() { 0 } else { whole.parse().unwrap_or(u128::MAX) };
+    let whole = whole.saturating_mul(*length);
 
     // Rounds up, so that only 0 is read as 0.
     let share = fraction
@@ -89,9 +127,9 @@ fn parse_part(text: &str) -> Option<(u128, &str)> {
     Some((whole.saturating_add(share), rest.get(unit.len()..)?))
 }
 
-fn split_digits(text: &str) -> Option<(&str, &str)> {
+fn split_digits(text: &str) -> (&str, &str) {
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    (end > 0).then(|| text.split_at(end))
+    text.split_at(end)
 }
 
 /// Checks that a field is a duration above 0.
@@ -187,6 +225,46 @@ mod tests {
             "1H", "1μs",
         ] {
             assert_eq!(Duration::read(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn go_duration_parses_the_format_of_go() {
+        let table = [
+            ("10s", Some(10_000)),
+            ("500ms", Some(500)),
+            ("1m30s", Some(90_000)),
+            ("1.5s", Some(1_500)),
+            ("+2s", Some(2_000)),
+            ("0", Some(0)),
+            ("1h", Some(3_600_000)),
+            ("3000us", Some(3)),
+            ("3000µs", Some(3)),
+            ("3000\u{3bc}s", Some(3)),
+            (".5s", Some(500)),
+            ("5.s", Some(5_000)),
+            ("1m.5s", Some(60_500)),
+            ("30m1h", Some(5_400_000)),
+            ("0s", Some(0)),
+            (".s", None),
+            ("1d", None),
+            ("", None),
+            ("+", None),
+            ("10", None),
+            ("s", None),
+            ("-5s", None),
+            ("10 s", None),
+            ("1e3s", None),
+            ("1.2.3s", None),
+            ("10sekunden", None),
+            ("99999999999999999999h", None),
+        ];
+        for (text, milliseconds) in table {
+            assert_eq!(
+                go_duration(text),
+                milliseconds.map(time::Duration::from_millis),
+                "{text:?}"
+            );
         }
     }
 

@@ -12,6 +12,7 @@ mod store;
 pub(crate) use druid_schedule::check_druid_schedule;
 pub(super) use druid_schedule::schedule_pattern;
 pub(super) use duration::durations_with_days;
+pub(crate) use duration::go_duration;
 pub use duration::{Duration, durations, durations_or_off};
 pub use enums::words;
 pub(super) use enums::{
