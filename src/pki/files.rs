@@ -1,10 +1,9 @@
 //! Reads and writes the four certificate files of a directory.
 
-use std::fs::{self, OpenOptions};
+use std::fs::Permissions;
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::text::file::FileText;
 
@@ -95,22 +94,16 @@ pub(super) fn read(path: &Path) -> Result<String, CertsError> {
 /// Writes a new file next to `path`, with the given mode from the first byte on, and renames the
 /// complete file to `path`.
 pub(super) fn write(path: &Path, content: &str, mode: u32) -> Result<(), CertsError> {
-    let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos();
-    let new = path.with_extension(format!("new-{}-{nanos}", std::process::id()));
-    let written = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new).and_then(
-        |mut file| {
-            file.write_all(content.as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&new, path)
-        },
-    );
-
-    written.map_err(|cause| {
-        // An incomplete file is useless. If the removal fails, the first error is still the one to
-        // report.
-        let _ = fs::remove_file(&new);
-        unusable("write", path, cause)
-    })
+    let directory = path.parent().unwrap_or_else(|| Path::new("."));
+    let new =
+        tempfile::Builder::new().permissions(Permissions::from_mode(mode)).tempfile_in(directory);
+    let written = new.and_then(|new| {
+        new.as_file().write_all(content.as_bytes())?;
+        new.as_file().sync_all()?;
+        new.persist(path)?;
+        Ok(())
+    });
+    written.map_err(|cause| unusable("write", path, cause))
 }
 
 pub(super) fn unusable(action: &'static str, path: &Path, cause: io::Error) -> CertsError {

@@ -1,10 +1,9 @@
 //! `audit report`: writes an HTML page.
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process;
 
 use jiff::Timestamp;
 
@@ -119,17 +118,12 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
     }
 
     let html = fs::canonicalize(html).unwrap_or_else(|_| html.to_owned());
-    let temporary = html.with_added_extension(process::id().to_string());
-    let file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary);
-    let written =
-        file.and_then(|file| write_to(file, report)).and_then(|()| fs::rename(&temporary, &html));
-    if written.is_err() {
-        // If the file was never created, there is nothing to remove.
-        let _ = fs::remove_file(&temporary);
-    }
-
-    written
+    let directory = html.parent().unwrap_or_else(|| Path::new("."));
+    let permissions = Permissions::from_mode(FILE_MODE);
+    let temporary = tempfile::Builder::new().permissions(permissions).tempfile_in(directory)?;
+    write_to(temporary.as_file(), report)?;
+    temporary.persist(&html)?;
+    Ok(())
 }
 
 fn write_to(file: impl Write, report: &Report<'_>) -> io::Result<()> {
