@@ -2,12 +2,12 @@
 //! last-applied annotation.
 
 use aws_lc_rs::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
 use serde::de::DeserializeSeed;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 use crate::etcd::annotations::LAST_APPLIED;
-use crate::text::hexadecimal;
 use crate::util::tree::{Tree, Without};
 
 /// Both objects of a body.
@@ -52,7 +52,7 @@ pub(super) fn hash(manifest: &str) -> String {
     const BYTES: usize = 16;
 
     let hash = digest(&SHA256, manifest.as_bytes());
-    hexadecimal(hash.as_ref().get(..BYTES).unwrap_or_default())
+    HEXLOWER.encode(hash.as_ref().get(..BYTES).unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::num::NonZero;
 use std::pin::pin;
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use data_encoding::HEXLOWER;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -21,7 +22,7 @@ use crate::etcd_client::endpoint::{KeyHash, Snapshot};
 use crate::etcd_client::{Endpoint, Fault};
 use crate::member::{ClusterId, MemberId};
 use crate::pb::walpb::Entry;
-use crate::text::{hexadecimal, sha256};
+use crate::text::sha256;
 use crate::util::time::next_second;
 
 /// The version of a description.
@@ -292,7 +293,7 @@ impl Checked {
     /// Returns the size and the checksum of the database, or `None` if the checksum is wrong.
     pub fn finish(self) -> Option<(u64, String)> {
         let computed = self.context.finish();
-        (computed.as_ref() == self.last).then(|| (self.size, hexadecimal(&self.last)))
+        (computed.as_ref() == self.last).then(|| (self.size, HEXLOWER.encode(&self.last)))
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use tokio::net::TcpListener;
 
 use super::backup::{StoreAccess, StoreName};
@@ -11,7 +12,6 @@ use super::output::print_as_is;
 use super::which::ClusterAccess;
 use super::{Failure, failed, run_until_done, usage};
 use crate::telemetry::warn;
-use crate::text::hexadecimal;
 use crate::ui::{Backups, Fleet, FollowError, Rejected, Sources, serve};
 use crate::util::signals::Signals;
 
@@ -127,7 +127,7 @@ impl Args {
             .map_err(|_| failed("the system has no random bytes for a token"))?;
 
         Ok(Sources {
-            token: hexadecimal(&token),
+            token: HEXLOWER.encode(&token),
             cluster,
             cluster_flags: self.cluster.flags(),
             store,

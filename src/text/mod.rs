@@ -14,6 +14,7 @@ use std::fmt::{Display, Write as _};
 use std::ops::Range;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
 
 /// Maximum length of a value in a message, in characters. Longer values are cut in the middle,
 /// where the text matters least.
@@ -118,13 +119,7 @@ pub fn causes(error: &dyn Error) -> String {
 
 /// Returns the SHA-256 hash of bytes, in hexadecimal.
 pub fn sha256(bytes: &[u8]) -> String {
-    hexadecimal(digest(&SHA256, bytes).as_ref())
-}
-
-/// Returns bytes in hexadecimal.
-pub fn hexadecimal(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+    HEXLOWER.encode(digest(&SHA256, bytes).as_ref())
 }
 
 /// Cuts text to at most `max` characters: keeps both ends, with an ellipsis in the middle.
@@ -178,12 +173,8 @@ pub fn size(bytes: u64) -> String {
 
 /// Quotes text for a shell, if necessary.
 pub(crate) fn in_shell(text: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@%+,".contains(c);
-    if !text.is_empty() && text.chars().all(plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', "'\\''"))
-    }
+    // Only a NUL could be an error.
+    shlex::Quoter::new().allow_nul(true).quote(text).unwrap_or_default().into_owned()
 }
 
 /// Replaces ranges of a text, which must be sorted and must not overlap. Borrows the text if there
@@ -238,6 +229,19 @@ mod tests {
         let long = tail(&format!("{}end", "ä".repeat(2000)));
         assert!(long.len() <= TAIL_MAX + '…'.len_utf8(), "{long}");
         assert!(long.ends_with("end"), "{long}");
+    }
+
+    #[test]
+    fn shell_gets_one_word() {
+        for (text, word) in [
+            ("s3://backups/main-0.log", "s3://backups/main-0.log"),
+            ("", "''"),
+            ("my log;echo X.gz", "'my log;echo X.gz'"),
+            ("it's $HOME", "\"it's \"'$HOME'"),
+            ("a\0", "'a\0'"),
+        ] {
+            assert_eq!(in_shell(text), word);
+        }
     }
 
     #[test]

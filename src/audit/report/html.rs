@@ -1,5 +1,8 @@
 //! Writes HTML, and escapes all text from a log in one place.
 
+use indicatif::HumanCount;
+use quick_xml::escape::escape;
+
 use crate::text;
 
 /// Maximum length of a name or a message, in characters. The server records no longer ones.
@@ -28,7 +31,7 @@ impl Html {
 
     /// Appends a count with thousands separators.
     pub(super) fn count(&mut self, count: u64) -> &mut Self {
-        self.0.push_str(&thousands(count));
+        self.0.push_str(&HumanCount(count).to_string());
         self
     }
 
@@ -44,16 +47,7 @@ impl Html {
 
     /// Appends text of any origin, escaped for an element or for an attribute's quotes.
     pub(super) fn text(&mut self, text: &str) -> &mut Self {
-        for character in text::escaped(text).chars() {
-            match character {
-                '&' => self.0.push_str("&amp;"),
-                '<' => self.0.push_str("&lt;"),
-                '>' => self.0.push_str("&gt;"),
-                '"' => self.0.push_str("&quot;"),
-                '\'' => self.0.push_str("&#39;"),
-                other => self.0.push(other),
-            }
-        }
+        self.0.push_str(&escape(text::escaped(text)));
         self
     }
 
@@ -95,20 +89,6 @@ impl Html {
     }
 }
 
-/// Formats a number with thousands separators, such as `1,234,567`.
-pub(super) fn thousands(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -121,7 +101,7 @@ mod tests {
     fn text_is_escaped() {
         for (given, expected) in [
             ("<script>alert(1)</script>", "&lt;script&gt;alert(1)&lt;/script&gt;"),
-            ("\" onload='x'", "&quot; onload=&#39;x&#39;"),
+            ("\" onload='x'", "&quot; onload=&apos;x&apos;"),
             ("&lt;", "&amp;lt;"),
             ("a\u{2028}b\u{202e}c\u{7}d\ne", "a\\u{2028}b\\u{202e}c\\u{7}d\\ne"),
             ("ü 漢 🦀", "ü 漢 🦀"),
@@ -135,7 +115,7 @@ mod tests {
         for (number, expected) in
             [(0, "0"), (999, "999"), (1000, "1,000"), (1_234_567, "1,234,567")]
         {
-            assert_eq!(thousands(number), expected);
+            assert_eq!(Html::default().count(number).take(), expected);
         }
     }
 }

@@ -259,7 +259,7 @@ mod tests {
         assert_eq!((place("uid-1."), page.matches("class=\"record\"").count()), (None, 3));
         assert!(page.contains("The newest 3 of 5 are on this page"), "{page}");
         assert!(page.contains("2 older records are not on this page"));
-        assert!(page.contains("list &#39;&lt;log&gt;&#39;"));
+        assert!(page.contains("list &apos;&lt;log&gt;&apos;"));
         assert!(page.contains("2 lines of the log were no records"));
         assert!(!page_of(3, 3).contains("on this page"));
     }

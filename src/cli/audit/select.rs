@@ -267,7 +267,7 @@ mod tests {
         assert_eq!(
             selection.flags(&decisions),
             "--decision rejected,warned --since 2026-11-29T16:00:00Z --namespace shop --user \
-             'system:*' --user 'it'\\''s'"
+             'system:*' --user \"it's\""
         );
     }
 

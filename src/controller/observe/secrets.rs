@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use aws_lc_rs::hmac;
+use data_encoding::HEXLOWER;
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -21,7 +22,7 @@ use crate::member::{Config, PasswordRef};
 use crate::pki::check::{Flaw, KeyMaterial};
 use crate::pki::cluster::ClusterCa;
 use crate::pki::fingerprints;
-use crate::text::{hexadecimal, sha256};
+use crate::text::sha256;
 
 pub(in crate::controller) const CERTIFICATE: &str = "tls.crt";
 pub(in crate::controller) const KEY: &str = "tls.key";
@@ -333,7 +334,7 @@ impl<'a> Secrets<'a> {
             context.update(part);
         }
 
-        Ok(format!("{:.16}", hexadecimal(context.sign().as_ref())))
+        Ok(format!("{:.16}", HEXLOWER.encode(context.sign().as_ref())))
     }
 }
 

@@ -129,7 +129,7 @@ async fn response_record_report_and_lint_show_the_same_fix() {
     let report = log.audit(&["report", "--html=-", "--limit=10000", "audit.log"]).out;
     let report = report
         .replace("&quot;", "\"")
-        .replace("&#39;", "'")
+        .replace("&apos;", "'")
         .replace("&lt;", "<")
         .replace("&gt;", ">");
 

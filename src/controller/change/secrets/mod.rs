@@ -7,6 +7,7 @@ mod bundle;
 mod certificates;
 mod renewal;
 
+use data_encoding::HEXLOWER;
 use zeroize::Zeroizing;
 
 use crate::controller::observe::Observed;
@@ -16,7 +17,6 @@ use crate::controller::render::protection::overlapping_cas;
 use crate::controller::secret::{Secret, SecretData};
 use crate::etcd::desired::{OwnSecret, Port};
 use crate::member::security::{ROOT, TOKEN_KEY};
-use crate::text::hexadecimal;
 
 pub(in crate::controller) use certificates::certificate_names;
 pub(in crate::controller) use renewal::time_to_renewal;
@@ -81,7 +81,7 @@ fn data<const N: usize>(values: [(&str, &str); N]) -> SecretData {
 /// Returns `N` random bytes, in hexadecimal.
 fn random<const N: usize>() -> Option<Zeroizing<String>> {
     let mut bytes = Zeroizing::new([0; N]);
-    aws_lc_rs::rand::fill(&mut *bytes).ok().map(|()| hexadecimal(&*bytes).into())
+    aws_lc_rs::rand::fill(&mut *bytes).ok().map(|()| HEXLOWER.encode(&*bytes).into())
 }
 
 impl SecretPlanner<'_> {
