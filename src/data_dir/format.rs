@@ -12,31 +12,6 @@ use super::page::{self, SEARCHED_BYTES, bytes};
 
 pub(super) const BUFFER_BYTES: usize = 1 << 20;
 
-/// Formats that people mistake for snapshots: the offset of the magic bytes, the magic bytes, and
-/// the advice.
-const FOREIGN_FORMATS: &[(usize, &[u8], &str)] = &[
-    (
-        257,
-        b"ustar",
-        "is a tar archive: unpack it, and give the snapshot or the data directory in it",
-    ),
-    (0, b"\x28\xb5\x2f\xfd", "is compressed with zstd: run unzstd first"),
-    (0, b"\xfd7zXZ", "is compressed with xz: run unxz first"),
-    (0, b"BZh", "is compressed with bzip2: run bunzip2 first"),
-    (
-        0,
-        b"SQLite format",
-        "is a database of SQLite, which k3s uses without etcd: read it with sqlite3",
-    ),
-    (0, b"age-encryption.org", "is encrypted with age: run age --decrypt first"),
-    (
-        0,
-        b"\xff\xfe",
-        "is UTF-16 text, as > writes it in PowerShell: copy the snapshot again, without \
-         redirection",
-    ),
-];
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SnapshotFormat {
     Plain,
@@ -50,8 +25,8 @@ pub(super) enum SnapshotFormat {
 /// What a file is, if not a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NonSnapshot {
-    /// Another format, with advice for the user.
-    Foreign(&'static str),
+    /// ASCII text.
+    Text,
     /// A file of a data directory that has no keys, with a description.
     OfMember(&'static str),
     Empty,
@@ -69,8 +44,6 @@ pub(super) fn read_start(reader: impl Read) -> io::Result<Vec<u8>> {
 }
 
 pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, NonSnapshot> {
-    let is_marked =
-        |at: usize, mark: &[u8]| start.get(at..).is_some_and(|rest| rest.starts_with(mark));
     match start {
         [] => Err(NonSnapshot::Empty),
         _ if page::has_magic(start) => Ok(SnapshotFormat::Plain),
@@ -78,11 +51,6 @@ pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, NonSnapshot> {
         [0x1f, 0x8b, ..] => Ok(SnapshotFormat::Gzip),
         [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(SnapshotFormat::Zlib),
         [b'P', b'K', ..] => Ok(SnapshotFormat::Zip),
-        _ if let Some((.., why)) =
-            FOREIGN_FORMATS.iter().find(|(at, mark, _)| is_marked(*at, mark)) =>
-        {
-            Err(NonSnapshot::Foreign(why))
-        }
         // The length of a record, and the type of the first one.
         [1..=255, 0, 0, 0, 0, 0, 0, _, 0x08, 0x04, 0x10, ..] => Err(NonSnapshot::OfMember(
             "is a file of a member's WAL, which has requests and no keys",
@@ -91,9 +59,7 @@ pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, NonSnapshot> {
         _ if is_raft_snapshot(start) => Err(NonSnapshot::OfMember(
             "is a member's .snap file, which has the list of members and no keys",
         )),
-        _ if start.is_ascii() && !start.contains(&0) => Err(NonSnapshot::Foreign(
-            "contains text, and no snapshot: look at it, since it may be the error of a download",
-        )),
+        _ if start.is_ascii() && !start.contains(&0) => Err(NonSnapshot::Text),
         _ if start.get(..512).is_some_and(page::is_zero) => Err(NonSnapshot::Zeros),
         _ => Err(NonSnapshot::Unknown),
     }

@@ -386,7 +386,10 @@ fn describe_other(path: &Path, other: NonSnapshot) -> FileError {
     let why = match other {
         NonSnapshot::Empty if snap_directory_of(path).is_some() => "is empty".to_owned(),
         NonSnapshot::Empty => "is empty: the snapshot was never written".to_owned(),
-        NonSnapshot::Foreign(why) => why.to_owned(),
+        NonSnapshot::Text => {
+            "contains text, and no snapshot: look at it, since it may be the error of a download"
+                .to_owned()
+        }
         NonSnapshot::OfMember(what) => match data_directory_of(path) {
             Some(data) => {
                 format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy()))
@@ -400,8 +403,9 @@ fn describe_other(path: &Path, other: NonSnapshot) -> FileError {
             };
         }
         NonSnapshot::Unknown => {
-            "is no snapshot of etcd, or an encrypted one: give what etcdctl snapshot save writes, \
-             a data directory, or a store. If its beginning is overwritten, try backup salvage"
+            "is no snapshot of etcd: give what etcdctl snapshot save writes, a data directory, or \
+             a store. If it is packed, unpack it first, and if it is encrypted, decrypt it. If its \
+             beginning is overwritten, try backup salvage"
                 .to_owned()
         }
     };

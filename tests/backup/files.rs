@@ -202,8 +202,8 @@ fn each_form_gives_the_same_keys_or_names_its_fault() {
         (&gzip(&whole)[..200], "cut off"),
         (&zip(&[&whole])[..200], "cut off"),
         (&zip(&[&whole, &whole]), "it has 2 snapshots"),
-        (&gzip(&tar), "is a tar archive"),
-        (b"SQLite format 3\0", "SQLite"),
+        (&gzip(&tar), "unpack it first"),
+        (b"SQLite format 3\0", "is no snapshot of etcd"),
         (b"<Error><Code>AccessDenied</Code></Error>", "contains text"),
         (&flipped, "its SHA-256 is wrong"),
     ] {

@@ -13,7 +13,6 @@ use super::item::{Recorded, Skipped};
 use super::lines::{Lines, ReadStep};
 use super::reflow::{self, Reflow};
 use super::series::{self, FileId, OpenedFile};
-use crate::text::in_shell;
 
 /// Size of the read buffer: large enough for few system calls, but still small.
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -39,30 +38,10 @@ pub enum LogError {
     /// The path is a folder.
     #[error("{path} is a folder: name the audit log in it, {example} for instance", path = .0.display(), example = .0.join("audit.log").display())]
     Folder(PathBuf),
-    /// The file is compressed, and must be decompressed first.
-    #[error("{} is compressed: read it with `{program} {} | etcd-warden audit ... -`", display_name(.file), if .file == STDIN { "FILE".to_owned() } else { in_shell(.file) })]
-    Compressed {
-        /// The file, or `-`.
-        file: String,
-        /// The program that decompresses the file.
-        program: &'static str,
-    },
 }
 
 /// The path that stands for standard input.
 const STDIN: &str = "-";
-
-fn display_name(file: &str) -> &str {
-    if file == STDIN { "standard input" } else { file }
-}
-
-/// The first bytes of compressed files, and the program that decompresses each.
-const COMPRESSION_FORMATS: [(&[u8], &str); 4] = [
-    (b"\x1f\x8b", "zcat"),
-    (b"\x28\xb5\x2f\xfd", "zstdcat"),
-    (b"\xfd7zXZ\x00", "xzcat"),
-    (b"BZh", "bzcat"),
-];
 
 /// One log: a file with its rotated files, or a stream.
 #[derive(Debug)]
@@ -122,7 +101,7 @@ impl CurrentFile {
     }
 
     /// Detects the file's format, if no line was read yet. Converts a file that isn't lines of
-    /// UTF-8, and returns an error for a compressed file.
+    /// UTF-8.
     fn prepare(mut self) -> Result<Self, LogError> {
         if self.lines.read() != (0, 0) {
             return Ok(self);
@@ -132,11 +111,6 @@ impl CurrentFile {
             .lines
             .ahead()
             .map_err(|cause| LogError::unreadable(Path::new(&self.name), cause))?;
-        if let Some((_, program)) =
-            COMPRESSION_FORMATS.iter().find(|(magic, _)| begins.starts_with(magic))
-        {
-            return Err(LogError::Compressed { file: self.name, program });
-        }
 
         let input = if matches!(begins, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
             LogInput::Utf16(Box::new(DecodeReaderBytes::new(self.lines.into_input())))

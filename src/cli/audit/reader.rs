@@ -206,7 +206,7 @@ impl LogReader {
             }
             (0, _) => {
                 "no line is a record: give the server's audit log, or a collector's export of it \
-                 as JSON or text"
+                 as JSON or text. If it is compressed, unpack it first"
             }
         };
         Err(Failure::Unreadable(format!("nothing was read: {why}")))

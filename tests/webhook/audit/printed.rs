@@ -104,11 +104,3 @@ async fn typed_reviews_share_uids_and_have_no_user() {
         logged.audit(&["report", "--html", "-", "audit.log"]).out.contains("by an unknown user")
     );
 }
-
-#[test]
-fn advised_command_quotes_the_compressed_file() {
-    let logged = Logged::of("");
-    fs::write(logged.path("my log;echo X.gz"), b"\x1f\x8b\x08").unwrap();
-    let said = logged.audit(&["list", "my log;echo X.gz"]);
-    assert!(said.err.contains("`zcat 'my log;echo X.gz' |"), "{}", said.err);
-}

@@ -165,23 +165,20 @@ fn skipped_files_of_other_rotations_are_reported() {
 #[test]
 fn compressed_log_is_rejected_with_a_remedy() {
     let log = Logged::sample();
-    for (name, magic, program) in [
-        ("audit.log.1.gz", &b"\x1f\x8b\x08\x00rest"[..], "zcat"),
-        ("audit.log.zst", b"\x28\xb5\x2f\xfdrest", "zstdcat"),
-        ("audit.log.xz", b"\xfd7zXZ\x00rest", "xzcat"),
-        ("audit.log.bz2", b"BZh91AY&SYrest", "bzcat"),
+    for (name, magic) in [
+        ("audit.log.1.gz", &b"\x1f\x8b\x08\x00rest"[..]),
+        ("audit.log.zst", b"\x28\xb5\x2f\xfdrest"),
+        ("audit.log.xz", b"\xfd7zXZ\x00rest"),
+        ("audit.log.bz2", b"BZh91AY&SYrest"),
     ] {
         fs::write(log.path(name), magic).unwrap();
         let run = log.audit(&["list", name]);
         assert_eq!((run.status, run.out.as_str()), (2, ""), "{name}: {}", run.err);
-
-        let expected = format!("{program} {name} | etcd-warden audit ... -");
         assert!(run.err.contains(name), "{}", run.err);
-        assert!(run.err.contains(&expected), "{}", run.err);
+        assert!(run.err.contains("unpack it first"), "{}", run.err);
 
         let piped = log.audit_of(&["summary", "-"], magic);
         assert_eq!((piped.status, piped.out.as_str()), (2, ""), "{name}: {}", piped.err);
-        assert!(piped.err.contains("standard input is compressed"), "{}", piped.err);
-        assert!(piped.err.contains(program), "{}", piped.err);
+        assert!(piped.err.contains("unpack it first"), "{}", piped.err);
     }
 }
