@@ -120,7 +120,8 @@ pub mod lint;
 pub mod manifest;
 pub mod rules;
 pub mod server;
-mod stored_etcds;
+#[doc(hidden)]
+pub mod stored_etcds;
 
 // Backups
 pub mod backup;

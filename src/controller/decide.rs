@@ -202,7 +202,7 @@ fn risk(etcd: &Etcd, plan: &Plan, status: &OwnedStatus) -> Risk {
 
 /// Whether a status begins an attempt to bootstrap, or ends a stage. A watch may not have brought
 /// the last request yet.
-pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
+fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
     let mut active = before.active_operations();
     after.bootstrap_attempt != before.bootstrap_attempt
         || !active.all(|operation| stays_in_stage(operation, after))

@@ -15,11 +15,9 @@
 //! | `decide` | inputs in; status, writes and events out |
 //! | `reconcile` | when inputs are read again, pods are tried, and writes are sent |
 //! | `apply` | watches, and requests to the API server |
-//! | `compat` | released names, as adapters |
 
 mod apply;
 mod change;
-mod compat;
 mod decide;
 mod diff;
 mod etcd;
@@ -42,11 +40,6 @@ pub use apply::{Controller, Health, Metrics, etcds};
 pub(crate) use apply::{find_refusal, preview, preview_takeover};
 pub use change::operation::operation_kinds;
 pub(crate) use change::{operation, takeover};
-#[allow(deprecated)]
-pub use compat::{
-    Claim, ClaimFacts, Decision, Facts, KnownTask, MoreFacts, Neighbour, Pod, PodFacts, PodRequest,
-    Reconciliation, RelatedEtcd, Step, VolumeWrite, decide, reconcile,
-};
 pub use etcd::{Etcd, Unreadable};
 pub use kind::Kind;
 pub(crate) use observe::node::{how_to_fence, lost_node};

@@ -126,6 +126,7 @@ impl OpsTask {
     }
 
     /// Returns a task of which nothing else is known.
+    #[cfg(test)]
     pub(super) fn named(name: &str, created: Timestamp, has_ended: bool) -> Self {
         Self {
             created,

@@ -3,7 +3,6 @@
 mod backoff;
 mod call;
 mod client;
-mod compat;
 mod kubeconfig;
 mod oidc;
 mod proxy;
@@ -14,6 +13,5 @@ pub use backoff::Backoff;
 pub(crate) use call::watch_failed;
 pub use call::{CallError, Target};
 pub use client::{Cluster, is_in_cluster};
-pub use compat::{Etcds, Health, Metrics, watch};
 pub use kubeconfig::ConnectError;
 pub(crate) use watch_stream::{PAGE_SIZE, WatchStream};

@@ -2,7 +2,6 @@
 //! the latest events. The functions are pure: they take an Etcd, its pods and its events from the
 //! API server.
 
-mod compat;
 mod line;
 mod members;
 mod migration;
@@ -14,8 +13,6 @@ mod summary;
 mod tests;
 mod text;
 
-#[allow(deprecated)]
-pub use compat::{Overview, lines};
 pub use line::{Line, Mark};
 pub use members::{Member, Of, Votes};
 pub use summary::Event;

@@ -1,12 +1,11 @@
 //! Tests overviews of Etcds as the API server has them.
-#![allow(deprecated, reason = "the adapters are tested with the summary behind them")]
 
-use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::controller::{Etcd, Pod};
+use crate::controller::Etcd;
+use crate::controller::observe::Pod;
 use crate::member::{
     ClusterId, Expiring, Listed, MEMBER_REPORT, MemberId, Progress, Report, Role, WaitReason,
     Waiting,
@@ -98,8 +97,7 @@ fn pod(ordinal: u64, report: &Report, ready: bool) -> Pod {
             "containerStatuses": [running],
         },
     });
-    let pod: KubernetesPod = serde_json::from_value(pod).unwrap();
-    Pod::read(&pod, &joining(), "set").unwrap()
+    Pod::read(pod, &joining(), "set").unwrap()
 }
 
 fn half_joined() -> Vec<Pod> {
@@ -157,21 +155,23 @@ fn no_leader() -> Waiting {
     Waiting { why: WaitReason::Unhealthy, message: "no leader".to_owned(), since }
 }
 
-fn shown(overview: &Overview, ages: Ages) -> String {
-    lines(overview, ages).into_iter().map(|line| line.text + "\n").collect()
+fn shown(summary: &Summary, ages: Ages) -> String {
+    summary.all_lines(ages).into_iter().map(|line| line.text + "\n").collect()
 }
 
 #[test]
 fn join_in_progress_is_shown() {
-    let overview = Overview::of(&joining(), &half_joined(), Some(&events()));
+    let summary = Summary::new(joining(), &half_joined(), Some(&events()));
+    // The migration's steps have their own tests.
+    let summary = Summary { migration: None, ..summary };
     let ages = Ages::At("2026-11-29T20:01:05Z".parse().unwrap());
-    assert_eq!(shown(&overview, ages), include_str!("../../tests/snapshots/joining.txt"));
+    assert_eq!(shown(&summary, ages), include_str!("../../tests/snapshots/joining.txt"));
 }
 
 #[test]
 fn text_without_ages_has_only_times() {
-    let overview = Overview::of(&joining(), &half_joined(), None);
-    let text = shown(&overview, Ages::Without);
+    let summary = Summary::new(joining(), &half_joined(), None);
+    let text = shown(&summary, Ages::Without);
     assert!(text.contains("c2-1 waits since 2026-11-29T20:00:00Z: it is"), "{text}");
     assert!(text.contains("events can't be listed"), "{text}");
 }
@@ -180,23 +180,23 @@ fn text_without_ages_has_only_times() {
 fn unreported_members_have_no_role() {
     let mut etcd = joining();
     etcd.status = crate::etcd::OwnedStatus::default();
-    let overview = Overview::of(&etcd, &[], Some(&[]));
-    assert_eq!((overview.votes, overview.clusters.len(), overview.up_to_date), (None, 0, false));
+    let summary = Summary::new(etcd, &[], Some(&[]));
+    assert_eq!((summary.votes, summary.clusters.len(), summary.up_to_date), (None, 0, false));
 
-    let names: Vec<&str> = overview.members.iter().map(|member| member.name.as_str()).collect();
+    let names: Vec<&str> = summary.members.iter().map(|member| member.name.as_str()).collect();
     assert_eq!(names, ["c2-0", "c2-1", "src-0"]);
     assert!(
-        overview.members.iter().all(|member| member.role.is_none() && member.ready != Some(true))
+        summary.members.iter().all(|member| member.role.is_none() && member.ready != Some(true))
     );
-    assert!(shown(&overview, Ages::Without).contains("does the controller run"));
+    assert!(shown(&summary, Ages::Without).contains("does the controller run"));
 }
 
 #[test]
 fn votes_exclude_learners() {
-    let votes = Overview::of(&joining(), &half_joined(), None).votes;
+    let votes = Summary::new(joining(), &half_joined(), None).votes;
     assert_eq!(votes, Some(Votes { voters: 2, needed: 2, ready: 1, down: 0, unseen: 1 }));
     let waiting: Vec<Pod> = vec![pod(1, &report(1, Role::Learner), false)];
-    let votes = Overview::of(&joining(), &waiting, None).votes.unwrap();
+    let votes = Summary::new(joining(), &waiting, None).votes.unwrap();
     assert_eq!((votes.ready, votes.needed), (0, 2));
     assert!(!votes.prove_quorum());
 }
@@ -205,8 +205,9 @@ fn votes_exclude_learners() {
 #[test]
 fn quorum_is_shown_only_if_proved() {
     let votes_line = |report: &Report| {
-        let overview = Overview::of(&joining(), &[pod(0, report, true)], None);
-        lines(&overview, Ages::Without)
+        let summary = Summary::new(joining(), &[pod(0, report, true)], None);
+        summary
+            .all_lines(Ages::Without)
             .into_iter()
             .find(|line| line.text.starts_with("votes"))
             .unwrap()
@@ -230,10 +231,10 @@ fn report_from_before_an_outage_proves_no_quorum() {
     for has_noticed in [false, true] {
         let mut other = report(1, Role::Leader);
         other.members[0].unhealthy = has_noticed;
-        let overview =
-            Overview::of(&joining(), &[pod(0, &survivor, true), pod(1, &other, true)], None);
-        assert_eq!(overview.votes.unwrap().prove_quorum(), has_noticed);
-        assert_eq!(shown(&overview, Ages::Without).contains("c2-1 may be down"), !has_noticed);
+        let summary =
+            Summary::new(joining(), &[pod(0, &survivor, true), pod(1, &other, true)], None);
+        assert_eq!(summary.votes.unwrap().prove_quorum(), has_noticed);
+        assert_eq!(shown(&summary, Ages::Without).contains("c2-1 may be down"), !has_noticed);
     }
 }
 
@@ -246,7 +247,7 @@ fn advice_names_what_will_do_harm() {
     let mut etcd = joining();
     etcd.status.join = Some("joined".to_owned());
 
-    let text = shown(&Overview::of(&etcd, &[pod(0, &report, true)], None), Ages::Without);
+    let text = shown(&Summary::new(etcd.clone(), &[pod(0, &report, true)], None), Ages::Without);
     for expected in
         ["of c2-0 is valid until 2027-01-01T00:00:00Z (/tls.crt)", "c2-0 uses 85 % of its quota"]
     {
@@ -262,12 +263,12 @@ fn advice_names_what_will_do_harm() {
         [("{}", "set spec.security.tls"), (r#"{"tls": {}}"#, "set spec.security.authentication")]
     {
         etcd.spec.security = serde_json::from_str(security).unwrap();
-        assert!(Overview::of(&etcd, &[], None).advice[1].starts_with(advice));
+        assert!(Summary::new(etcd.clone(), &[], None).advice[1].starts_with(advice));
     }
 
     etcd.spec.security = serde_json::from_str(r#"{"tls": {}, "authentication": {}}"#).unwrap();
     assert_eq!(
-        Overview::of(&etcd, &[], None).advice,
+        Summary::new(etcd, &[], None).advice,
         ["name a store in spec.backup.store: there are no backups"]
     );
 }
@@ -279,14 +280,12 @@ fn rejoined_member_counts_once_despite_a_stale_leader() {
         Listed { id: MemberId(5), name: "c2-1".to_owned(), learner: false, unhealthy: true };
     rejoined.members[1].learner = false;
     let pods = [pod(0, &leader, true), pod(1, &rejoined, true)];
-    let votes = Overview::of(&joining(), &pods, None).votes.unwrap();
+    let votes = Summary::new(joining(), &pods, None).votes.unwrap();
     assert_eq!((votes.voters, votes.down), (3, 0));
 }
 
 fn status_of(etcd: &Etcd, pods: &[Pod]) -> String {
-    let pods: Vec<_> = pods.iter().map(Pod::to_own).collect();
-    let lines = Summary::new(etcd.clone(), &pods, Some(&[])).all_lines(Ages::Without);
-    lines.into_iter().map(|line| line.text + "\n").collect()
+    shown(&Summary::new(etcd.clone(), pods, Some(&[])), Ages::Without)
 }
 
 fn complete_join(etcd: &mut Etcd) {

@@ -23,9 +23,6 @@ mod tests {
         ("Commands", &["Base", "Webhook", "Backups", "Controller", "Agent"]),
     ];
 
-    /// The file that keeps released paths into another part. Its re-exports don't count as imports.
-    const RELEASED_PATHS: &str = "kubernetes::compat";
-
     /// The segments of a path, such as `["super", "plan", "Write"]`. That of a module begins below
     /// the crate.
     type Segments = Vec<String>;
@@ -110,7 +107,6 @@ mod tests {
                 }
             }
 
-            files.insert(segments(RELEASED_PATHS), File::default());
             Self(files)
         }
 
@@ -187,23 +183,6 @@ mod tests {
             let is_allowed = part == used || may_use[part].contains(&used);
             assert!(is_allowed, "{} ({part}) imports {} ({used})", from.join("::"), to.join("::"));
         }
-    }
-
-    #[test]
-    fn released_paths_are_only_re_exports() {
-        let lines = include_str!("../../src/kubernetes/compat.rs").lines();
-        let code: String = lines.filter(|line| !line.starts_with("//")).collect();
-        for statement in code.split_terminator(';') {
-            assert!(statement.starts_with("pub use "), "{statement}");
-        }
-    }
-
-    #[test]
-    fn nothing_in_the_crate_uses_the_released_paths() {
-        let released = segments(RELEASED_PATHS);
-        let imports = SOURCE.imports(true).into_iter().filter(|(_, to)| *to == released);
-        let importers: Vec<String> = imports.map(|(from, _)| from.join("::")).collect();
-        assert_eq!(importers, ["kubernetes"], "only the module that exports them may name them");
     }
 
     #[test]

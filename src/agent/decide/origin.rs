@@ -57,7 +57,8 @@ pub(crate) enum OwnCluster<'a> {
         /// Whether the volume's database records the removal of a member.
         is_removed: &'a (dyn Fn(MemberId) -> bool + Sync),
     },
-    /// At most the cluster's id is known, as for callers of the released `Observer::observe`.
+    /// At most the cluster's id is known. The model switches the check of the origin off with this.
+    #[cfg(test)]
     Id(Option<ClusterId>),
 }
 
@@ -103,6 +104,7 @@ impl OwnCluster<'_> {
                 let formed = facts.controller_view().and_then(|view| view.formed);
                 formed.or_else(|| facts.record()?.membership.cluster())
             }
+            #[cfg(test)]
             Self::Id(cluster) => cluster,
         }
     }
@@ -111,6 +113,7 @@ impl OwnCluster<'_> {
         match self {
             Self::Member(member, _) => Some(member),
             Self::Volume { facts, .. } => facts.recorded_id(),
+            #[cfg(test)]
             Self::Id(_) => None,
         }
     }
@@ -127,6 +130,7 @@ impl OwnCluster<'_> {
             Self::Volume { facts, starts, is_removed } => {
                 explain_stranger_by_volume(facts, live, starts, is_removed)
             }
+            #[cfg(test)]
             Self::Id(_) => None,
         }
     }

@@ -32,8 +32,6 @@ pub struct Observer {
     listed_since: BTreeMap<MemberId, Instant>,
     /// Whether this pod has been a member before.
     has_past: bool,
-    /// The cluster that a caller of the released [`Self::observe`] has named.
-    cluster: Option<ClusterId>,
     /// The namespace that this pod's volume was copied from.
     copied_from: Option<String>,
 }
@@ -193,17 +191,8 @@ impl Observer {
             healthy_since: BTreeMap::new(),
             listed_since: BTreeMap::new(),
             has_past: false,
-            cluster: None,
             copied_from: None,
         }
-    }
-
-    /// Sets the cluster that [`Self::observe`] prefers to others. Returns whether the cluster is
-    /// news to the observer.
-    pub fn belongs_to(&mut self, cluster: Option<ClusterId>) -> bool {
-        let is_news = cluster.is_some() && self.cluster != cluster;
-        self.cluster = cluster.or(self.cluster);
-        is_news
     }
 
     /// Sets whether this pod has been a member before. Only then is the Etcd's own Service expected
@@ -250,12 +239,6 @@ impl Observer {
     fn is_own_service(&self, url: &str) -> bool {
         let place = |url: &str| Scheme::Http.applied_to(url);
         self.endpoints.first().is_some_and(|own| place(own) == place(url))
-    }
-
-    /// Observes whichever cluster answers, once.
-    #[deprecated = "another cluster may answer at an endpoint: run an `Agent`, which checks that"]
-    pub async fn observe(&mut self) -> Result<Seen, Unseen> {
-        self.observe_own(OwnCluster::Id(self.cluster)).await.map(|seen| Seen::clone(&seen))
     }
 
     /// Observes the agent's own cluster once.

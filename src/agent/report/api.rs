@@ -105,8 +105,6 @@ pub struct OwnPod {
     permit: Option<BootstrapPermit>,
     removal_request: Option<RemovalRequest>,
     eviction_request: Option<EvictionRequest>,
-    #[allow(deprecated)]
-    task_request: Option<crate::member::TaskRequest>,
     action_request: Option<ActionRequest>,
     report: Option<Report>,
 }
@@ -262,7 +260,6 @@ impl ApiServer {
             removal_request: decode_annotation(&metadata, REMOVAL_REQUEST).map_err(unusable)?,
             eviction_request: decode_annotation(&metadata, EVICTION_REQUEST).map_err(unusable)?,
             // A later release may know other tasks.
-            task_request: decode_annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
             action_request: decode_annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
             // A report that can't be read is from another release, and will be overwritten.
             report: decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default(),
@@ -384,14 +381,6 @@ impl OwnPod {
     /// Returns what the controller asks this member to do.
     pub(crate) const fn action_request(&self) -> Option<&ActionRequest> {
         self.action_request.as_ref()
-    }
-
-    /// Returns the controller's request, if the request is a
-    /// [`TaskRequest`](crate::member::TaskRequest).
-    #[deprecated = "it knows only the first tasks"]
-    #[allow(deprecated)]
-    pub const fn task_request(&self) -> Option<&crate::member::TaskRequest> {
-        self.task_request.as_ref()
     }
 
     /// Returns the last report of this pod.

@@ -36,7 +36,7 @@ impl Derived {
         let is_needed = had_difference
             || self.wished_comparison().is_some()
             || self.listed_members().any(|member| self.is_retired(member));
-        if !is_needed || self.pods_lack_comparisons {
+        if !is_needed {
             return None;
         }
 
@@ -198,7 +198,7 @@ impl Derived {
     }
 
     fn retired_voters(&self) -> impl Iterator<Item = &Listed> {
-        let is_checked = !self.pods_lack_comparisons && Safeguard::CompareBeforeRemoval.is_on();
+        let is_checked = Safeguard::CompareBeforeRemoval.is_on();
         self.listed_members()
             .filter(move |member| is_checked && !member.learner && self.is_retired(member))
     }

@@ -55,11 +55,6 @@ pub(in crate::controller) struct Inputs {
     pub(in crate::controller) definition_ends: bool,
     /// The `EtcdOpsTasks` about the Etcd. `None` if their CRD isn't installed.
     pub(in crate::controller) tasks: Option<Vec<OpsTask>>,
-    /// Whether only the tasks' names and ends are known, as for callers of the released `decide`.
-    pub(in crate::controller) tasks_lack_specs: bool,
-    /// Whether the pods come from the released `decide`, whose types have no place for a
-    /// comparison.
-    pub(in crate::controller) pods_lack_comparisons: bool,
     /// Etcds with members in the same cluster, or that join the same cluster.
     pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
     /// The `StatefulSets` that run source members which have to leave.
@@ -106,11 +101,6 @@ pub(in crate::controller) struct Inventory {
 }
 
 impl Inputs {
-    /// Returns the tasks, if their specs are known.
-    pub(in crate::controller) fn requests(&self) -> Option<&[OpsTask]> {
-        if self.tasks_lack_specs { None } else { self.tasks.as_deref() }
-    }
-
     /// Returns the image of etcd that the spec, or else the administrator, names.
     pub(in crate::controller) fn wanted_image(&self) -> Option<&str> {
         self.installation.settings.image(&self.etcd)

@@ -104,11 +104,10 @@ impl LocalStores {
 }
 
 #[cfg(test)]
-#[allow(deprecated, reason = "the released adapter renders without a cluster")]
 mod tests {
     use serde_json::json;
 
-    use super::super::{RenderInputs, Settings, render};
+    use super::super::{Installation, Target, render_for};
     use super::*;
     use crate::controller::kind::Kind;
 
@@ -124,7 +123,8 @@ mod tests {
 
     fn is_refused(mode: LocalStores, etcd: &Etcd, running: &[Etcd]) -> bool {
         let spec = |etcd: &Etcd| {
-            let objects = render(etcd, &Settings::default(), &RenderInputs::default()).unwrap();
+            let objects =
+                render_for(&Installation::default(), etcd, &Target::from_etcd(etcd)).unwrap();
             objects.into_iter().find(|object| object.kind == Kind::StatefulSet).unwrap().object["spec"].take()
         };
         let specs: Vec<Value> = running.iter().map(spec).collect();

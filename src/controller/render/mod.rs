@@ -8,7 +8,6 @@
 mod backup;
 mod clearances;
 mod client_service;
-mod compat;
 mod config_map;
 mod container;
 mod disruption_budget;
@@ -52,8 +51,6 @@ pub(super) use backup::has_local_store;
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, can_restore, restore_request};
 pub(crate) use clearances::{Clearance, Clearances, Cleared};
-#[allow(deprecated)]
-pub use compat::{RenderInputs, render};
 pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
 pub(super) use inputs::{
@@ -68,8 +65,7 @@ pub(super) use pod::is_spread;
 pub(in crate::controller) use protection::wanted_root_password;
 pub(crate) use protection::{client_secrets, root_password};
 pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RETENTION};
-pub(crate) use target::Target;
-pub use target::{Frozen, Others};
+pub use target::{Frozen, Others, Target};
 pub(super) use tuning::settings_of_pod;
 pub(super) use verification::verification;
 pub(crate) use verification::verification_name;
@@ -102,8 +98,9 @@ impl Settings {
 
 /// All settings of the administrator.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Installation {
-    pub(crate) settings: Settings,
+pub struct Installation {
+    /// The images.
+    pub settings: Settings,
     /// The only architecture of the agent's image, as in the label `kubernetes.io/arch`.
     pub(crate) architecture: Option<String>,
     /// What an Etcd may ask of its pods.
@@ -178,7 +175,7 @@ const PART_BUILDERS: [fn(Render<'_>) -> ObjectPart; 8] = [
 ];
 
 /// Renders every object of an Etcd for an installation.
-pub(super) fn render_for(
+pub fn render_for(
     installation: &Installation,
     etcd: &Etcd,
     target: &Target,

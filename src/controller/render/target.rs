@@ -17,7 +17,7 @@ use crate::member::{Config, MemberId, Starts};
 /// adjusts its own fields.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent choices")]
-pub(crate) struct Target {
+pub struct Target {
     /// How many members the cluster is to have.
     pub(crate) members: u32,
     /// How many pods there must be. Members that have to leave keep their pods until they have
@@ -73,7 +73,7 @@ pub(crate) struct Target {
 
 impl Target {
     /// Returns what the spec asks of a new cluster.
-    pub(crate) fn from_etcd(etcd: &Etcd) -> Self {
+    pub fn from_etcd(etcd: &Etcd) -> Self {
         Self {
             members: etcd.spec.replicas,
             pods: etcd.spec.replicas,

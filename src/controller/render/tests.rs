@@ -1,5 +1,3 @@
-#![allow(deprecated, reason = "the released adapter renders without a cluster")]
-
 use std::path::PathBuf;
 use std::{env, fs};
 
@@ -9,11 +7,12 @@ use crate::controller::render::inputs::{named, source_endpoints, storage};
 use crate::controller::render::*;
 use crate::controller::sample;
 
-fn settings() -> Settings {
-    Settings {
+fn installation() -> Installation {
+    let settings = Settings {
         etcd_image: Some("registry.example/etcd:v3.6.4".to_owned()),
         agent_image: "registry.example/etcd-warden:0.1.0".to_owned(),
-    }
+    };
+    Installation { settings, ..Installation::default() }
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "specs are written where they are used")]
@@ -23,8 +22,16 @@ fn etcd(spec: Value) -> Etcd {
     Etcd::read(&serde_json::from_value(object).unwrap()).unwrap()
 }
 
-fn rendered(spec: Value, render_inputs: &RenderInputs) -> Vec<Rendered> {
-    render(&etcd(spec), &settings(), render_inputs).unwrap()
+/// Renders the objects of a new cluster.
+fn rendered(spec: Value) -> Vec<Rendered> {
+    rendered_with(spec, |_| {})
+}
+
+fn rendered_with(spec: Value, adjust: impl FnOnce(&mut Target)) -> Vec<Rendered> {
+    let etcd = etcd(spec);
+    let mut target = Target::from_etcd(&etcd);
+    adjust(&mut target);
+    render_for(&installation(), &etcd, &target).unwrap()
 }
 
 fn find(objects: &[Rendered], kind: Kind, name: &str) -> Value {
@@ -137,10 +144,7 @@ fn cases() -> Vec<(&'static str, Value)> {
 fn objects_match_reviewed_snapshots() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/snapshots/objects");
     for (case, spec) in cases() {
-        let objects: Vec<Value> = rendered(spec, &RenderInputs::default())
-            .into_iter()
-            .map(|object| object.object)
-            .collect();
+        let objects: Vec<Value> = rendered(spec).into_iter().map(|object| object.object).collect();
         let written = format!("{}\n", serde_json::to_string_pretty(&objects).unwrap());
         let file = folder.join(format!("{case}.json"));
 
@@ -163,8 +167,7 @@ fn every_field_exists_in_kubernetes_types() {
     fn round_trip<T: serde::de::DeserializeOwned + serde::Serialize>(object: &Value) -> Value {
         serde_json::to_value(serde_json::from_value::<T>(object.clone()).unwrap()).unwrap()
     }
-    for object in cases().into_iter().flat_map(|(_, spec)| rendered(spec, &RenderInputs::default()))
-    {
+    for object in cases().into_iter().flat_map(|(_, spec)| rendered(spec)) {
         let read = match object.kind {
             Kind::ServiceAccount => {
                 round_trip::<k8s_openapi::api::core::v1::ServiceAccount>(&object.object)
@@ -201,7 +204,7 @@ fn user_entries_are_rendered_as_written() {
             "verificationSchedule": "0 3 * * *",
         },
     }));
-    let installation = Installation { settings: settings(), ..Installation::default() };
+    let installation = installation();
     let target = Target::from_etcd(&etcd);
 
     let set = find(&render_for(&installation, &etcd, &target).unwrap(), Kind::StatefulSet, "main");
@@ -225,7 +228,7 @@ fn user_entries_are_rendered_as_written() {
 /// Foreground deletion would delete owned objects before the members can leave.
 #[test]
 fn objects_needed_to_leave_have_no_owner() {
-    let objects = rendered(json!({"replicas": 3}), &RenderInputs::default());
+    let objects = rendered(json!({"replicas": 3}));
     let owned: Vec<&str> = objects
         .iter()
         .filter(|object| object.object["metadata"].get("ownerReferences").is_some())
@@ -256,7 +259,7 @@ const UNRENDERED_FIELDS: [&str; 7] = [
 fn no_field_is_silently_ignored() {
     let sample = sample::etcd();
     let spec = &sample["spec"];
-    let mut installation = Installation { settings: settings(), ..Installation::default() };
+    let mut installation = installation();
     installation.platform.allowances.service_accounts.push("*".to_owned());
 
     let rendered = |spec| {
@@ -295,29 +298,37 @@ fn different_value(value: &Value, path: &str) -> Value {
     }
 }
 
-fn frozen(spec: &Value) -> (RenderInputs, Vec<Rendered>) {
-    let objects = rendered(spec.clone(), &RenderInputs::default());
-    let set = find(&objects, Kind::StatefulSet, "main");
-    let frozen =
-        Some(Frozen::of(&find(&objects, Kind::ConfigMap, "main-config"), Some(&set)).unwrap());
-    (RenderInputs { frozen, storage: storage(&set), ..RenderInputs::default() }, objects)
+fn frozen(existing: &[Rendered]) -> Frozen {
+    let set = find(existing, Kind::StatefulSet, "main");
+    Frozen::of(&find(existing, Kind::ConfigMap, "main-config"), Some(&set)).unwrap()
+}
+
+/// Keeps what can't change once the objects exist, and members are registered.
+fn freeze(target: &mut Target, existing: &[Rendered]) {
+    target.frozen = Some(frozen(existing));
+    target.storage = storage(&find(existing, Kind::StatefulSet, "main"));
 }
 
 #[test]
 fn registered_peer_urls_and_claims_stay() {
     let registered = json!({"replicas": 1, "etcd": {"peerUrlTls": tls("peer"), "additionalAdvertisePeerURLs": [
         {"memberName": "main-0", "urls": ["https://10.0.0.1:2380"]}]}});
-    let (render_inputs, before) = frozen(&registered);
+    let before = rendered(registered);
     let changed = json!({"replicas": 1, "storageCapacity": "99Gi", "etcd": {"serverPort": 3380, "additionalAdvertisePeerURLs": [
         {"memberName": "main-0", "urls": ["http://10.0.0.7:2380"]}]}});
-    assert_eq!(rendered(changed, &render_inputs), before);
+    let after = rendered_with(changed, |target| {
+        freeze(target, &before);
+        // Registered members need stages to switch their peer URLs.
+        target.protection.peers = frozen(&before).protection.peers;
+    });
+    assert_eq!(after, before);
 
     // New members are registered with the URLs in the spec.
     let grown = json!({"replicas": 3, "etcd": {"peerUrlTls": tls("peer"), "additionalAdvertisePeerURLs": [
         {"memberName": "main-2", "urls": ["https://10.0.0.2:2380"]}]}});
     let grown = etcd(grown);
     let config =
-        config(&grown, &Target { frozen: render_inputs.frozen, ..Target::from_etcd(&grown) })
+        config(&grown, &Target { frozen: Some(frozen(&before)), ..Target::from_etcd(&grown) })
             .unwrap();
     assert_eq!(config.peer_urls(0)[1], "https://10.0.0.1:2380");
     assert_eq!(config.peer_urls(2)[1], "https://10.0.0.2:2380");
@@ -332,7 +343,7 @@ fn volume_names_are_unique() {
             "volumeClaimTemplate": name,
             "etcd": {"peerUrlTls": tls("peer"), "clientUrlTls": tls("client")}
         });
-        let set = find(&rendered(spec, &RenderInputs::default()), Kind::StatefulSet, "main");
+        let set = find(&rendered(spec), Kind::StatefulSet, "main");
         let pod = &set["spec"]["template"]["spec"];
         let volumes =
             pod["volumes"].as_array().unwrap().iter().map(|volume| volume["name"].clone());
@@ -353,10 +364,9 @@ fn volume_names_are_unique() {
 
 #[test]
 fn peer_secrets_can_be_replaced() {
-    let (render_inputs, before) =
-        frozen(&json!({"replicas": 1, "etcd": {"peerUrlTls": tls("peer")}}));
-    let replaced =
-        rendered(json!({"replicas": 1, "etcd": {"peerUrlTls": tls("new")}}), &render_inputs);
+    let before = rendered(json!({"replicas": 1, "etcd": {"peerUrlTls": tls("peer")}}));
+    let spec = json!({"replicas": 1, "etcd": {"peerUrlTls": tls("new")}});
+    let replaced = rendered_with(spec, |target| freeze(target, &before));
     assert_ne!(
         find(&replaced, Kind::StatefulSet, "main"),
         find(&before, Kind::StatefulSet, "main")
@@ -370,17 +380,16 @@ fn joined_etcd_does_not_depend_on_source() {
             "members": [{"name": "src-0", "peerUrls": ["http://10.0.0.1:2380"]}],
             "clientEndpoints": [endpoint]}}})
     };
-    let before = rendered(source("http://a:2379"), &RenderInputs::default());
+    let before = rendered(source("http://a:2379"));
     let set = find(&before, Kind::StatefulSet, "main");
-    let render_inputs = RenderInputs {
-        is_joined: true,
-        source_endpoints: source_endpoints(&set),
-        others: Others { all: 1, dead: 0 },
-        ..RenderInputs::default()
+    let complete_join = |target: &mut Target| {
+        target.is_joined = true;
+        target.source_endpoints = source_endpoints(&set);
+        target.others = Others { all: 1, dead: 0 };
     };
 
     for spec in [source("http://a:2379"), source("http://b:2379"), json!({"replicas": 1})] {
-        let after = rendered(spec, &render_inputs);
+        let after = rendered_with(spec, complete_join);
         assert_eq!(find(&after, Kind::StatefulSet, "main"), set);
         let config = find(&after, Kind::ConfigMap, "main-config")["data"]["member.json"].clone();
         assert!(!config.as_str().unwrap().contains("src-0"), "{config}");
@@ -390,7 +399,7 @@ fn joined_etcd_does_not_depend_on_source() {
 #[test]
 fn new_replicas_restart_no_member() {
     let pod_template = |replicas: u32| {
-        let objects = rendered(json!({"replicas": replicas}), &RenderInputs::default());
+        let objects = rendered(json!({"replicas": replicas}));
         find(&objects, Kind::StatefulSet, "main")["spec"]["template"].clone()
     };
     assert_eq!(pod_template(1), pod_template(3));
@@ -398,22 +407,24 @@ fn new_replicas_restart_no_member() {
 
 #[test]
 fn render_errors_name_the_remedy() {
-    let none = Settings { etcd_image: None, ..settings() };
-    let error = render(&etcd(json!({"replicas": 1})), &none, &RenderInputs::default()).unwrap_err();
+    let render_error = |installation: &Installation, spec| {
+        let etcd = etcd(spec);
+        render_for(installation, &etcd, &Target::from_etcd(&etcd)).unwrap_err()
+    };
+
+    let error = render_error(&Installation::default(), json!({"replicas": 1}));
     assert!(error.to_string().contains("spec.etcd.image"));
     assert!(error.to_string().contains("--etcd-image"));
 
     for quota in ["none", "0", "500m", "-1Gi"] {
-        let error =
-            render(&etcd(json!({"etcd": {"quota": quota}})), &settings(), &RenderInputs::default())
-                .unwrap_err();
+        let error = render_error(&installation(), json!({"etcd": {"quota": quota}}));
         assert_eq!(error, RenderError::Size { field: "spec.etcd.quota", value: quota.to_owned() });
     }
 }
 
 #[test]
 fn names_lists_every_rendered_object() {
-    let objects = rendered(json!({"replicas": 3}), &RenderInputs::default());
+    let objects = rendered(json!({"replicas": 3}));
     let mut known = names("main");
     known.retain(|(kind, name)| (*kind, name.as_str()) != (Kind::ConfigMap, "main-cluster"));
     assert_eq!(

@@ -1,6 +1,5 @@
 //! Tests the controller's decisions, with examples and with random states.
 
-mod adapters;
 mod autoscaling;
 mod bootstrap;
 mod chance;

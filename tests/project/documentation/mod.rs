@@ -26,7 +26,7 @@ mod tests {
     use etcd_warden::rules::{Group, RULES, WARNINGS};
     use serde_json::Value;
 
-    use etcd_warden::{controller, kubernetes, lease, telemetry};
+    use etcd_warden::{controller, lease, stored_etcds, telemetry};
 
     use super::generated::{blesses, check_part, path};
     use crate::support::{client, process, start};
@@ -326,7 +326,7 @@ mod tests {
         let server = start(|config| {
             let attached = &mut config.attached.metrics;
             attached.push(Arc::new(telemetry::register));
-            attached.push(Arc::new(|registry| kubernetes::Metrics::default().register(registry)));
+            attached.push(Arc::new(|registry| stored_etcds::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| managed::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| lease::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| controller::Metrics::default().register(registry)));

@@ -126,7 +126,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     }
 
     let name = snapshot_task(&observed.etcd, &format!("before-etcd-{minor}"));
-    let task = observed.requests().into_iter().flatten().find(|task| task.name == name);
+    let task = observed.tasks.iter().flatten().find(|task| task.name == name);
     let is_made_up_for = earlier.iter().any(|other| {
         other.kind == super::snapshot::NAME
             && other.is(OpState::Succeeded)

@@ -240,7 +240,7 @@ fn is_record_needed(
     requested: &[RequestedOperation],
     operation: &Operation,
 ) -> bool {
-    let may_have_task = operation.is_from(OpSource::Task) && observed.requests().is_none();
+    let may_have_task = operation.is_from(OpSource::Task) && observed.tasks.is_none();
     may_have_task
         || requested.iter().any(|requested| requested.id == operation.id)
         || observed.pods.iter().any(|pod| holds_request_of(pod, operation))

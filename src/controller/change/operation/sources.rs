@@ -43,7 +43,7 @@ impl RequestedOperation {
 
 /// Lists what is requested now, the oldest first.
 pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
-    let tasks = observed.requests().unwrap_or_default();
+    let tasks = observed.tasks.as_deref().unwrap_or_default();
     let mut all: Vec<RequestedOperation> =
         tasks.iter().filter(|task| task.is_active() && !task.is_copy()).map(task_request).collect();
     if observed.target.pods > 0 && !observed.etcd.is_terminating {
@@ -65,7 +65,7 @@ pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
 /// be withdrawn.
 pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
     let etcd = &observed.etcd;
-    let tasks = observed.requests();
+    let tasks = observed.tasks.as_deref();
     if operation.is_from(OpSource::Task) {
         tasks.is_some_and(|tasks| {
             tasks.iter().all(|task| task.uid != operation.id || task.is_terminating)

@@ -1,11 +1,10 @@
 //! Finds out without admission whether a spec can run: a real API server validates its objects and
 //! pods, and real etcd starts.
-#![allow(deprecated, reason = "the released adapter renders without a cluster")]
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-use etcd_warden::controller::render::{RenderInputs, Rendered, Settings, render};
+use etcd_warden::controller::render::{Installation, Rendered, Settings, Target, render_for};
 use etcd_warden::controller::{Etcd, Kind};
 use etcd_warden::member::Config;
 use serde_json::{Value, json};
@@ -45,12 +44,13 @@ impl Runner {
         }
         let etcd = Etcd::read(&serde_json::from_value(stored).unwrap())
             .map_err(|error| error.to_string())?;
-        let images = Settings {
+        let mut installation = Installation::default();
+        installation.settings = Settings {
             etcd_image: Some("etcd:v3.6.4".to_owned()),
             agent_image: "etcd-warden:1".to_owned(),
         };
-        let rendered =
-            render(&etcd, &images, &RenderInputs::default()).map_err(|error| error.to_string())?;
+        let rendered = render_for(&installation, &etcd, &Target::from_etcd(&etcd))
+            .map_err(|error| error.to_string())?;
         for Rendered { kind, object, .. } in &rendered {
             self.create(kind.api_version(), kind.resource().split('.').next().unwrap(), object)?;
         }
