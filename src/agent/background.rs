@@ -6,7 +6,7 @@ use std::future::pending;
 use futures_util::future::BoxFuture;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::member::ActionRequest;
+use crate::member::TaskRequest;
 
 /// Why a task has failed. Only the message is reported.
 pub(super) type TaskFailure = Box<dyn Error + Send + Sync>;
@@ -20,12 +20,12 @@ pub(super) type DetachedWork = BoxFuture<'static, TaskOutcome>;
 /// A task that has begun. Dropping this value abandons the task, which begins again after etcd's
 /// next start.
 pub(super) struct RunningTask {
-    request: ActionRequest,
+    request: TaskRequest,
     work: AbortOnDropHandle<TaskOutcome>,
 }
 
 impl RunningTask {
-    pub(super) fn begin(request: ActionRequest, work: DetachedWork) -> Self {
+    pub(super) fn begin(request: TaskRequest, work: DetachedWork) -> Self {
         Self { request, work: AbortOnDropHandle::new(tokio::spawn(work)) }
     }
 
@@ -41,7 +41,7 @@ impl RunningTask {
 
     /// Waits until the task has finished, and takes the task out of the option. Never returns if
     /// there is no task.
-    pub(super) async fn end(task: &mut Option<Self>) -> (ActionRequest, TaskOutcome) {
+    pub(super) async fn end(task: &mut Option<Self>) -> (TaskRequest, TaskOutcome) {
         let Some(running) = task else { return pending().await };
 
         let done = (&mut running.work).await.unwrap_or_else(|error| Err(error.into()));
@@ -55,7 +55,7 @@ impl RunningTask {
 /// done.
 #[derive(Default)]
 pub(super) struct VolumeTask {
-    pub(super) request: Option<ActionRequest>,
+    pub(super) request: Option<TaskRequest>,
     pub(super) running: Option<RunningTask>,
 }
 

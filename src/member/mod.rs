@@ -9,7 +9,7 @@
 //! | controller | agent | annotation [`BOOTSTRAP_PERMIT`] on the member's pod | [`BootstrapPermit`]: how to bootstrap a cluster |
 //! | controller | agent | annotation [`REMOVAL_REQUEST`] on the member's pod | [`RemovalRequest`]: which member to remove |
 //! | controller | agent | annotation [`EVICTION_REQUEST`] on a member's pod | [`EvictionRequest`]: which member to remove, without letting it join again |
-//! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`ActionRequest`]: what to do once |
+//! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`TaskRequest`]: what to do once |
 //! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
 //! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
@@ -49,11 +49,9 @@ pub use report::{
     Alarm, Eviction, Expiring, Listed, Progress, Report, Role, TaskResult, TooLong, Volume,
     WaitReason, Waiting,
 };
-#[allow(deprecated)]
-pub use requests::TaskRequest;
 pub use requests::{
-    Action, ActionRequest, BootstrapPermit, EvictionRequest, Preparation, RemovalRequest,
-    RestoreRequest, SnapshotRequest, Task,
+    BootstrapPermit, EvictionRequest, Preparation, RemovalRequest, RestoreRequest, SnapshotRequest,
+    Task, TaskRequest,
 };
 pub use security::{Authentication, PasswordRef, SecurityReport};
 pub use starts::{SeenStarts, Starts};

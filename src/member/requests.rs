@@ -110,10 +110,8 @@ pub struct EvictionRequest {
     pub peer_urls: Vec<String>,
 }
 
-/// Asks a member to do something once.
+/// Asks a member to do something once. An agent ignores a task that it doesn't know.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-#[deprecated = "use `ActionRequest`, which has all tasks"]
 pub struct TaskRequest {
     /// Names the occasion, such as the time of a schedule. The member does nothing twice for the
     /// same occasion.
@@ -122,7 +120,7 @@ pub struct TaskRequest {
     pub task: Task,
 }
 
-/// What a member can be asked to do.
+/// Everything that a member can be asked to do once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Task {
@@ -133,34 +131,6 @@ pub enum Task {
     },
     /// Take over leadership.
     Lead,
-}
-
-impl Task {
-    /// Returns the name of this kind of task.
-    pub const fn kind(&self) -> &'static str {
-        match self {
-            Self::Defragment { .. } => "defragment",
-            Self::Lead => "lead",
-        }
-    }
-}
-
-/// Asks a member for any task. Extends the format of [`TaskRequest`]: an agent ignores an unknown
-/// task.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ActionRequest {
-    /// Names the occasion. The member does nothing twice for the same occasion.
-    pub occasion: String,
-    /// What to do.
-    pub task: Action,
-}
-
-/// Everything that a member can be asked to do once.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
-#[non_exhaustive]
-pub enum Action {
     /// Drop the history of the cluster's keys.
     Compact {
         /// The oldest revision that stays. `None` for the current revision.
@@ -214,12 +184,9 @@ pub enum Action {
     },
     /// Cancel etcd's downgrade, if one is enabled.
     CancelDowngrade,
-    /// What agents of all releases can do.
-    #[serde(untagged)]
-    Task(Task),
 }
 
-impl Action {
+impl Task {
     /// Whether the result is in the report's stamp, for as long as the request stands.
     pub(crate) const fn is_comparison(&self) -> bool {
         matches!(self, Self::CompareMembers | Self::HashMembers)
@@ -228,6 +195,8 @@ impl Action {
     /// Returns the name of this kind of task.
     pub const fn kind(&self) -> &'static str {
         match self {
+            Self::Defragment { .. } => "defragment",
+            Self::Lead => "lead",
             Self::Compact { .. } => "compact",
             Self::Compare { .. } => "compare",
             Self::CompareMembers => "compareMembers",
@@ -241,7 +210,6 @@ impl Action {
             Self::DisableAuthentication => "disableAuthentication",
             Self::EnableDowngrade { .. } => "enableDowngrade",
             Self::CancelDowngrade => "cancelDowngrade",
-            Self::Task(task) => task.kind(),
         }
     }
 
@@ -295,14 +263,15 @@ mod tests {
     }
 
     #[test]
-    #[allow(deprecated)]
-    fn task_request_is_read_as_an_action() {
-        for task in [Task::Lead, Task::Defragment { seconds: 5 }] {
-            let text = encode(&TaskRequest { occasion: "now".to_owned(), task: task.clone() });
-            assert_eq!(
-                decode(&text),
-                Ok(ActionRequest { occasion: "now".to_owned(), task: Action::Task(task) })
-            );
+    fn first_tasks_keep_the_json_that_every_agent_reads() {
+        for (task, json) in [
+            (Task::Lead, r#""lead""#),
+            (Task::Defragment { seconds: 5 }, r#"{"defragment":{"seconds":5}}"#),
+        ] {
+            let request = TaskRequest { occasion: "now".to_owned(), task };
+            let text = format!(r#"{{"format":1,"occasion":"now","task":{json}}}"#);
+            assert_eq!(encode(&request), text);
+            assert_eq!(decode(&text), Ok(request));
         }
     }
 

@@ -12,9 +12,9 @@ use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
 use crate::member::users::Users;
 use crate::member::{
-    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord,
-    Config, DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef,
-    REMOVAL_REQUEST, RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TASK_REQUEST,
+    BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord, Config,
+    DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST,
+    RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TASK_REQUEST, TaskRequest,
     TooLong, WaitReason, format,
 };
 
@@ -105,7 +105,7 @@ pub struct OwnPod {
     permit: Option<BootstrapPermit>,
     removal_request: Option<RemovalRequest>,
     eviction_request: Option<EvictionRequest>,
-    action_request: Option<ActionRequest>,
+    task_request: Option<TaskRequest>,
     report: Option<Report>,
 }
 
@@ -260,7 +260,7 @@ impl ApiServer {
             removal_request: decode_annotation(&metadata, REMOVAL_REQUEST).map_err(unusable)?,
             eviction_request: decode_annotation(&metadata, EVICTION_REQUEST).map_err(unusable)?,
             // A later release may know other tasks.
-            action_request: decode_annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
+            task_request: decode_annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
             // A report that can't be read is from another release, and will be overwritten.
             report: decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default(),
             version: metadata.resource_version,
@@ -379,8 +379,8 @@ impl OwnPod {
     }
 
     /// Returns what the controller asks this member to do.
-    pub(crate) const fn action_request(&self) -> Option<&ActionRequest> {
-        self.action_request.as_ref()
+    pub(crate) const fn task_request(&self) -> Option<&TaskRequest> {
+        self.task_request.as_ref()
     }
 
     /// Returns the last report of this pod.

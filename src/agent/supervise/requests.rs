@@ -8,7 +8,7 @@ use crate::agent::membership::leave;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
 use crate::data_dir::database::auth_revision;
-use crate::member::{Action, Config, Eviction, EvictionRequest, MemberId};
+use crate::member::{Config, Eviction, EvictionRequest, MemberId, Task};
 
 impl Agent {
     /// Takes a step of a requested removal, and reports the progress.
@@ -69,7 +69,7 @@ impl Agent {
     pub(super) async fn compare_on_request(&mut self, comparer: &mut Comparer, pod: &OwnPod) {
         let Some(reporter) = &mut self.reporter else { return };
         comparer.note_members(&reporter.report().members);
-        let Some(request) = pod.action_request().filter(|request| request.task.is_comparison())
+        let Some(request) = pod.task_request().filter(|request| request.task.is_comparison())
         else {
             comparer.reset();
             reporter.stamp().comparing = None;
@@ -86,7 +86,7 @@ impl Agent {
             let subject =
                 self.members_to_compare(&seen, seen.live.voters().map(|voter| voter.id).collect());
             comparer.begin(ComparedMembers {
-                allows_pause: request.task == Action::HashMembers,
+                allows_pause: request.task == Task::HashMembers,
                 ..subject
             });
         }

@@ -15,7 +15,7 @@ use crate::agent::membership::leave;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::MembershipState;
-use crate::member::{Action, ActionRequest, ClusterId, MemberId, Task};
+use crate::member::{ClusterId, MemberId, Task, TaskRequest};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// The cluster as the agent has observed it, or why it couldn't.
@@ -147,9 +147,9 @@ impl Agent {
         pod: &OwnPod,
         status: &StatusResponse,
     ) -> Option<Defragmentation> {
-        let ActionRequest { task, occasion, .. } = pod.action_request()?;
+        let TaskRequest { task, occasion } = pod.task_request()?;
         let has_result = self.reporter.as_mut()?.report().result_of(occasion).is_some();
-        if has_result || !matches!(task, Action::Task(Task::Defragment { .. })) {
+        if has_result || !matches!(task, Task::Defragment { .. }) {
             return None;
         }
 

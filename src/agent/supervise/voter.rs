@@ -38,7 +38,7 @@ impl Agent {
         }
 
         if run.task.is_none()
-            && let Some(request) = pod.and_then(OwnPod::action_request)
+            && let Some(request) = pod.and_then(OwnPod::task_request)
         {
             run.task = self.begin_task(facts, request, status).await;
             if run.task.is_some() {

@@ -19,7 +19,7 @@ use crate::agent::decide::origin::CheckedLists;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
 use crate::etcd_client::Endpoint;
-use crate::member::{Action, ActionRequest, MemberId, Task, TaskResult};
+use crate::member::{MemberId, Task, TaskRequest, TaskResult};
 use crate::pb::etcdserverpb::StatusResponse;
 use crate::text::shortened;
 
@@ -37,7 +37,7 @@ impl Agent {
     pub(super) async fn begin_task(
         &mut self,
         facts: &Facts,
-        request: &ActionRequest,
+        request: &TaskRequest,
         status: &StatusResponse,
     ) -> Option<RunningTask> {
         if self.reporter.as_mut()?.report().result_of(&request.occasion).is_some() {
@@ -46,35 +46,33 @@ impl Agent {
 
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let work = match request.task {
-            Action::Task(Task::Defragment { seconds }) => {
-                self.defragment(facts, own, status, seconds).await
-            }
-            Action::Task(Task::Lead) => self.lead(own).await.map(finished_work),
-            Action::Compact { revision } => {
+            Task::Defragment { seconds } => self.defragment(facts, own, status, seconds).await,
+            Task::Lead => self.lead(own).await.map(finished_work),
+            Task::Compact { revision } => {
                 self.own_etcd().map(|own| compact::compact(own, revision).boxed())
             }
-            Action::Compare { without } => self.compare(without).await,
-            Action::ClearCorruption => self.clear_corruption().await,
-            Action::EnableAuthentication { ref root, ref application } => {
+            Task::Compare { without } => self.compare(without).await,
+            Task::ClearCorruption => self.clear_corruption().await,
+            Task::EnableAuthentication { ref root, ref application } => {
                 let api = self.context.api.clone();
                 let root = root.clone();
                 let application = application.clone();
                 self.own_etcd()
                     .map(|own| authentication::enable(own, api, root, application).boxed())
             }
-            Action::SyncUsers { ref revision } => self.own_etcd().map(|own| {
+            Task::SyncUsers { ref revision } => self.own_etcd().map(|own| {
                 authentication::sync(own, self.context.api.clone(), revision.clone()).boxed()
             }),
-            Action::DisableAuthentication => {
+            Task::DisableAuthentication => {
                 self.own_etcd().map(|own| authentication::disable(own).boxed())
             }
-            Action::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
-            Action::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),
-            Action::CompareMembers
-            | Action::HashMembers
-            | Action::Inspect { .. }
-            | Action::Prepare(_)
-            | Action::Discard { .. } => {
+            Task::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
+            Task::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),
+            Task::CompareMembers
+            | Task::HashMembers
+            | Task::Inspect { .. }
+            | Task::Prepare(_)
+            | Task::Discard { .. } => {
                 return None;
             }
         };
@@ -87,13 +85,11 @@ impl Agent {
     pub(super) async fn end_task(
         &mut self,
         facts: &Facts,
-        request: ActionRequest,
+        request: TaskRequest,
         done: TaskOutcome,
     ) {
         let done = match (&request.task, done) {
-            (Action::Task(Task::Defragment { .. }), Ok(done)) => {
-                self.after_defragmentation(facts, done).await
-            }
+            (Task::Defragment { .. }, Ok(done)) => self.after_defragmentation(facts, done).await,
             (_, done) => done,
         };
 

@@ -18,7 +18,7 @@ use crate::backup::replay::Recovered;
 use crate::backup::salvage::salvage;
 use crate::backup::tools::Tools;
 use crate::data_dir::wal;
-use crate::member::{Action, ClusterId, Preparation, Scheme};
+use crate::member::{ClusterId, Preparation, Scheme, Task};
 
 /// How long the agent waits for a task, so that a quick result is part of the next report.
 const QUICK_RESULT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -34,7 +34,7 @@ impl Agent {
         etcd_runs: bool,
     ) -> bool {
         if let Some(pod) = pod {
-            let request = pod.action_request().filter(|request| request.task.is_about_volume());
+            let request = pod.task_request().filter(|request| request.task.is_about_volume());
             if request != self.volume_task.request.as_ref() {
                 self.abandon_volume_task().await;
                 self.volume_task.request = request.cloned();
@@ -46,7 +46,7 @@ impl Agent {
         // The facts are from before etcd started, when the volume may have had no data.
         let is_own = |from| has_wal_of(&self.context.volume, from);
         let stops_etcd =
-            matches!(&request.task, Action::Prepare(new) if new.from.is_some_and(is_own));
+            matches!(&request.task, Task::Prepare(new) if new.from.is_some_and(is_own));
         let is_done = self
             .reporter
             .as_mut()
@@ -74,7 +74,7 @@ impl Agent {
             running.abort().await;
         }
 
-        let Some(Action::Prepare(_)) = self.volume_task.request.take().map(|request| request.task)
+        let Some(Task::Prepare(_)) = self.volume_task.request.take().map(|request| request.task)
         else {
             return;
         };
@@ -84,12 +84,12 @@ impl Agent {
         }
     }
 
-    fn volume_work(&self, facts: &Facts, action: &Action) -> DetachedWork {
+    fn volume_work(&self, facts: &Facts, task: &Task) -> DetachedWork {
         let volume = self.context.volume.clone();
-        match action.clone() {
-            Action::Inspect { cluster } => blocking(move || inspect(&volume, cluster)),
-            Action::Discard { cluster } => blocking(move || discard(&volume, cluster)),
-            Action::Prepare(new) => {
+        match task.clone() {
+            Task::Inspect { cluster } => blocking(move || inspect(&volume, cluster)),
+            Task::Discard { cluster } => blocking(move || discard(&volume, cluster)),
+            Task::Prepare(new) => {
                 let facts = with_peer_scheme_of(&new.permit.initial_cluster, facts);
                 async move { prepare(&volume, &facts, &new).await }.boxed()
             }

@@ -4,7 +4,7 @@
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL};
-use crate::member::Action;
+use crate::member::Task;
 use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
@@ -30,9 +30,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     };
 
     let allows_pause = observed.wished_comparison() == Some(ALLOW_PAUSE);
-    let action = if allows_pause { Action::HashMembers } else { Action::CompareMembers };
-    let request =
-        Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Operation);
+    let task = if allows_pause { Task::HashMembers } else { Task::CompareMembers };
+    let request = Proposal::new(Write::task(pod, occasion, task), Cost::Turn, Priority::Operation);
     let preface = match held.first() {
         Some(next) => format!("the removal of {next} waits for a comparison of all voters: "),
         None => "the keys are compared again once all members are healthy: ".to_owned(),

@@ -18,9 +18,9 @@ use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::stamp::{Stamp, VALID};
 use crate::member::{
-    ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest,
-    MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport,
-    SnapshotRequest, TASK_REQUEST, Usage, WaitReason, Waiting,
+    BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT,
+    REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest,
+    TASK_REQUEST, TaskRequest, Usage, WaitReason, Waiting,
 };
 
 impl ReportState {
@@ -132,7 +132,7 @@ impl Pod {
         Some(read)
     }
 
-    pub(in crate::controller) fn set_task(&mut self, mut request: Option<ActionRequest>) {
+    pub(in crate::controller) fn set_task(&mut self, mut request: Option<TaskRequest>) {
         let comparison = request.take_if(|request| request.task.is_comparison());
         self.comparison_requested = comparison.map(|request| request.occasion);
         self.task_requested = request.map(|request| request.occasion);

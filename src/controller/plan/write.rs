@@ -12,8 +12,7 @@ use crate::controller::render::Rendered;
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
 use crate::member::{
-    Action, ActionRequest, BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest,
-    SnapshotRequest,
+    BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, SnapshotRequest, Task, TaskRequest,
 };
 
 /// One write to the API server. A write to an existing object fails if the object has changed since
@@ -86,7 +85,7 @@ pub(in crate::controller) enum Write {
     RequestRemoval(VersionedRef, RemovalRequest),
     /// Asks a member to remove another member that can't remove itself.
     RequestEviction(VersionedRef, EvictionRequest),
-    RequestTask(VersionedRef, ActionRequest),
+    RequestTask(VersionedRef, TaskRequest),
     /// Revokes a pod's requests for a removal, an eviction and a task.
     RevokeRequests(VersionedRef),
     RevokeTask(VersionedRef),
@@ -163,8 +162,8 @@ impl Write {
         Self::ReplacePod { pod: pod.into(), because }
     }
 
-    pub(in crate::controller) fn task(pod: &Pod, occasion: String, task: Action) -> Self {
-        Self::RequestTask(pod.into(), ActionRequest { occasion, task })
+    pub(in crate::controller) fn task(pod: &Pod, occasion: String, task: Task) -> Self {
+        Self::RequestTask(pod.into(), TaskRequest { occasion, task })
     }
 
     pub(in crate::controller) fn delete(object: &LiveObject) -> Self {
@@ -308,16 +307,12 @@ impl Write {
                 (TO_LEAVE, format!("the removal of {}", request.name))
             }
             Self::StopSource(member, _) => (TO_LEAVE, format!("the stop of {member}")),
-            Self::RequestTask(pod, ActionRequest { task, .. }) => {
+            Self::RequestTask(pod, TaskRequest { task, .. }) => {
                 let needs: &[Need] = match task {
-                    Action::Prepare(_) | Action::Inspect { .. } => {
-                        &[Template, Configuration, Requests]
-                    }
-                    Action::EnableAuthentication { .. }
-                    | Action::SyncUsers { .. }
-                    | Action::EnableDowngrade { .. } => {
-                        &[Template, Configuration, Access, Requests]
-                    }
+                    Task::Prepare(_) | Task::Inspect { .. } => &[Template, Configuration, Requests],
+                    Task::EnableAuthentication { .. }
+                    | Task::SyncUsers { .. }
+                    | Task::EnableDowngrade { .. } => &[Template, Configuration, Access, Requests],
                     _ => &[Requests],
                 };
                 (needs, format!("the task {} of {}", task.kind(), pod.name))

@@ -12,7 +12,7 @@ use crate::etcd::{
     ALLOW_QUORUM_LOSS, ConditionStatus, ConditionType, Operation, OwnedCondition,
     OwnedMemberStatus, OwnedStatus,
 };
-use crate::member::{Action, Task, WaitReason};
+use crate::member::{Task, WaitReason};
 use crate::text::shortened;
 
 /// One event about an Etcd.
@@ -292,8 +292,8 @@ fn write_taken(write: &Write) -> Option<EtcdEvent> {
         }
         Write::RequestTask(pod, request) => {
             let what = match request.task {
-                Action::Task(Task::Defragment { .. }) => "defragment its database",
-                Action::Task(Task::Lead) => "lead the cluster",
+                Task::Defragment { .. } => "defragment its database",
+                Task::Lead => "lead the cluster",
                 _ => return None,
             };
             let text = format!("{} is asked to {what}", pod.name);

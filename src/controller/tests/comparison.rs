@@ -4,7 +4,7 @@ use super::*;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
 use crate::etcd::source_names::url_checksum;
-use crate::member::Action;
+use crate::member::Task;
 use crate::member::comparison::{Comparison, Scope, Verdict};
 
 /// Their ids are their positions.
@@ -30,7 +30,7 @@ impl World {
     pub(super) fn find_members_equal(&mut self) {
         let writes = self.settle();
         let [Write::RequestTask(asked, request)] = &writes[..] else { panic!("{writes:?}") };
-        assert_eq!(request.task, Action::CompareMembers);
+        assert_eq!(request.task, Task::CompareMembers);
         agree(
             self.pods.iter_mut().find(|pod| pod.name == asked.name).unwrap(),
             request.occasion.clone(),
@@ -350,8 +350,7 @@ fn request_survives_the_pause_of_its_own_member() {
 
 #[test]
 fn annotation_requests_a_comparison_and_allows_its_pause() {
-    for (value, action) in [("keys", Action::CompareMembers), ("allow-pause", Action::HashMembers)]
-    {
+    for (value, task) in [("keys", Task::CompareMembers), ("allow-pause", Task::HashMembers)] {
         let mut world = with_two_sources();
         world.record("9");
         world.settle();
@@ -360,7 +359,7 @@ fn annotation_requests_a_comparison_and_allows_its_pause() {
         let [Write::RequestTask(_, request)] = &world.settle()[..] else {
             panic!("nothing is requested")
         };
-        assert_eq!(request.task, action);
+        assert_eq!(request.task, task);
         assert_eq!(world.condition("ScaleOperationComplete").reason, "NoScaleOperation");
         agree(&mut world.pods[2], request.occasion.clone());
         assert_eq!(world.settle(), []);

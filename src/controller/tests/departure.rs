@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
-use crate::member::{Action, Eviction, EvictionRequest, Task, TaskResult};
+use crate::member::{Eviction, EvictionRequest, Task, TaskResult};
 
 /// Returns an Etcd of three members of which the spec wants one, and whose members know that.
 fn shrinking() -> World {
@@ -382,7 +382,7 @@ fn leadership_is_requested_once_before_a_source_member_stops() {
         let writes = world.settle();
         let [Write::RequestTask(pod, request)] = &writes[..] else { panic!("{writes:?}") };
 
-        assert_eq!((pod.name.as_str(), &request.task), ("main-0", &Action::Task(Task::Lead)));
+        assert_eq!((pod.name.as_str(), &request.task), ("main-0", &Task::Lead));
         let (kind, occasion) = (request.task.kind().to_owned(), request.occasion.clone());
         world.pods[0].task_requested = Some(occasion.clone());
         assert_eq!(world.settle(), []);

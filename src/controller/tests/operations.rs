@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::etcd::{DEFRAGMENT, LEAD, RESTART};
-use crate::member::{Action, ActionRequest, Alarm, Task, TaskResult};
+use crate::member::{Alarm, Task, TaskRequest, TaskResult};
 
 fn world() -> World {
     at_rest(&three())
@@ -10,7 +10,7 @@ fn world() -> World {
 
 /// Lets every member do what it is asked to. Returns who was asked, in this order, and the task of
 /// the last one.
-fn carried_out(world: &mut World) -> (Vec<String>, Option<ActionRequest>) {
+fn carried_out(world: &mut World) -> (Vec<String>, Option<TaskRequest>) {
     let (mut asked, mut last) = (Vec::new(), None);
     while let [Write::RequestTask(pod, request)] = &world.settle()[..] {
         let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
@@ -46,9 +46,7 @@ fn databases_are_defragmented_on_schedule_and_on_request() {
         world.etcd.spec.etcd.defragmentation_schedule = Some(schedule.to_owned());
         let (asked, last) = carried_out(&mut world);
         assert_eq!(asked, if is_due { &all[..] } else { &[] }, "{schedule}");
-        assert!(
-            last.is_none_or(|last| last.task == Action::Task(Task::Defragment { seconds: 900 }))
-        );
+        assert!(last.is_none_or(|last| last.task == Task::Defragment { seconds: 900 }));
     }
 
     for (time, is_due) in [
@@ -87,7 +85,7 @@ fn member_is_asked_to_lead() {
     let mut world = world();
     annotate(&mut world, LEAD, "main-2 2026-11-29T20:09:00Z");
     let (asked, last) = carried_out(&mut world);
-    assert_eq!((asked, last.unwrap().task), (vec!["main-2".to_owned()], Action::Task(Task::Lead)));
+    assert_eq!((asked, last.unwrap().task), (vec!["main-2".to_owned()], Task::Lead));
 }
 
 #[test]
@@ -297,7 +295,7 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
     report_mut(&mut world.pods[0]).alarms =
         vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(0) }];
     for _ in 0..20 {
-        let Some(Write::RequestTask(seen, ActionRequest { occasion, task })) = world.settle().pop()
+        let Some(Write::RequestTask(seen, TaskRequest { occasion, task })) = world.settle().pop()
         else {
             continue;
         };

@@ -20,8 +20,8 @@ use crate::member::format::{decode, encode};
 use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
 use crate::member::{
-    Action, ActionRequest, BackupReport, ClusterRecord, Config, LastEntry, Report, SecurityReport,
-    SnapshotRequest, Starts, Task, Usage,
+    BackupReport, ClusterRecord, Config, LastEntry, Report, SecurityReport, SnapshotRequest,
+    Starts, Task, TaskRequest, Usage,
 };
 
 /// Key of the [`Protection`] in the members' ConfigMap.
@@ -129,11 +129,11 @@ fn each_parameter_of_an_operation_is_read() {
     }
 }
 
-/// Checks that each pattern matches one of the actions. It only compiles if the patterns are
+/// Checks that each pattern matches one of the tasks. It only compiles if the patterns are
 /// exhaustive.
 macro_rules! assert_each_occurs {
-    ($actions:expr, $($kind:pat_param),+ $(,)?) => {
-        let found: Vec<_> = $actions.map(|action| match action { $($kind => stringify!($kind)),+ }).collect();
+    ($tasks:expr, $($kind:pat_param),+ $(,)?) => {
+        let found: Vec<_> = $tasks.map(|task| match task { $($kind => stringify!($kind)),+ }).collect();
         for kind in [$(stringify!($kind)),+] {
             assert!(found.contains(&kind), "add {kind} to this release's task-requests.jsonl");
         }
@@ -144,22 +144,22 @@ macro_rules! assert_each_occurs {
 fn each_kind_of_request_is_stored_and_read_whole() {
     let requests = read_stored("task-requests.jsonl");
     assert_each_occurs!(
-        requests.iter().map(|stored| decode_whole::<ActionRequest>(stored).task),
-        Action::Compact { .. },
-        Action::Compare { .. },
-        Action::CompareMembers,
-        Action::HashMembers,
-        Action::ClearCorruption,
-        Action::Inspect { .. },
-        Action::Prepare(_),
-        Action::Discard { .. },
-        Action::EnableAuthentication { .. },
-        Action::SyncUsers { .. },
-        Action::DisableAuthentication,
-        Action::EnableDowngrade { .. },
-        Action::CancelDowngrade,
-        Action::Task(Task::Defragment { .. }),
-        Action::Task(Task::Lead),
+        requests.iter().map(|stored| decode_whole::<TaskRequest>(stored).task),
+        Task::Compact { .. },
+        Task::Compare { .. },
+        Task::CompareMembers,
+        Task::HashMembers,
+        Task::ClearCorruption,
+        Task::Inspect { .. },
+        Task::Prepare(_),
+        Task::Discard { .. },
+        Task::EnableAuthentication { .. },
+        Task::SyncUsers { .. },
+        Task::DisableAuthentication,
+        Task::EnableDowngrade { .. },
+        Task::CancelDowngrade,
+        Task::Defragment { .. },
+        Task::Lead,
     );
 
     for stored in read_stored("snapshot-requests.jsonl") {

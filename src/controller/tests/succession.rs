@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::etcd::FormerCluster;
-use crate::member::{Action, ActionRequest, LastEntry, TaskResult};
+use crate::member::{LastEntry, Task, TaskRequest, TaskResult};
 
 /// Lets the members answer with these terms and indices. Returns the pod that is asked to prepare
 /// the new cluster.
@@ -17,12 +17,12 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
         }
 
         for write in decided.writes {
-            let Write::RequestTask(seen, ActionRequest { occasion, task }) = write else {
+            let Write::RequestTask(seen, TaskRequest { occasion, task }) = write else {
                 continue;
             };
             let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
             pod.task_requested = Some(occasion.clone());
-            if matches!(task, Action::Prepare(_)) {
+            if matches!(task, Task::Prepare(_)) {
                 return Some(pod.name.clone());
             }
 

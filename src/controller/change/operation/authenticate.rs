@@ -18,7 +18,7 @@ use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{OpStage, OpState};
 use crate::member::security::{Logins, PASSWORD};
 use crate::member::users::Users;
-use crate::member::{Action, Authentication, PasswordRef};
+use crate::member::{Authentication, PasswordRef, Task};
 
 pub(in crate::controller) const NAME: &str = "syncAuthentication";
 const DISABLED: &str = "disabled";
@@ -113,14 +113,14 @@ impl OperationKind for SyncAuthentication {
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let security = &observed.security;
         let failed = |why: &str| Next::Failed(OpFault::new(NOT_READY, why));
-        let (revision, action) = match &security.wanted.authentication {
+        let (revision, task) = match &security.wanted.authentication {
             None if security.next.authentication.is_none() => {
                 return failed("the spec doesn't ask for authentication");
             }
-            None => (DISABLED, Action::DisableAuthentication),
+            None => (DISABLED, Task::DisableAuthentication),
             Some(wanted) => match &security.passwords {
                 Some(Ok(revision)) => {
-                    (revision.as_str(), action_to_enable(observed, &wanted.root, revision))
+                    (revision.as_str(), task_to_enable(observed, &wanted.root, revision))
                 }
                 Some(Err(why)) => return failed(&why.to_string()),
                 None => return Next::Waits("there is no cluster yet".to_owned()),
@@ -152,14 +152,14 @@ impl OperationKind for SyncAuthentication {
             );
         }
 
-        let knows_action =
-            |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(pod).is_some();
+        let knows_task =
+            |pod: &Pod| !matches!(task, Task::SyncUsers { .. }) || logins(pod).is_some();
         let pod = match available_pods(observed)
             .filter(|pod| has_key(pod))
-            .min_by_key(|pod| !knows_action(pod))
+            .min_by_key(|pod| !knows_task(pod))
         {
             None => return Next::Waits("no member has a quorum".to_owned()),
-            Some(pod) if knows_action(pod) => pod,
+            Some(pod) if knows_task(pod) => pod,
             Some(_) => {
                 return Next::Waits("waits until a member runs the present etcd-warden".to_owned());
             }
@@ -170,17 +170,17 @@ impl OperationKind for SyncAuthentication {
             StageEntry::new(OpStage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
         Next::Propose(
             stage,
-            Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair),
+            Proposal::new(Write::task(pod, occasion, task), Cost::Turn, Priority::Repair),
         )
     }
 }
 
-fn action_to_enable(observed: &Observed, root: &PasswordRef, revision: &str) -> Action {
+fn task_to_enable(observed: &Observed, root: &PasswordRef, revision: &str) -> Task {
     if observed.target.users.is_some() || !observed.etcd.desired().users().is_empty() {
-        return Action::SyncUsers { revision: revision.to_owned() };
+        return Task::SyncUsers { revision: revision.to_owned() };
     }
     let application = PasswordRef::new(OwnSecret::Binding.name(&observed.etcd.name), PASSWORD);
-    Action::EnableAuthentication { root: root.clone(), application }
+    Task::EnableAuthentication { root: root.clone(), application }
 }
 
 /// Whether the agent in a pod signs its own tokens. Only such an agent reports whether

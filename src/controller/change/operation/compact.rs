@@ -9,7 +9,7 @@ use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::{Action, Role};
+use crate::member::{Role, Task};
 
 pub(super) const NAME: &str = "compact";
 
@@ -50,7 +50,7 @@ impl OperationKind for Compact {
         let message = format!("{} is asked to compact the history", pod.name);
         let stage =
             StageEntry::new(OpStage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
-        let task = Write::task(pod, occasion, Action::Compact { revision: self.revision });
+        let task = Write::task(pod, occasion, Task::Compact { revision: self.revision });
         let priority =
             if observed.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };
         Next::Propose(stage.within(TIMEOUT_SECONDS), Proposal::new(task, Cost::Turn, priority))

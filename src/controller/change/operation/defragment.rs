@@ -8,7 +8,7 @@ use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Duration;
 use crate::etcd::operation::OpStage;
-use crate::member::{Action, Role, Task};
+use crate::member::{Role, Task};
 
 pub(in crate::controller) const NAME: &str = "defragment";
 
@@ -57,7 +57,7 @@ impl OperationKind for Defragment {
         let message = format!("{} is asked to defragment its database", pod.name);
         let stage =
             StageEntry::new(OpStage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
-        let task = Write::task(pod, occasion, Action::Task(Task::Defragment { seconds }));
+        let task = Write::task(pod, occasion, Task::Defragment { seconds });
         let priority = if is_full { Priority::Remedy } else { Priority::Operation };
         let proposal = Proposal::new(task, Cost::Voter, priority);
         Next::Propose(stage.within(seconds.saturating_add(MARGIN_SECONDS)), proposal)

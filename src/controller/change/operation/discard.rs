@@ -10,7 +10,7 @@ use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{FormerCluster, Operation};
-use crate::member::{Action, ClusterId, WaitReason};
+use crate::member::{ClusterId, Task, WaitReason};
 
 pub(super) const NAME: &str = "discard";
 
@@ -94,7 +94,7 @@ impl OperationKind for Discard {
         let task = Write::task(
             pod,
             occasion,
-            Action::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) },
+            Task::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) },
         );
         Next::Propose(stage, Proposal::new(task, Cost::Turn, Priority::Operation))
     }

@@ -24,7 +24,7 @@ use crate::controller::render::Destination;
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::{OpStage, OpState};
 use crate::etcd::{Minor, Operation};
-use crate::member::Action;
+use crate::member::Task;
 
 pub(super) const NAME: &str = DOWNGRADE;
 /// The parameter that holds the earlier minor version, once the snapshot is taken.
@@ -78,12 +78,12 @@ impl OperationKind for Downgrade {
             return Next::Failed(OpFault::new("ERR_CANCELLED", why));
         }
         let Some(enabled) = operation.results_of(OpStage::Enable).next() else {
-            let action = Action::EnableDowngrade { minor: minor.to_string() };
-            return request_task(observed, operation, OpStage::Enable, action);
+            let task = Task::EnableDowngrade { minor: minor.to_string() };
+            return request_task(observed, operation, OpStage::Enable, task);
         };
         if enabled.failed || !is_wanted || operation.stage() == Some(OpStage::Cancel) {
             return match operation.results_of(OpStage::Cancel).next() {
-                None => request_task(observed, operation, OpStage::Cancel, Action::CancelDowngrade),
+                None => request_task(observed, operation, OpStage::Cancel, Task::CancelDowngrade),
                 Some(_) if enabled.failed => end_with(enabled),
                 Some(cancelled) if cancelled.failed => end_with(cancelled),
                 Some(_) => {
@@ -156,12 +156,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     done
 }
 
-fn request_task(
-    observed: &Observed,
-    operation: &Operation,
-    stage: OpStage,
-    action: Action,
-) -> Next {
+fn request_task(observed: &Observed, operation: &Operation, stage: OpStage, task: Task) -> Next {
     let occasion = format!("{}, {stage}", operation.occasion());
     if let Some(next) = follow_task(observed, operation, stage, &occasion) {
         return next;
@@ -176,10 +171,7 @@ fn request_task(
     let message =
         format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
     let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message);
-    Next::Propose(
-        stage,
-        Proposal::new(Write::task(pod, occasion, action), cost, Priority::Operation),
-    )
+    Next::Propose(stage, Proposal::new(Write::task(pod, occasion, task), cost, Priority::Operation))
 }
 
 /// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read

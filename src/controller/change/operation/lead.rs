@@ -10,7 +10,7 @@ use crate::controller::observe::Observed;
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::{Action, Task};
+use crate::member::Task;
 
 pub(super) const NAME: &str = "lead";
 
@@ -48,7 +48,7 @@ impl OperationKind for Lead {
             Some(self.member.clone()),
             format!("{} is asked to lead", pod.name),
         );
-        let task = Write::task(pod, occasion, Action::Task(Task::Lead));
+        let task = Write::task(pod, occasion, Task::Lead);
         Next::Propose(
             stage.within(TIMEOUT_SECONDS),
             Proposal::new(task, Cost::Voter, Priority::Operation),

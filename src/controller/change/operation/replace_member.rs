@@ -23,7 +23,7 @@ use crate::controller::observe::{CORRUPT, Membership, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::{Action, EvictionRequest, MemberId, RemovalRequest};
+use crate::member::{EvictionRequest, MemberId, RemovalRequest, Task};
 
 pub(super) const NAME: &str = "replaceMember";
 
@@ -137,7 +137,7 @@ impl OperationKind for ReplaceMember {
             return self.remove(observed, ordinal, former);
         }
         if let Some(next) =
-            self.compare(observed, operation, OpStage::ClearAlarm, Action::ClearCorruption)
+            self.compare(observed, operation, OpStage::ClearAlarm, Task::ClearCorruption)
         {
             return next;
         }
@@ -231,7 +231,7 @@ impl ReplaceMember {
             return Some(wait);
         }
         if let Some(next) =
-            self.compare(observed, operation, OpStage::Compare, Action::Compare { without: id })
+            self.compare(observed, operation, OpStage::Compare, Task::Compare { without: id })
         {
             return Some(next);
         }
@@ -255,7 +255,7 @@ impl ReplaceMember {
         observed: &Observed,
         operation: &Operation,
         stage: OpStage,
-        action: Action,
+        task: Task,
     ) -> Option<Next> {
         if let Some(result) = operation.results_of(stage).next() {
             return result.failed.then(|| end_with(result));
@@ -277,10 +277,7 @@ impl ReplaceMember {
         let message = format!("{} compares the keys of the other voters", pod.name);
         let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message)
             .within(COMPARE_SECONDS);
-        Some(Next::Propose(
-            stage,
-            Proposal::new(Write::task(pod, occasion, action), cost, priority),
-        ))
+        Some(Next::Propose(stage, Proposal::new(Write::task(pod, occasion, task), cost, priority)))
     }
 
     pub(super) const fn with_new_volume(member: String) -> Self {

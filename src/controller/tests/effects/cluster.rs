@@ -10,7 +10,7 @@ use crate::etcd::operation::OpStage;
 use crate::member::format::decode;
 use crate::member::security::Logins;
 use crate::member::users::{DeclaredUser, Users};
-use crate::member::{Action, ActionRequest, Authentication, BackupReport, PasswordRef, TaskResult};
+use crate::member::{Authentication, BackupReport, PasswordRef, Task, TaskRequest, TaskResult};
 
 #[derive(Clone)]
 pub(super) struct Cluster {
@@ -181,28 +181,29 @@ impl Cluster {
         }
     }
 
-    fn answer(&mut self, pod: &str, ActionRequest { occasion, task }: ActionRequest) {
+    fn answer(&mut self, pod: &str, TaskRequest { occasion, task }: TaskRequest) {
         let kind = task.kind().to_owned();
         match task {
-            Action::SyncUsers { .. } => {
+            Task::SyncUsers { .. } => {
                 let wanted: Users =
                     decode(self.world.object_text("main-config", Users::KEY)).unwrap();
                 (self.root, self.users) = (Some(wanted.root), wanted.declared);
             }
-            Action::CompareMembers | Action::HashMembers => {
+            Task::CompareMembers | Task::HashMembers => {
                 return comparison::agree(self.pod(pod), occasion);
             }
-            Action::DisableAuthentication => self.root = None,
-            Action::EnableDowngrade { .. } => self.is_downgraded = true,
-            Action::CancelDowngrade
-            | Action::EnableAuthentication { .. }
-            | Action::Compact { .. }
-            | Action::Compare { .. }
-            | Action::ClearCorruption
-            | Action::Inspect { .. }
-            | Action::Prepare(_)
-            | Action::Discard { .. }
-            | Action::Task(_) => panic!("no warning announces {task:?}"),
+            Task::DisableAuthentication => self.root = None,
+            Task::EnableDowngrade { .. } => self.is_downgraded = true,
+            Task::CancelDowngrade
+            | Task::EnableAuthentication { .. }
+            | Task::Compact { .. }
+            | Task::Compare { .. }
+            | Task::ClearCorruption
+            | Task::Inspect { .. }
+            | Task::Prepare(_)
+            | Task::Discard { .. }
+            | Task::Defragment { .. }
+            | Task::Lead => panic!("no warning announces {task:?}"),
         }
 
         let pod = self.pod(pod);

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use crate::controller::observe::node::Placement;
 use crate::member::stamp::Stamp;
 use crate::member::{
-    ActionRequest, BackupReport, BootstrapPermit, EvictionRequest, RemovalRequest, Report,
-    SecurityReport,
+    BackupReport, BootstrapPermit, EvictionRequest, RemovalRequest, Report, SecurityReport,
+    TaskRequest,
 };
 
 /// The image of etcd, unless the spec names one.
@@ -34,7 +34,7 @@ pub(super) struct Pod {
     pub(super) permit: Option<BootstrapPermit>,
     pub(super) removal_request: Option<RemovalRequest>,
     pub(super) eviction_request: Option<EvictionRequest>,
-    pub(super) task_request: Option<ActionRequest>,
+    pub(super) task_request: Option<TaskRequest>,
     /// The occasion of a requested snapshot.
     pub(super) snapshot_request: Option<String>,
     pub(super) report: Option<(u64, Report)>,

@@ -6,7 +6,7 @@ use super::world::{SOURCE, World};
 use crate::controller::Etcd;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, find_pod, leaving};
 use crate::member::comparison::{Comparison, Verdict};
-use crate::member::{ActionRequest, ClusterId, Listed, quorum};
+use crate::member::{ClusterId, Listed, TaskRequest, quorum};
 
 impl World {
     /// Lets a pod report the comparison that it is asked for.
@@ -15,7 +15,7 @@ impl World {
         site: usize,
         ordinal: u32,
         cluster: ClusterId,
-        request: Option<&ActionRequest>,
+        request: Option<&TaskRequest>,
     ) {
         let comparison = request.filter(|request| request.task.is_comparison()).map(|request| {
             let last =

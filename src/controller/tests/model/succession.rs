@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::agent::decide::facts::Facts;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::agent::volume::succession::{Move, next_move};
-use crate::member::{Action, ClusterId, ClusterRecord, FORMER_CLUSTERS, LastEntry, Preparation};
+use crate::member::{ClusterId, ClusterRecord, FORMER_CLUSTERS, LastEntry, Preparation, Task};
 
 use super::etcd::{Log, initial};
 use super::world::{Volume, World};
@@ -74,20 +74,18 @@ impl World {
         &mut self,
         volume: &str,
         facts: &Facts,
-        action: &Action,
+        task: &Task,
     ) -> Option<String> {
         let own = self.volumes.get_mut(volume)?;
-        match action {
-            Action::Inspect { cluster } => own
+        match task {
+            Task::Inspect { cluster } => own
                 .log_of(*cluster)
                 .map(|log| LastEntry { term: 1, index: log.length as u64 }.to_string()),
-            Action::Discard { cluster } => {
+            Task::Discard { cluster } => {
                 own.aside.former.remove(cluster);
                 Some("discarded".to_owned())
             }
-            Action::Prepare(new) => {
-                self.prepare(volume, facts, new).map(|()| "prepared".to_owned())
-            }
+            Task::Prepare(new) => self.prepare(volume, facts, new).map(|()| "prepared".to_owned()),
             other => panic!("the model doesn't know {other:?}"),
         }
     }

@@ -17,7 +17,7 @@ use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{Operation, OperationResult};
-use crate::member::{Action, BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Volume};
+use crate::member::{BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Task, Volume};
 
 const INSPECTION_MESSAGE: &str = "the members are asked how far their data goes";
 
@@ -215,7 +215,7 @@ fn find_newest_pod<'a>(
         let stage = StageEntry::new(OpStage::Inspect, None, INSPECTION_MESSAGE.to_owned());
         // An agent of an earlier release doesn't know the task, and no rollout replaces that agent
         // without a quorum.
-        let task = Write::task(pod, occasion, Action::Inspect { cluster });
+        let task = Write::task(pod, occasion, Task::Inspect { cluster });
         return Err(propose_task(observed, operation, pod, stage, task, !pod.proves_quorum()));
     }
 
@@ -335,8 +335,8 @@ fn ask_to_prepare(
         format!("{} prepares the new cluster", pod.name),
     );
     let stage = StageEntry { prepares: permit.cluster(), ..stage }.within(PREPARE_SECONDS);
-    let action = Action::Prepare(Box::new(Preparation { permit, from }));
-    let task = Write::task(pod, operation.occasion(), action);
+    let preparation = Task::Prepare(Box::new(Preparation { permit, from }));
+    let task = Write::task(pod, operation.occasion(), preparation);
     Ok(propose_task(observed, operation, pod, stage, task, /* needs_template */ true))
 }
 

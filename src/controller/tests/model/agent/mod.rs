@@ -19,8 +19,8 @@ use crate::agent::report::reporter::describe_volume;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::member::stamp::RestoredVolume;
 use crate::member::{
-    Action, ActionRequest, BootstrapPermit, ClusterId, Config, EvictionRequest, Listed, MemberId,
-    RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TaskResult, WaitReason, Waiting,
+    BootstrapPermit, ClusterId, Config, EvictionRequest, Listed, MemberId, RemovalRequest, Report,
+    SOURCES_LEFT_KEY, SeenStarts, Starts, Task, TaskRequest, TaskResult, WaitReason, Waiting,
 };
 
 use super::endpoints::{Endpoints, Reply};
@@ -49,7 +49,7 @@ pub(super) struct Agent {
     withdrawal: Option<Withdrawal>,
     began: Instant,
     /// The last request for a task that only needs the volume.
-    volume_task: Option<ActionRequest>,
+    volume_task: Option<TaskRequest>,
 }
 
 /// The agent's own pod, as it was read last.
@@ -58,7 +58,7 @@ struct OwnPod {
     permit: Option<BootstrapPermit>,
     removal_request: Option<RemovalRequest>,
     eviction_request: Option<EvictionRequest>,
-    task_request: Option<ActionRequest>,
+    task_request: Option<TaskRequest>,
     report: Option<Report>,
 }
 
@@ -276,16 +276,15 @@ impl Agent {
         let Some(pod) = world.sites[self.site].pods.get(&self.ordinal) else { return false };
         let request = pod.task_request.clone().filter(|request| request.task.is_about_volume());
         let before = std::mem::replace(&mut self.volume_task, request.clone());
-        if before != request
-            && before.is_some_and(|before| matches!(before.task, Action::Prepare(_)))
+        if before != request && before.is_some_and(|before| matches!(before.task, Task::Prepare(_)))
         {
             world.abandon_preparation(&self.volume);
         }
 
-        let Some(ActionRequest { occasion, task, .. }) = request else { return false };
+        let Some(TaskRequest { occasion, task }) = request else { return false };
         let own = world.volumes[&self.volume].log.map(|log| log.cluster);
         let stops_etcd =
-            matches!(&task, Action::Prepare(new) if new.from.is_some() && new.from == own);
+            matches!(&task, Task::Prepare(new) if new.from.is_some() && new.from == own);
         let report = self.report.as_mut().unwrap();
         if report.result_of(&occasion).is_none() && !(stops_etcd && etcd_runs) {
             let done = world.work_on_volume(&self.volume, facts, &task);

@@ -20,8 +20,7 @@ use crate::agent::report::reporter::describe_volume;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::controller::tests::model::run::pause;
 use crate::member::{
-    Action, ActionRequest, ClusterId, Config, Eviction, Listed, MemberId, Role, Task, TaskResult,
-    WaitReason,
+    ClusterId, Config, Eviction, Listed, MemberId, Role, Task, TaskRequest, TaskResult, WaitReason,
 };
 use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
@@ -188,7 +187,7 @@ impl Agent {
 
     fn read_requests(&self, pod: &OwnPod) -> PodRequests {
         let defragments = pod.task_request.as_ref().is_some_and(|request| {
-            matches!(request.task, Action::Task(Task::Defragment { .. }))
+            matches!(request.task, Task::Defragment { .. })
                 && self.report.as_ref().unwrap().result_of(&request.occasion).is_none()
         });
         let world = self.world.borrow();
@@ -309,14 +308,14 @@ impl Agent {
 
     /// Carries out a task. The probes don't notice that a member defragments, since that is often
     /// over too soon.
-    async fn carry_out(&mut self, log: Log, ActionRequest { occasion, task, .. }: ActionRequest) {
+    async fn carry_out(&mut self, log: Log, TaskRequest { occasion, task }: TaskRequest) {
         if task.is_comparison() || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
             return;
         }
 
         self.event(&format!("{task:?} for {occasion}"));
         let is_done = match task {
-            Action::Task(Task::Defragment { .. }) => {
+            Task::Defragment { .. } => {
                 self.world.borrow_mut().begin_defragmentation(self.site, self.ordinal);
                 for _ in 0..DEFRAGMENTS {
                     pause().await;
@@ -324,15 +323,15 @@ impl Agent {
                 self.world.borrow_mut().end_defragmentation(self.site, self.ordinal, log);
                 true
             }
-            Action::Task(Task::Lead) | Action::Compact { .. } => true,
-            Action::Compare { without } => {
+            Task::Lead | Task::Compact { .. } => true,
+            Task::Compare { without } => {
                 self.world.borrow().voters_agree(log.cluster, Some(without))
             }
-            Action::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
-            Action::EnableAuthentication { .. } => {
+            Task::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
+            Task::EnableAuthentication { .. } => {
                 panic!("that is the request for an agent of an earlier release")
             }
-            Action::SyncUsers { ref revision } => {
+            Task::SyncUsers { ref revision } => {
                 let world = &mut *self.world.borrow_mut();
                 let is_wanted = world.sites[self.site]
                     .wanted_users()
@@ -343,22 +342,22 @@ impl Agent {
                     .extend(is_wanted.then(|| (log.cluster, revision.clone())));
                 is_wanted
             }
-            Action::DisableAuthentication => {
+            Task::DisableAuthentication => {
                 self.world.borrow_mut().upkeep.authenticated.remove(&log.cluster);
                 true
             }
-            Action::EnableDowngrade { .. } | Action::CancelDowngrade => {
+            Task::EnableDowngrade { .. } | Task::CancelDowngrade => {
                 self.world.borrow_mut().check_snapshot("the downgrade");
                 let clusters = &mut self.world.borrow_mut().upkeep.downgraded;
                 clusters.remove(&log.cluster);
-                clusters.extend((task != Action::CancelDowngrade).then_some(log.cluster));
+                clusters.extend((task != Task::CancelDowngrade).then_some(log.cluster));
                 true
             }
-            Action::CompareMembers
-            | Action::HashMembers
-            | Action::Inspect { .. }
-            | Action::Prepare(_)
-            | Action::Discard { .. } => {
+            Task::CompareMembers
+            | Task::HashMembers
+            | Task::Inspect { .. }
+            | Task::Prepare(_)
+            | Task::Discard { .. } => {
                 panic!("{task:?} is done elsewhere")
             }
         };
