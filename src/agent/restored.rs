@@ -18,7 +18,7 @@ impl Agent {
     ) -> Result<Option<Step>, Blocked> {
         let last = self.context.volume.last_claim();
         let claim = self.claim.get().cloned().flatten();
-        let known = self.reporter()?.stamp().restored.take();
+        let known = self.reporter()?.stamp().volume.restored.take();
         let has_new_claim = last.is_some() && claim.is_some() && last != claim;
         let is_restored = has_new_claim || was_rolled_back(facts);
         if *step != Step::Start || !is_restored {
@@ -57,7 +57,7 @@ impl Agent {
         let replicas = ordinals.into_iter().flatten().max().map(|last| last.saturating_add(1));
 
         if let Some(reporter) = &mut self.reporter {
-            reporter.stamp().stored_replicas =
+            reporter.stamp().volume.stored_replicas =
                 replicas.filter(|replicas| *replicas != facts.config.replicas);
         }
     }

@@ -19,8 +19,8 @@ use crate::etcd::raw::at;
 use crate::lint::discovery::files::STDIN;
 use crate::lint::objects::Objects;
 use crate::lint::{Filter, Lint};
-use crate::member::MEMBER_REPORT;
-use crate::member::stamp::{Stamp, VALID};
+use crate::member::stamp::VALID;
+use crate::member::{MEMBER_REPORT, Report as MemberReport};
 use crate::rules::Settings;
 use crate::telemetry;
 use crate::text::escaped;
@@ -147,7 +147,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 /// Returns the time of the newest report of a member.
 fn last_report(objects: &[Value]) -> Option<Timestamp> {
     let written = |object: &Value| {
-        Stamp::read(at(object, "metadata.annotations").get(MEMBER_REPORT)?.as_str()?).time()
+        let annotation = at(object, "metadata.annotations").get(MEMBER_REPORT)?.as_str()?;
+        MemberReport::read(annotation).ok()?.stamp.time()
     };
     objects.iter().filter_map(written).max()
 }

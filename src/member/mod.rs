@@ -15,7 +15,7 @@
 //! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
 //! | controller | agent | `drain-seconds` in the members' ConfigMap | how long a member serves after it has left the Service |
 //! | controller | agent | `claim-template` in the members' ConfigMap | how the PVCs are named |
-//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`], [`Usage`] and a stamp with its time: what the member is, and what it waits for |
+//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`]: what the member is, and what it waits for |
 //!
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't
 //! know, since the controller and the agents are of different releases while an upgrade is rolled
@@ -54,6 +54,7 @@ pub use requests::{
     Task, TaskRequest,
 };
 pub use security::{Authentication, PasswordRef, SecurityReport};
+pub use stamp::Stamp;
 pub use starts::{SeenStarts, Starts};
 pub use succession::{FORMER_CLUSTERS, LastEntry};
 pub use usage::Usage;

@@ -9,7 +9,8 @@ use crate::member::starts::SeenStarts;
 use crate::member::usage::Usage;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// A member's report.
+/// A member's report. If `security`, `usage` or `stamp` can't be parsed, only that part gets its
+/// default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -81,6 +82,15 @@ pub struct Report {
     /// How far a learner has caught up. `None` for a voter, and if the leader's status isn't known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<Progress>,
+    /// The state of TLS and authentication.
+    #[serde(default, skip_serializing_if = "SecurityReport::is_empty", deserialize_with = "known")]
+    pub security: SecurityReport,
+    /// How much disk, CPU and memory etcd takes.
+    #[serde(default, skip_serializing_if = "Usage::is_empty", deserialize_with = "known")]
+    pub usage: Usage,
+    /// When the report was written, and the agent's further findings.
+    #[serde(default, skip_serializing_if = "Stamp::is_empty", deserialize_with = "known")]
+    pub stamp: Stamp,
 }
 
 /// A certificate that expires soon.
@@ -368,7 +378,7 @@ impl Report {
 
     /// Creates the report of a member that has just started. Nothing is known about the member yet,
     /// and the volume counts as empty.
-    pub const fn new(etcd: String, started: String, name: String) -> Self {
+    pub fn new(etcd: String, started: String, name: String) -> Self {
         Self {
             etcd,
             started,
@@ -391,6 +401,9 @@ impl Report {
             tasks: Vec::new(),
             waiting: None,
             progress: None,
+            security: SecurityReport::default(),
+            usage: Usage::default(),
+            stamp: Stamp::default(),
         }
     }
 
@@ -442,43 +455,18 @@ impl Report {
     /// since the end of a program's output explains most. If that isn't enough, leaves out the
     /// member list.
     pub fn annotation(&self) -> Result<String, TooLong> {
-        self.annotation_with(&SecurityReport::default(), &Usage::default(), &Stamp::default())
-    }
-
-    /// Like [`Self::annotation`], with the parts about security and usage, and the stamp.
-    pub(crate) fn annotation_with(
-        &self,
-        security: &SecurityReport,
-        usage: &Usage,
-        stamp: &Stamp,
-    ) -> Result<String, TooLong> {
         let mut report = self.clone();
-        let mut written = report.written(security, usage, stamp);
+        let mut written = encode(&report);
         while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX)
         {
-            written = report.written(security, usage, stamp);
+            written = encode(&report);
         }
 
         if written.len() > Self::BYTES_MAX {
             report.members.clear();
-            written = report.written(security, usage, stamp);
+            written = encode(&report);
         }
         if written.len() <= Self::BYTES_MAX { Ok(written) } else { Err(TooLong(written.len())) }
-    }
-
-    fn written(&self, security: &SecurityReport, usage: &Usage, stamp: &Stamp) -> String {
-        #[derive(Serialize)]
-        struct ReportWithParts<'a> {
-            #[serde(flatten)]
-            report: &'a Report,
-            #[serde(skip_serializing_if = "SecurityReport::is_empty")]
-            security: &'a SecurityReport,
-            #[serde(skip_serializing_if = "Usage::is_empty")]
-            usage: &'a Usage,
-            #[serde(skip_serializing_if = "Stamp::is_empty")]
-            stamp: &'a Stamp,
-        }
-        encode(&ReportWithParts { report: self, security, usage, stamp })
     }
 
     /// Cuts the beginning of the message, given that the report has `excess` bytes too many.
@@ -619,6 +607,50 @@ mod tests {
             "never taken for an empty one: {read:?}"
         );
         assert!(Report::read(&" ".repeat(4097)).unwrap_err().contains("4097"));
+    }
+
+    #[test]
+    fn unreadable_part_loses_only_itself() {
+        let mut whole = report();
+        whole.security.rejected = Some("another CA".to_owned());
+        whole.usage.memory_bytes = 5;
+        whole.stamp.volume.disk_fails = true;
+
+        for (part, field, expected) in [
+            (
+                "security",
+                "rejected",
+                Report { security: SecurityReport::default(), ..whole.clone() },
+            ),
+            ("usage", "memoryBytes", Report { usage: Usage::default(), ..whole.clone() }),
+            ("stamp", "term", Report { stamp: Stamp::default(), ..whole.clone() }),
+        ] {
+            let mut json = serde_json::to_value(&whole).unwrap();
+            json[part]["more"] = 1.into();
+            assert_eq!(Report::read(&json.to_string()).unwrap(), whole, "{part}");
+
+            json[part][field] = serde_json::json!({"later": true});
+            assert_eq!(Report::read(&json.to_string()).unwrap(), expected, "{part}");
+        }
+    }
+
+    #[test]
+    fn stamp_is_one_flat_object() {
+        let stamp = serde_json::json!({
+            "written": "2026-11-29T20:00:00Z",
+            "storedReplicas": 3,
+            "comparing": 40,
+            "quotas": {MemberId(7).to_string(): u64::MAX},
+            "rejectsEviction": true,
+        });
+        let mut json = serde_json::to_value(report()).unwrap();
+        json["stamp"] = stamp;
+
+        let read = Report::read(&json.to_string()).unwrap();
+        assert_eq!(read.stamp.volume.stored_replicas, Some(3));
+        assert_eq!(read.stamp.keys.comparing, Some(40));
+        assert_eq!(read.stamp.cluster.quotas[&MemberId(7)], u64::MAX);
+        assert_eq!(serde_json::to_value(&read).unwrap(), json);
     }
 
     #[test]

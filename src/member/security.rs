@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::format::{decode, known};
+use super::format::known;
 
 /// etcd's user and role with all permissions.
 pub(crate) const ROOT: &str = "root";
@@ -109,15 +109,6 @@ pub enum Authentication {
 }
 
 impl SecurityReport {
-    /// Reads the part `security` from the annotation with a member's report.
-    pub(crate) fn read(annotation: &str) -> Self {
-        #[derive(Deserialize)]
-        struct Part {
-            security: SecurityReport,
-        }
-        decode(annotation).map(|Part { security }| security).unwrap_or_default()
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

@@ -1,5 +1,5 @@
-//! Defines the part `stamp` of a member's report: when and where the agent has written the report,
-//! and further evidence.
+//! Defines the part `stamp` of a member's report: when the agent has written the report, and what
+//! it has found on the volume, in the keys and in the cluster.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,6 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::member::comparison::Comparison;
-use crate::member::format::decode;
 use crate::member::id::MemberId;
 
 /// An agent writes its report at least this often.
@@ -16,20 +15,30 @@ pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
 /// late.
 pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
 
-/// The part `stamp` of a report. Agents of 0.2.0 and earlier write no stamp.
+/// The part `stamp` of a report. Its JSON is one flat object. Agents of 0.2.0 and earlier write no
+/// stamp.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Stamp {
+pub struct Stamp {
+    /// When the report was written, in UTC (RFC 3339), by the clock of the member's node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) written: Option<String>,
+    #[serde(flatten)]
+    pub(crate) volume: VolumeFindings,
+    #[serde(flatten)]
+    pub(crate) keys: KeyFindings,
+    #[serde(flatten)]
+    pub(crate) cluster: ClusterFindings,
+}
+
+/// What the agent has found on the member's volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct VolumeFindings {
     /// How many pods the voters in the member's data need, if the member waits and the Etcd has
     /// another number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stored_replicas: Option<u32>,
-    /// When the report was written, in UTC (RFC 3339), by the clock of the member's node.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) written: Option<String>,
-    /// The raft term in which the member leads.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) term: Option<u64>,
     /// The namespace from which the member's volume was copied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) copied_from: Option<String>,
@@ -40,11 +49,30 @@ pub(crate) struct Stamp {
     /// started.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) older_claims: Vec<String>,
+    /// Whether the member's storage is read-only or returns I/O errors.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) disk_fails: bool,
+}
+
+/// What the agent has found by comparing the members' keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct KeyFindings {
+    /// The result of the last comparison.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) comparison: Option<Comparison>,
     /// How many percent of the keys a running comparison has read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) comparing: Option<u64>,
+}
+
+/// What the agent has found out about the cluster and its other members.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ClusterFindings {
+    /// The raft term in which the member leads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) term: Option<u64>,
     /// Why this pod's learner was withdrawn. No other member of the Etcd tries to join meanwhile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) shortage: Option<Shortage>,
@@ -63,9 +91,6 @@ pub(crate) struct Stamp {
     /// Whether the member that the agent is to remove isn't the one that the request describes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rejects_eviction: bool,
-    /// Whether the member's storage is read-only or returns I/O errors.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) disk_fails: bool,
 }
 
 /// How much of the leader's quota a copy of the database would have needed.
@@ -94,15 +119,6 @@ pub(crate) struct RestoredVolume {
 }
 
 impl Stamp {
-    /// Reads the stamp from the annotation with a member's report.
-    pub(crate) fn read(annotation: &str) -> Self {
-        #[derive(Deserialize)]
-        struct Part {
-            stamp: Stamp,
-        }
-        decode(annotation).map(|Part { stamp }| stamp).unwrap_or_default()
-    }
-
     pub(crate) fn time(&self) -> Option<Timestamp> {
         self.written.as_ref()?.parse().ok()
     }

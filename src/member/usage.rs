@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::format::decode;
-
 /// What a member uses. An unknown value is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -26,15 +24,6 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Reads the part `usage` from the annotation with a member's report.
-    pub(crate) fn read(annotation: &str) -> Self {
-        #[derive(Deserialize)]
-        struct Part {
-            usage: Usage,
-        }
-        decode(annotation).map(|Part { usage }| usage).unwrap_or_default()
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

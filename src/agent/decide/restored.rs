@@ -54,11 +54,12 @@ impl Restored {
     pub(crate) fn decide(&self, facts: &Facts, stamp: &mut Stamp) -> Step {
         let step = self.step(facts);
         if step != Step::Start {
-            stamp.restored = Some(self.volume.clone());
+            stamp.volume.restored = Some(self.volume.clone());
         } else if facts.live().is_none() {
-            let others = self.siblings.iter().filter_map(|(_, stamp)| stamp.restored.as_ref());
+            let others =
+                self.siblings.iter().filter_map(|(_, stamp)| stamp.volume.restored.as_ref());
             let older = others.filter(|other| **other < self.volume);
-            stamp.older_claims = older.map(|older| older.claim.clone()).collect();
+            stamp.volume.older_claims = older.map(|older| older.claim.clone()).collect();
         }
 
         step
@@ -70,7 +71,7 @@ impl Restored {
             let fits = self
                 .siblings
                 .iter()
-                .any(|(_, stamp)| stamp.older_claims.contains(&self.volume.claim));
+                .any(|(_, stamp)| stamp.volume.older_claims.contains(&self.volume.claim));
             if fits {
                 return Step::Start;
             }
@@ -122,7 +123,7 @@ impl Restored {
     /// Whether another pod may start with newer data. That is assumed unless the pod reports
     /// otherwise.
     fn may_be_newer(&self, sibling: &Sibling, stamp: &Stamp) -> bool {
-        if let Some(other) = &stamp.restored {
+        if let Some(other) = &stamp.volume.restored {
             return !other.learner && *other > self.volume;
         }
 

@@ -176,12 +176,13 @@ impl Agent {
         facts: &Facts,
         seen: &CheckedLists<Seen>,
     ) -> Option<Blocked> {
-        let Some(shortage) = self.reporter.as_mut()?.stamp().shortage else {
+        let Some(shortage) = self.reporter.as_mut()?.stamp().cluster.shortage else {
             let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
                 Ok(siblings) => siblings,
                 Err(fault) => return Some(fault.into()),
             };
-            let (sibling, _) = siblings.iter().find(|(_, stamp)| stamp.shortage.is_some())?;
+            let (sibling, _) =
+                siblings.iter().find(|(_, stamp)| stamp.cluster.shortage.is_some())?;
             let message = format!(
                 "waits for {}, whose copy would have filled the leader's quota",
                 sibling.pod
@@ -192,7 +193,7 @@ impl Agent {
         if let Some(blocked) = self.write_count.blocker(&self.observer, seen, shortage).await {
             return Some(blocked);
         }
-        self.reporter.as_mut()?.stamp().shortage = None;
+        self.reporter.as_mut()?.stamp().cluster.shortage = None;
         None
     }
 }

@@ -323,10 +323,7 @@ impl ApiServer {
         };
 
         let why = report.waiting.map(|waiting| waiting.why);
-        let text =
-            metadata.annotations.as_ref().and_then(|annotations| annotations.get(MEMBER_REPORT));
-        let stamp = text.map(|text| Stamp::read(text)).unwrap_or_default();
-        Ok((Sibling { pod: pod.to_owned(), volume: Some(report.volume), why }, stamp))
+        Ok((Sibling { pod: pod.to_owned(), volume: Some(report.volume), why }, report.stamp))
     }
 
     /// Writes the report. With `unchanged`, the write fails if the pod has changed since that read.

@@ -23,12 +23,6 @@ pub struct Reporter {
     api: ApiServer,
     report: Report,
     written: Option<(Report, Instant)>,
-    security: SecurityReport,
-    written_security: SecurityReport,
-    usage: Usage,
-    written_usage: Usage,
-    stamp: Stamp,
-    written_stamp: Stamp,
     /// When the annotation was last written, if only as a renewal.
     renewed: Instant,
 }
@@ -62,33 +56,22 @@ const DEGRADED_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 impl Reporter {
     /// Creates the reporter of a member that has just started. `etcd` is the Etcd's UID.
     pub fn new(api: ApiServer, etcd: String, name: String) -> Self {
-        Self {
-            api,
-            report: Report::new(etcd, now(), name),
-            written: None,
-            security: SecurityReport::default(),
-            written_security: SecurityReport::default(),
-            usage: Usage::default(),
-            written_usage: Usage::default(),
-            stamp: Stamp::default(),
-            written_stamp: Stamp::default(),
-            renewed: Instant::now(),
-        }
+        Self { api, report: Report::new(etcd, now(), name), written: None, renewed: Instant::now() }
     }
 
     /// Returns the part of the next report about security, for changes.
     pub(in crate::agent) const fn security(&mut self) -> &mut SecurityReport {
-        &mut self.security
+        &mut self.report.security
     }
 
     /// Returns the part of the next report about usage, for changes.
     pub(in crate::agent) const fn usage(&mut self) -> &mut Usage {
-        &mut self.usage
+        &mut self.report.usage
     }
 
     /// Returns the stamp of the next report, for changes. Each write sets the stamp's time.
     pub(in crate::agent) const fn stamp(&mut self) -> &mut Stamp {
-        &mut self.stamp
+        &mut self.report.stamp
     }
 
     /// Returns the next report, for changes.
@@ -126,20 +109,20 @@ impl Reporter {
     /// Lets the controller recognise a member that the spec lists under an alias.
     fn note_urls(&mut self, id: MemberId, name: &str, peer_urls: &[String]) {
         if needs_alias(name) {
-            self.stamp
-                .peer_checksums
-                .insert(id, peer_urls.iter().map(|url| url_checksum(url)).collect());
+            let checksums = peer_urls.iter().map(|url| url_checksum(url)).collect();
+            self.report.stamp.cluster.peer_checksums.insert(id, checksums);
         }
     }
 
     fn list(&mut self, members: impl Iterator<Item = Listed>) {
-        self.stamp.peer_checksums.clear();
         self.report.members = members.collect();
         self.report.members.sort_by_key(|member| member.id);
+        let Stamp { cluster, keys, .. } = &mut self.report.stamp;
+        cluster.peer_checksums.clear();
 
-        let mut before = std::mem::take(&mut self.stamp.unhealthy_since);
+        let mut before = std::mem::take(&mut cluster.unhealthy_since);
         for member in self.report.members.iter().filter(|member| member.unhealthy) {
-            self.stamp
+            cluster
                 .unhealthy_since
                 .insert(member.id, before.remove(&member.id).unwrap_or_else(now));
         }
@@ -147,11 +130,9 @@ impl Reporter {
         // A voter may be back with other data. No report may show that voter as both healthy and
         // compared.
         if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
-            self.stamp.comparison.take_if(|comparison| comparison.occasion.is_some());
+            keys.comparison.take_if(|comparison| comparison.occasion.is_some());
             // Later learners don't read the members that this member has found equal.
-            for group in
-                self.stamp.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups)
-            {
+            for group in keys.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups) {
                 group.retain(|id| !before.contains_key(id));
             }
         }
@@ -159,8 +140,8 @@ impl Reporter {
 
     /// Sets the voters that are healthy, and whose peer port can't be reached.
     pub(in crate::agent) fn set_unreached(&mut self, voters: impl Iterator<Item = MemberId>) {
-        let mut before = std::mem::take(&mut self.stamp.unreached_since);
-        self.stamp.unreached_since =
+        let mut before = std::mem::take(&mut self.report.stamp.cluster.unreached_since);
+        self.report.stamp.cluster.unreached_since =
             voters.map(|id| (id, before.remove(&id).unwrap_or_else(now))).collect();
     }
 
@@ -168,10 +149,10 @@ impl Reporter {
     pub fn role(&mut self, role: Option<Role>) {
         self.report.role = role;
         if role.is_none() {
-            self.stamp.unreached_since.clear();
+            self.report.stamp.cluster.unreached_since.clear();
         }
         if role != Some(Role::Leader) {
-            self.stamp.term = None;
+            self.report.stamp.cluster.term = None;
         }
         if role != Some(Role::Learner) {
             self.report.progress = None;
@@ -208,17 +189,14 @@ impl Reporter {
 
     /// Writes the report after a change, or when a renewal is due.
     pub async fn write(&mut self) -> Result<(), ApiFault> {
-        let has_same_parts = self.security == self.written_security
-            && self.stamp == self.written_stamp
-            && !self.usage.is_news(&self.written_usage);
         let Some((written, at)) = &self.written else { return self.write_at_once().await };
-        if !has_same_parts || is_news(written, &self.report, at.elapsed()) {
+        if is_news(written, &self.report, at.elapsed()) {
             return self.write_at_once().await;
         }
 
         if self.renewed.elapsed() >= RENEWED.unsigned_abs() {
             // With newer numbers, the controller would write, too.
-            self.send(written, &self.written_usage, Precondition::None).await?;
+            self.send(written, Precondition::None).await?;
             self.renewed = Instant::now();
         }
         Ok(())
@@ -244,15 +222,10 @@ impl Reporter {
         written
     }
 
-    async fn send(
-        &self,
-        report: &Report,
-        usage: &Usage,
-        precondition: Precondition<'_>,
-    ) -> Result<(), ApiFault> {
-        let stamp = Stamp { written: Some(now()), ..self.stamp.clone() };
-        let annotation =
-            report.annotation_with(&self.security, usage, &stamp).map_err(ApiFault::TooLong)?;
+    async fn send(&self, report: &Report, precondition: Precondition<'_>) -> Result<(), ApiFault> {
+        let mut stamped = report.clone();
+        stamped.stamp.written = Some(now());
+        let annotation = stamped.annotation().map_err(ApiFault::TooLong)?;
         let pod = match precondition {
             Precondition::None => None,
             Precondition::Unchanged(pod) => Some(pod),
@@ -263,13 +236,10 @@ impl Reporter {
     async fn write_if(&mut self, precondition: Precondition<'_>) -> Result<(), ApiFault> {
         // A write without an answer may have been stored.
         self.written = None;
-        self.send(&self.report, &self.usage, precondition).await?;
+        self.send(&self.report, precondition).await?;
 
         self.renewed = Instant::now();
         self.written = Some((self.report.clone(), self.renewed));
-        self.written_stamp.clone_from(&self.stamp);
-        self.written_security.clone_from(&self.security);
-        self.written_usage = self.usage;
         Ok(())
     }
 }
@@ -295,6 +265,10 @@ fn without_deferred_changes(written: &Report, report: &Report, since: Duration) 
         && since < PROGRESS_INTERVAL
     {
         *new = old;
+    }
+
+    if !due.usage.is_news(&written.usage) {
+        due.usage = written.usage;
     }
 
     let new = due.committed.unwrap_or_default();
@@ -410,6 +384,17 @@ mod tests {
         assert!(!is_news(&at_revision(1), &at_revision(2), PROGRESS_INTERVAL / 2));
         assert!(is_news(&at_revision(1), &at_revision(2), PROGRESS_INTERVAL));
         assert!(is_news(&report(WaitReason::CatchingUp, ""), &at_revision(1), Duration::ZERO));
+    }
+
+    #[test]
+    fn small_change_of_the_usage_is_not_written() {
+        let using = |mebibytes: u64| {
+            let mut report = report(WaitReason::CatchingUp, "");
+            report.usage.memory_bytes = mebibytes << 20;
+            report
+        };
+        assert!(!is_news(&using(100), &using(101), COMMIT_INTERVAL));
+        assert!(is_news(&using(100), &using(200), Duration::ZERO));
     }
 
     #[test]

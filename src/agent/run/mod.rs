@@ -87,7 +87,7 @@ impl Agent {
 
     fn note_volume_error(&mut self, error: &io::Error) -> AfterStep {
         if let Some(reporter) = &mut self.reporter {
-            reporter.stamp().disk_fails =
+            reporter.stamp().volume.disk_fails =
                 matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::ROFS));
         }
         unusable_volume(error)

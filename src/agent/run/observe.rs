@@ -195,7 +195,7 @@ impl Agent {
     fn report_volume_health(&mut self, disk_fails: bool, seen: Option<&CheckedLists<Seen>>) {
         let room = seen.and_then(|seen| self.room_without_aside(seen).ok());
         let Some(reporter) = &mut self.reporter else { return };
-        reporter.stamp().disk_fails = disk_fails;
+        reporter.stamp().volume.disk_fails = disk_fails;
         if let Some(room) = room {
             reporter.usage().lacks_room = !room.suffices();
         }
@@ -216,7 +216,7 @@ impl Agent {
         reporter.members(facts.live().map_or(&[], |live| &live.members));
 
         let origin = facts.record.copied_from(&facts.config.owner.namespace);
-        reporter.stamp().copied_from = origin.map(str::to_owned);
+        reporter.stamp().volume.copied_from = origin.map(str::to_owned);
         let report = reporter.report();
 
         // A copy has the id of the original's member.

@@ -59,7 +59,7 @@ impl Agent {
         if has_leader {
             run.is_without_quorum = false;
             if let Some(reporter) = &mut self.reporter {
-                reporter.stamp().stored_replicas = None;
+                reporter.stamp().volume.stored_replicas = None;
             }
         } else if let Some(outcome) = self.check_own_list(facts, run).await? {
             return Ok(outcome);

@@ -188,7 +188,7 @@ impl Agent {
         run.child.stop(Duration::ZERO).await?;
 
         if let Some(reporter) = &mut self.reporter {
-            reporter.stamp().shortage = Some(shortage);
+            reporter.stamp().cluster.shortage = Some(shortage);
         }
         self.first_start = None;
         if let MembershipState::Running { id, cluster } = run.record.membership {
@@ -207,8 +207,10 @@ impl Agent {
         let proofs = siblings.into_iter().filter_map(|(sibling, stamp)| {
             let Some(Volume::Data { member, .. }) = sibling.volume else { return None };
             seen.statuses.get(&member)?;
-            let comparison =
-                stamp.comparison.filter(|comparison| comparison.verdict != Verdict::Different)?;
+            let comparison = stamp
+                .keys
+                .comparison
+                .filter(|comparison| comparison.verdict != Verdict::Different)?;
             let mut group = comparison.group_of(&[member])?.clone();
             group.sort_by_key(|id| *id != member);
             Some(group)
@@ -239,7 +241,7 @@ impl Agent {
                 .as_ref()
                 .is_some_and(|comparison| comparison.verdict != Verdict::Undecided)
         {
-            reporter.stamp().comparison.clone_from(&comparison);
+            reporter.stamp().keys.comparison.clone_from(&comparison);
         }
         comparison
     }

@@ -34,7 +34,7 @@ impl Agent {
 
         if let Some(reporter) = &mut self.reporter {
             reporter.report().eviction = Some(Eviction { member: request.member, waiting });
-            reporter.stamp().rejects_eviction = is_rejected;
+            reporter.stamp().cluster.rejects_eviction = is_rejected;
         }
     }
 
@@ -59,7 +59,7 @@ impl Agent {
         let Some(reporter) = &mut self.reporter else { return false };
         if pod.eviction_request().is_none() {
             reporter.report().eviction = None;
-            reporter.stamp().rejects_eviction = false;
+            reporter.stamp().cluster.rejects_eviction = false;
         }
         reporter.report().eviction.as_ref().is_some_and(|eviction| eviction.waiting.is_some())
     }
@@ -72,13 +72,13 @@ impl Agent {
         let Some(request) = pod.task_request().filter(|request| request.task.is_comparison())
         else {
             comparer.reset();
-            reporter.stamp().comparing = None;
-            reporter.stamp().comparison.take_if(|reported| reported.occasion.is_some());
+            reporter.stamp().keys.comparing = None;
+            reporter.stamp().keys.comparison.take_if(|reported| reported.occasion.is_some());
             return;
         };
 
-        reporter.stamp().comparison = comparer.result(Some(&request.occasion));
-        reporter.stamp().comparing = comparer.percent();
+        reporter.stamp().keys.comparison = comparer.result(Some(&request.occasion));
+        reporter.stamp().keys.comparing = comparer.percent();
 
         if comparer.is_due()
             && let Ok(seen) = self.observe_cluster().await

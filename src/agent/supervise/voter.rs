@@ -84,7 +84,7 @@ impl Agent {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
         if let Some(reporter) = &mut self.reporter {
-            reporter.stamp().term = (role == Role::Leader).then_some(status.raft_term);
+            reporter.stamp().cluster.term = (role == Role::Leader).then_some(status.raft_term);
         }
 
         // The first check waits for an election. Later checks would only delay the requests that
@@ -173,7 +173,7 @@ impl Agent {
 
         let Some(reporter) = &mut self.reporter else { return };
         reporter.report().alarms = alarms;
-        reporter.stamp().quotas = quotas;
+        reporter.stamp().cluster.quotas = quotas;
     }
 
     /// Reports a voter with the member list, or with the reason why there is no list.

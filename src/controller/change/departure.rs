@@ -157,7 +157,8 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> P
         };
         let why = explain_eviction_wait(pod, request.member)
             .unwrap_or_else(|| format!("{} is being removed", request.name));
-        let wait = if pod.stamp.rejects_eviction { Progress::Stalled } else { Progress::Waits };
+        let wait =
+            if pod.stamp().cluster.rejects_eviction { Progress::Stalled } else { Progress::Waits };
         return wait(format!("{}: {why}", pod.name));
     }
 

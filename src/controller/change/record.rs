@@ -145,7 +145,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
 
     // A copied cluster never runs. With a record, the copy can be recovered as a cluster of its
     // own.
-    let is_copy = observed.pods.iter().any(|pod| pod.stamp.copied_from.is_some());
+    let is_copy = observed.pods.iter().any(|pod| pod.stamp().volume.copied_from.is_some());
     let is_proved = has_quorum || is_copy;
     if is_proved && ids.len() == 1 { ids.first().copied() } else { None }
 }

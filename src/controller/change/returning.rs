@@ -5,7 +5,7 @@ use super::operation::Remedy;
 use super::size::advise_size;
 use crate::controller::observe::membership::{has_lost_quorum, has_quorum};
 use crate::controller::observe::node::{CHECK_REQUESTS, command_to_delete};
-use crate::controller::observe::{Derived, Observed, Pod, ReportState};
+use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
 use crate::controller::safeguard::Safeguard;
@@ -89,7 +89,7 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
 
     // A new volume is no larger, so a replacement only helps if the member's own data takes the
     // space.
-    let frees_room = pod.has_data() && pod.usage.lacks_room;
+    let frees_room = pod.has_data() && pod.usage().lacks_room;
     if !is_lost(&pod) && !frees_room {
         return None;
     }
@@ -192,7 +192,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
             Err(why) => Progress::Stalled(format!("{name} can't be created: {why}")),
         });
     };
-    if matches!(pod.report_state, ReportState::Invalid(_)) && !pod.is_terminating {
+    if pod.report_state.is_rejected() && !pod.is_terminating {
         return pod.waits_for().map(Progress::Stalled);
     }
 

@@ -49,7 +49,7 @@ fn needed_pods(observed: &Derived) -> u32 {
 /// since.
 fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
-    let fits = |pod: &Pod| pod.stamp.stored_replicas == Some(wanted);
+    let fits = |pod: &Pod| pod.stamp().volume.stored_replicas == Some(wanted);
     let volumes = observed.pods.iter().filter(|pod| fits(pod)).count();
     let is_unused = |ordinal| observed.pod(ordinal).is_some_and(|pod| is_unused(pod, wanted));
 
@@ -68,14 +68,14 @@ fn is_unused(pod: &Pod, wanted: u32) -> bool {
     if pod.ordinal >= wanted {
         return is_empty;
     }
-    report.role.is_none() && (is_empty || pod.stamp.stored_replicas == Some(wanted))
+    report.role.is_none() && (is_empty || pod.stamp().volume.stored_replicas == Some(wanted))
 }
 
 /// Returns how many pods the voters need, according to the member lists on the waiting members'
 /// volumes.
 fn stored_replicas(observed: &Derived) -> Option<u32> {
     let waits = |pod: &&Pod| pod.wait_reason().is_some_and(|why| why != WaitReason::ForeignData);
-    observed.pods.iter().filter(waits).filter_map(|pod| pod.stamp.stored_replicas).max()
+    observed.pods.iter().filter(waits).filter_map(|pod| pod.stamp().volume.stored_replicas).max()
 }
 
 /// Returns how many pods the PVCs of a former Etcd need, if no present pod can read the former

@@ -79,7 +79,7 @@ fn unreached_by(etcd: &Etcd, pod: &Pod) -> Vec<Absence> {
     let Some(report) = pod.report() else { return Vec::new() };
     let mut all = Vec::new();
     for other in report.members.iter().filter(|member| Some(member.id) != report.id) {
-        if other.unhealthy || pod.stamp.unreached_since.contains_key(&other.id) {
+        if other.unhealthy || pod.stamp().cluster.unreached_since.contains_key(&other.id) {
             let why = format!("{} can't reach {}", pod.name, other.name);
             all.push(Absence::new(
                 other.name.clone(),

@@ -66,7 +66,8 @@ impl Derived {
 
     pub(in crate::controller) fn requested_comparison(&self) -> Option<&Comparison> {
         let pod = self.comparing_pod()?;
-        pod.stamp
+        pod.stamp()
+            .keys
             .comparison
             .as_ref()
             .filter(|comparison| comparison.occasion == pod.comparison_requested)
@@ -82,7 +83,7 @@ impl Derived {
         }
 
         let reporting = self.pods.iter().filter(|pod| pod.report().is_some());
-        let reported = reporting.filter_map(|pod| pod.stamp.comparison.as_ref());
+        let reported = reporting.filter_map(|pod| pod.stamp().keys.comparison.as_ref());
         let find = |verdict| reported.clone().find(|comparison| comparison.verdict == verdict);
         if let Some(failed) = find(Verdict::Different).or_else(|| find(Verdict::NoHash)) {
             return Some(failed);
@@ -140,7 +141,7 @@ impl Derived {
     /// Returns a difference that answers a standing request, even if the spec has changed since.
     fn requested_difference(&self) -> Option<&Comparison> {
         self.pods.iter().find_map(|pod| {
-            let comparison = pod.stamp.comparison.as_ref()?;
+            let comparison = pod.stamp().keys.comparison.as_ref()?;
             let is_requested =
                 comparison.occasion.is_some() && comparison.occasion == pod.comparison_requested;
             (is_requested && comparison.verdict == Verdict::Different).then_some(comparison)

@@ -2,14 +2,14 @@
 
 use super::inputs::Inputs;
 use super::node::Placement;
-use super::pod::{Pod, ReportState};
+use super::pod::Pod;
 use crate::controller::safeguard::Safeguard;
 use crate::member::{Volume, WaitReason};
 
 impl Pod {
     /// Whether the pod's volume is read-only, or returns I/O errors.
     pub(in crate::controller) fn has_failing_disk(&self) -> bool {
-        self.runs_no_etcd() && self.stamp.disk_fails
+        self.runs_no_etcd() && self.stamp().volume.disk_fails
     }
 
     /// Whether the pod's volume fails, or has too little space for the member.
@@ -24,8 +24,7 @@ impl Pod {
             self.report().is_some_and(|report| matches!(report.volume, Volume::Unreadable(_)));
         let is_locked_out = is_unreadable && self.wait_reason() == Some(WaitReason::Configuration);
         let cannot_start = !self.is_running && self.trouble.is_some();
-        let is_silent = self.placement == Placement::Lost
-            || matches!(self.report_state, ReportState::Invalid(_));
+        let is_silent = self.placement == Placement::Lost || self.report_state.is_rejected();
         (is_silent || cannot_start || is_locked_out || self.has_unusable_volume())
             && Safeguard::SkipUnresponsive.is_on()
     }

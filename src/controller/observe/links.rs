@@ -44,14 +44,14 @@ impl Inputs {
 
     fn find_broken_link(&self, from: &Pod, to: &Listed) -> Option<BrokenLink> {
         let target = self.pod_of(&to.name);
-        let unreached = from.stamp.unreached_since.get(&to.id);
+        let unreached = from.stamp().cluster.unreached_since.get(&to.id);
         let since = match target {
             Some(pod)
                 if !pod.proves_quorum() || pod.is_terminating || pod.member_id() != Some(to.id) =>
             {
                 return None;
             }
-            Some(_) => unreached.or_else(|| from.stamp.unhealthy_since.get(&to.id))?,
+            Some(_) => unreached.or_else(|| from.stamp().cluster.unhealthy_since.get(&to.id))?,
             // An unhealthy voter of another owner counts as down, which is no broken link.
             None => unreached?,
         };

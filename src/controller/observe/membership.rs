@@ -150,7 +150,7 @@ pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
     let has_missed = |pod: &Pod, id: MemberId| {
-        let since = pod.stamp.unhealthy_since.get(&id);
+        let since = pod.stamp().cluster.unhealthy_since.get(&id);
         since.is_some_and(|since| observed.is_older(since, RESTARTS_WITHIN))
     };
 

@@ -2,7 +2,7 @@
 //! both.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use jiff::Timestamp;
 use serde_json::Value;
@@ -62,10 +62,6 @@ pub(crate) struct Pod {
     pub(crate) report_state: ReportState,
     /// The report of the backup process.
     pub(crate) backup: Option<BackupReport>,
-    pub(in crate::controller) usage: Usage,
-    /// Valid only while the agent's report is current.
-    pub(in crate::controller) security: SecurityReport,
-    pub(in crate::controller) stamp: Stamp,
     /// The names in etcd of the members that the report lists under an alias.
     pub(in crate::controller) real_names: BTreeMap<MemberId, String>,
     pub(in crate::controller) node: Option<String>,
@@ -97,8 +93,22 @@ pub enum ReportState {
     Stale,
     /// The report doesn't count, for this reason.
     Invalid(String),
+    /// The report doesn't count any more, since the agent hasn't renewed it.
+    Expired {
+        /// Since when the agent is silent, and what to check.
+        why: String,
+        /// The agent's last findings.
+        stamp: Box<Stamp>,
+    },
     /// The report is current and valid.
     Current(Box<Report>),
+}
+
+impl ReportState {
+    /// Whether the present container has written a report that doesn't count.
+    pub(in crate::controller) const fn is_rejected(&self) -> bool {
+        matches!(self, Self::Invalid(_) | Self::Expired { .. })
+    }
 }
 
 /// Whether a pod's member still belongs to its cluster.
@@ -135,7 +145,7 @@ impl Pod {
     /// Whether the pod is ready, and its report is invalid. The cluster may well have a quorum
     /// then.
     pub(in crate::controller) const fn serves_without_report(&self) -> bool {
-        self.is_ready && matches!(self.report_state, ReportState::Invalid(_))
+        self.is_ready && self.report_state.is_rejected()
     }
 
     /// Returns the role to show to a person. A member doesn't lead any more if another leader has a
@@ -151,8 +161,8 @@ impl Pod {
     }
 
     fn is_deposed_by(&self, leader: &Self) -> bool {
-        if let Some(own_term) = self.stamp.term
-            && let Some(other_term) = leader.stamp.term
+        if let Some(own_term) = self.stamp().cluster.term
+            && let Some(other_term) = leader.stamp().cluster.term
         {
             return other_term > own_term;
         }
@@ -188,13 +198,32 @@ impl Pod {
     pub(crate) fn report(&self) -> Option<&Report> {
         match &self.report_state {
             ReportState::Current(report) => Some(report),
-            ReportState::Missing | ReportState::Stale | ReportState::Invalid(_) => None,
+            ReportState::Missing
+            | ReportState::Stale
+            | ReportState::Invalid(_)
+            | ReportState::Expired { .. } => None,
         }
     }
 
     /// Returns what the agent reports about TLS and authentication.
     pub(in crate::controller) fn security(&self) -> Option<&SecurityReport> {
-        self.report().map(|_| &self.security)
+        Some(&self.report()?.security)
+    }
+
+    /// Returns what the member uses. All values are unknown without a current report.
+    pub(in crate::controller) fn usage(&self) -> Usage {
+        self.report().map(|report| report.usage).unwrap_or_default()
+    }
+
+    /// Returns the stamp of a current or an expired report, or else an empty stamp.
+    pub(in crate::controller) fn stamp(&self) -> &Stamp {
+        static EMPTY: LazyLock<Stamp> = LazyLock::new(Stamp::default);
+
+        match &self.report_state {
+            ReportState::Current(report) => &report.stamp,
+            ReportState::Expired { stamp, .. } => stamp,
+            ReportState::Missing | ReportState::Stale | ReportState::Invalid(_) => &EMPTY,
+        }
     }
 
     /// Says why the member doesn't use the certificates in the Secrets.
@@ -255,7 +284,7 @@ impl Pod {
     pub(crate) fn is_starting(&self) -> bool {
         let is_new = match &self.report_state {
             ReportState::Missing | ReportState::Stale => true,
-            ReportState::Invalid(_) => false,
+            ReportState::Invalid(_) | ReportState::Expired { .. } => false,
             ReportState::Current(report) => {
                 report.role.is_none()
                     && matches!(self.wait_reason(), None | Some(WaitReason::CatchingUp))
@@ -317,7 +346,7 @@ impl Pod {
 
     /// Whether the agent has set an unfinished copy aside, and waits for room in the leader's quota.
     pub(crate) fn is_withdrawn(&self) -> bool {
-        self.stamp.shortage.is_some() && self.wait_reason() == Some(WaitReason::Unhealthy)
+        self.stamp().cluster.shortage.is_some() && self.wait_reason() == Some(WaitReason::Unhealthy)
     }
 
     /// Whether the agent reports a member's data on the pod's volume.
@@ -372,7 +401,9 @@ impl Pod {
                 Some(trouble) => format!(" {trouble}"),
                 None => " has not reported yet".to_owned(),
             },
-            ReportState::Invalid(why) => format!(" reports what doesn't count: {why}"),
+            ReportState::Invalid(why) | ReportState::Expired { why, .. } => {
+                format!(" reports what doesn't count: {why}")
+            }
             ReportState::Current(report) => {
                 // The manual is ordered by wait reasons, so the message names the reason.
                 let waiting = report.waiting.as_ref()?;

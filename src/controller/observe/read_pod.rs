@@ -16,11 +16,11 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
 use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
-use crate::member::stamp::{Stamp, VALID};
+use crate::member::stamp::VALID;
 use crate::member::{
     BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT,
-    REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest,
-    TASK_REQUEST, TaskRequest, Usage, WaitReason, Waiting,
+    REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SnapshotRequest, TASK_REQUEST,
+    TaskRequest, WaitReason, Waiting,
 };
 
 impl ReportState {
@@ -78,8 +78,6 @@ impl Pod {
             report_state.withhold_bootstrap();
         }
 
-        let counting =
-            if matches!(report_state, ReportState::Current(_)) { present_report } else { None };
         let ready = condition(pod, "Ready", "True");
         let mut read = Self {
             name,
@@ -110,9 +108,6 @@ impl Pod {
             backup: decoded(
                 annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX),
             ),
-            usage: counting.map(|report| Usage::read(report)).unwrap_or_default(),
-            security: counting.map(|report| SecurityReport::read(report)).unwrap_or_default(),
-            stamp: counting.map(|report| Stamp::read(report)).unwrap_or_default(),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             placement: Placement::from_pod(pod),
             ready_since: ready
@@ -150,7 +145,9 @@ impl Pod {
             recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
 
         for listed in &mut report.members {
-            let Some(checksums) = self.stamp.peer_checksums.get(&listed.id) else { continue };
+            let Some(checksums) = report.stamp.cluster.peer_checksums.get(&listed.id) else {
+                continue;
+            };
             if let Some(source) = sources.clone().find(|source| source.has_url_among(checksums)) {
                 let real = std::mem::replace(&mut listed.name, source.name.clone());
                 self.real_names.insert(listed.id, real);
@@ -161,8 +158,7 @@ impl Pod {
     /// Returns how much longer the report counts. `None` if there is no current report, or the
     /// report has no time.
     pub(in crate::controller) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
-        self.report()?;
-        Some(VALID - now.duration_since(self.stamp.time()?))
+        Some(VALID - now.duration_since(self.report()?.stamp.time()?))
     }
 
     /// Invalidates a report that wasn't renewed. The report of a pod on a lost node has nothing
@@ -171,15 +167,14 @@ impl Pod {
         let is_expired = self.time_to_expiry(now).is_some_and(|left| left.is_negative());
         if is_expired
             && !self.placement.is_lost(now)
-            && let Some(written) = self.stamp.time()
+            && let Some(written) = self.stamp().time()
         {
             let why = format!(
                 "its agent hasn't reported since {written}. Check that the pod reaches the API \
                  server, and its node's clock: kubectl logs {} -c {CONTAINER}",
                 self.name
             );
-            self.report_state = ReportState::Invalid(why);
-            self.usage = Usage::default();
+            self.report_state = ReportState::Expired { why, stamp: Box::new(self.stamp().clone()) };
         }
     }
 

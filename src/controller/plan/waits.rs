@@ -111,7 +111,7 @@ fn works_on_data(pod: &Pod) -> bool {
         _ => {
             pod.open_task().is_some()
                 || pod.snapshot_requested.is_some()
-                || pod.stamp.comparing > Some(0)
+                || pod.stamp().keys.comparing > Some(0)
         }
     }
 }

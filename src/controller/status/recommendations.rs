@@ -11,7 +11,7 @@ use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::quota::quantity;
-use crate::controller::observe::{Inputs, Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod, ReportState};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
@@ -78,8 +78,14 @@ const PASSWORD_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 /// Lists the recommendations that an Etcd and its pods show by themselves.
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod], now: Timestamp) -> Vec<Recommendation> {
     // Advice about nodes and usage needs the PVCs and the target, which only the controller has.
-    let pods =
-        pods.iter().map(|pod| Pod { node: None, usage: Usage::default(), ..pod.clone() }).collect();
+    let mut pods = pods.to_vec();
+    for pod in &mut pods {
+        pod.node = None;
+        if let ReportState::Current(report) = &mut pod.report_state {
+            report.usage = Usage::default();
+        }
+    }
+
     recommend(
         &Inputs { etcd: etcd.clone(), pods, now, ..Inputs::default() },
         &Target::from_etcd(etcd),
@@ -521,7 +527,7 @@ fn old_password(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn slow_disk(facts: AdviceInputs<'_>) -> Option<Advice> {
-    let slow = facts.pods.iter().map(|pod| (pod.usage.slow_fsync_milliseconds, &pod.name));
+    let slow = facts.pods.iter().map(|pod| (pod.usage().slow_fsync_milliseconds, &pod.name));
     let (time, pod) = slow.max().filter(|(time, _)| *time > 0)?;
     Some(Advice {
         action: "move to a faster storage class".to_owned(),
@@ -538,7 +544,7 @@ fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
     /// A smaller excess isn't worth a change.
     const WASTED_BYTES: u64 = 1 << 30;
 
-    let reported = facts.pods.iter().map(|pod| (pod.usage.memory_bytes, &pod.name));
+    let reported = facts.pods.iter().map(|pod| (pod.usage().memory_bytes, &pod.name));
     let (used, pod) = reported.max().filter(|(used, _)| *used > 0)?;
     let resources = facts.target.resources.clone().unwrap_or_else(default_resources);
     let cpu = resources.requests.as_ref().and_then(|requests| requests.get("cpu").cloned());

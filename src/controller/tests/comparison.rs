@@ -22,7 +22,8 @@ fn answer(pod: &mut Pod, verdict: Verdict, groups: &[&[u64]]) {
     let groups = groups.iter().map(|group| group.iter().copied().map(MemberId).collect()).collect();
     let occasion = pod.comparison_requested.clone();
     let message = format!("{verdict:?}");
-    pod.stamp.comparison = Some(Comparison { occasion, verdict, groups, message, scope: None });
+    report_mut(pod).stamp.keys.comparison =
+        Some(Comparison { occasion, verdict, groups, message, scope: None });
 }
 
 impl World {
@@ -207,7 +208,7 @@ fn member_with_an_alias_is_known_by_its_url_alone() {
         world.record("9");
         for pod in &mut world.pods {
             report_mut(pod).members[3].name = "cp1.example.org".to_owned();
-            pod.stamp.peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
+            findings_mut(pod).peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
             pod.use_aliases(&world.etcd);
         }
         assert_eq!(world.condition("BootstrappedWithExistingCluster").status, joined);
@@ -304,7 +305,7 @@ fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
 pub(super) fn go_down(world: &mut World, member: usize) {
     set_unhealthy(world, member, true);
     for pod in &mut world.pods {
-        pod.stamp.unhealthy_since.insert(MemberId(member as u64), world.now.to_string());
+        findings_mut(pod).unhealthy_since.insert(MemberId(member as u64), world.now.to_string());
     }
 }
 
@@ -326,7 +327,9 @@ fn dead_or_stopped_source_stays_during_a_difference() {
 fn source_is_dead_five_minutes_after_the_last_observer() {
     let mut world = compared(&[], Verdict::Undecided, &[]);
     go_down(&mut world, 3);
-    world.pods[0].stamp.unhealthy_since.insert(MemberId(3), "2026-01-01T00:00:00Z".to_owned());
+    findings_mut(&mut world.pods[0])
+        .unhealthy_since
+        .insert(MemberId(3), "2026-01-01T00:00:00Z".to_owned());
 
     world.pass(290);
     assert_eq!(world.next_to_go(), None);
@@ -402,12 +405,14 @@ fn equal_keys_do_not_end_a_difference_of_the_hashes() {
     let mut world = compared(&[], Verdict::Undecided, &[]);
     wish(&mut world, Some("allow-pause"));
     answer(&mut world.pods[2], Verdict::Different, SRC_0_DIFFERS);
-    world.pods[2].stamp.comparison.as_mut().unwrap().scope = Some(Scope::History);
+    report_mut(&mut world.pods[2]).stamp.keys.comparison.as_mut().unwrap().scope =
+        Some(Scope::History);
     assert_eq!(world.next_to_go(), None);
 
     wish(&mut world, None);
     answer(&mut world.pods[2], Verdict::Equal, ALL_EQUAL);
-    world.pods[2].stamp.comparison.as_mut().unwrap().scope = Some(Scope::PresentKeys);
+    report_mut(&mut world.pods[2]).stamp.keys.comparison.as_mut().unwrap().scope =
+        Some(Scope::PresentKeys);
     assert_eq!(world.next_to_go(), None);
 
     wish(&mut world, Some("allow-pause"));
@@ -544,12 +549,14 @@ fn later_difference_does_not_hide_an_uncompared_member() {
 fn source_is_not_dead_while_a_member_that_reached_it_has_just_failed() {
     let mut world = compared(&["src-1"], Verdict::Undecided, &[]);
     report_mut(&mut world.pods[0]).members[3].unhealthy = true;
-    world.pods[0].stamp.unhealthy_since.insert(MemberId(3), world.now.to_string());
+    findings_mut(&mut world.pods[0]).unhealthy_since.insert(MemberId(3), world.now.to_string());
     world.pass(360);
     for frozen in [1, 2] {
         world.pods[frozen].is_ready = false;
         report_mut(&mut world.pods[0]).members[frozen].unhealthy = true;
-        world.pods[0].stamp.unhealthy_since.insert(MemberId(frozen as u64), world.now.to_string());
+        findings_mut(&mut world.pods[0])
+            .unhealthy_since
+            .insert(MemberId(frozen as u64), world.now.to_string());
     }
 
     let is_dead = |world: &World| Derived::new(world.clone()).held_sources().is_empty();

@@ -214,7 +214,7 @@ fn source_member_at_another_url_is_a_stall() {
     world.find_members_equal();
     let pod = &mut world.pods[0];
     pod.eviction_requested = Some(MemberId(3));
-    pod.stamp.rejects_eviction = true;
+    findings_mut(pod).rejects_eviction = true;
     let waiting = Some("etcdctl member remove 3".to_owned());
     report_mut(pod).eviction = Some(Eviction { member: MemberId(3), waiting });
     world.settle();
@@ -228,7 +228,7 @@ fn alarm_of_a_source_member_names_its_quota_and_is_cleared_when_it_leaves() {
     let mut world = joined();
     for pod in &mut world.pods {
         report_mut(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(3) }];
-        pod.stamp.quotas.insert(MemberId(3), 16 << 20);
+        findings_mut(pod).quotas.insert(MemberId(3), 16 << 20);
     }
     world.settle();
     world.assert_message_has("Writable", "src-0, whose own quota is 16");
@@ -250,7 +250,7 @@ fn withdrawn_learner_has_lost_no_disk() {
     let reason = |shortage, why| {
         let mut world = World::running(&joining());
         world.pods[2].is_ready = false;
-        world.pods[2].stamp.shortage = shortage;
+        findings_mut(&mut world.pods[2]).shortage = shortage;
         let report = report_mut(&mut world.pods[2]);
         report.volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
         report.role = None;

@@ -45,6 +45,7 @@ use super::problem::{Problem, ProblemCode};
 use super::render::{Hold, Installation, Settings, Target, config, render_for};
 use crate::etcd::LEAVE_FINALIZER;
 use crate::long::{by_depth, stride};
+use crate::member::stamp::ClusterFindings;
 use crate::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts,
     Volume, WaitReason, Waiting,
@@ -168,6 +169,10 @@ fn report_mut(pod: &mut Pod) -> &mut Report {
         ReportState::Current(report) => report,
         _ => panic!("{} has no report", pod.name),
     }
+}
+
+fn findings_mut(pod: &mut Pod) -> &mut ClusterFindings {
+    &mut report_mut(pod).stamp.cluster
 }
 
 /// Lets the agent report that it runs no etcd, and why.
@@ -383,7 +388,7 @@ impl World {
     /// Lets every member report this usage.
     fn uses(&mut self, usage: &Value) {
         for pod in &mut self.pods {
-            pod.usage = serde_json::from_value(usage.clone()).unwrap();
+            report_mut(pod).usage = serde_json::from_value(usage.clone()).unwrap();
         }
     }
 

@@ -317,7 +317,7 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
 #[test]
 fn member_without_room_to_return_is_not_removed() {
     let mut world = world();
-    world.pods[1].usage.lacks_room = true;
+    report_mut(&mut world.pods[1]).usage.lacks_room = true;
     world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
     assert_eq!(world.settle(), []);
 
@@ -330,7 +330,8 @@ fn member_without_room_to_return_is_not_removed() {
 fn leader_of_an_earlier_term_is_shown_as_a_voter() {
     let mut pods = [voter(0), voter(1)];
     for (pod, term) in pods.iter_mut().zip([7, 8]) {
-        (report_mut(pod).role, pod.stamp.term) = (Some(Role::Leader), Some(term));
+        report_mut(pod).role = Some(Role::Leader);
+        findings_mut(pod).term = Some(term);
     }
     assert_eq!(
         pods.each_ref().map(|pod| pod.role_among(&pods)),

@@ -17,11 +17,10 @@ use crate::controller::{Etcd, Kind, Secret};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpState;
 use crate::member::format::{decode, encode};
-use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
 use crate::member::{
-    BackupReport, ClusterRecord, Config, LastEntry, Report, SecurityReport, SnapshotRequest,
-    Starts, Task, TaskRequest, Usage,
+    BackupReport, ClusterRecord, Config, LastEntry, Report, SnapshotRequest, Starts, Task,
+    TaskRequest,
 };
 
 /// Key of the [`Protection`] in the members' ConfigMap.
@@ -172,9 +171,7 @@ fn reports_keep_results_security_and_usage() {
     for stored in ["reports.jsonl", "fault-reports.jsonl"].into_iter().flat_map(read_stored) {
         let text = stored.to_string();
         let report = Report::read(&text).unwrap();
-        let written = report
-            .annotation_with(&SecurityReport::read(&text), &Usage::read(&text), &Stamp::read(&text))
-            .unwrap();
+        let written = report.annotation().unwrap();
         assert_kept(&stored, &parse(&written));
 
         for result in
@@ -269,13 +266,7 @@ fn open_cluster(stored: &Value) -> World {
     for (ordinal, member) in (0..).zip(list("pods")) {
         let report = member["report"].as_str().unwrap();
         let pod = pod(ordinal, Report::read(report).unwrap());
-        let security = SecurityReport::read(report);
-        world.pods.push(Pod {
-            is_ready: true,
-            security,
-            revision: typed(&member["revision"]),
-            ..pod
-        });
+        world.pods.push(Pod { is_ready: true, revision: typed(&member["revision"]), ..pod });
     }
     world
 }

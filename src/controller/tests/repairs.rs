@@ -37,7 +37,7 @@ fn stop_etcd(world: &mut World, at: usize, why: WaitReason) {
 }
 
 fn break_link(world: &mut World, from: usize, to: u64) {
-    world.pods[from].stamp.unreached_since.insert(MemberId(to), EARLIER.to_owned());
+    findings_mut(&mut world.pods[from]).unreached_since.insert(MemberId(to), EARLIER.to_owned());
 }
 
 fn outdate(world: &mut World, at: usize) {
@@ -402,7 +402,7 @@ fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
     let pod = &mut world.pods[2];
     pod.removal_requested = Some(request.member);
     pod.is_ready = true;
-    pod.stamp.disk_fails = true;
+    report_mut(pod).stamp.volume.disk_fails = true;
     report_mut(pod).volume = Volume::Unreadable("Read-only file system".to_owned());
     world.settle();
 
@@ -415,7 +415,7 @@ fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
 fn scale_in_onto_a_dead_disk_is_first_taken_back() {
     let mut world = among(3, &["main-0", "main-1", "main-2"]);
     stop_etcd(&mut world, 0, WaitReason::Configuration);
-    world.pods[0].stamp.disk_fails = true;
+    report_mut(&mut world.pods[0]).stamp.volume.disk_fails = true;
     world.etcd.spec.replicas = 1;
 
     world.settle();
@@ -429,7 +429,7 @@ fn further_pvcs_are_tried_before_a_backup() {
         let mut world = World::new(&json!({"replicas": 1}));
         world.bound_claims.insert(last_claimed_ordinal, claim("last"));
         let pod = &mut world.pods[0];
-        pod.stamp.disk_fails = true;
+        report_mut(pod).stamp.volume.disk_fails = true;
         report_mut(pod).volume = Volume::Unreadable("Input/output error".to_owned());
         report_mut(pod).id = Some(MemberId(0));
         report_mut(pod).waiting = waits(WaitReason::Configuration);
@@ -446,7 +446,7 @@ fn further_pvcs_are_tried_before_a_backup() {
 fn created_over(spec: &Value, stored: u32) -> World {
     let mut world = World::new(spec);
     let pod = &mut world.pods[0];
-    pod.stamp.stored_replicas = Some(stored);
+    report_mut(pod).stamp.volume.stored_replicas = Some(stored);
     report_mut(pod).volume = Volume::Data { member: MemberId(0), cluster: ClusterId(9), starts: 1 };
     report_mut(pod).id = Some(MemberId(0));
     report_mut(pod).waiting = waits(WaitReason::DataLost);
@@ -544,7 +544,7 @@ fn foreign_data_decides_no_size() {
     stop_etcd(&mut world, 0, WaitReason::ForeignData);
     report_mut(&mut world.pods[0]).volume =
         Volume::Data { member: MemberId(7), cluster: ClusterId(8), starts: 1 };
-    world.pods[0].stamp.stored_replicas = Some(3);
+    report_mut(&mut world.pods[0]).stamp.volume.stored_replicas = Some(3);
     let status = settled_status(&mut world);
     assert!(!status.contains("kubectl scale"), "{status}");
 }
@@ -554,7 +554,7 @@ fn scaling_is_named_before_an_agents_advice_to_recover() {
     let mut world = among(2, &["main-0", "main-1"]);
     for at in 0..2 {
         stop_etcd(&mut world, at, WaitReason::RolledBack);
-        world.pods[at].stamp.stored_replicas = Some(3);
+        report_mut(&mut world.pods[at]).stamp.volume.stored_replicas = Some(3);
         report_mut(&mut world.pods[at]).waiting.as_mut().unwrap().message =
             "continue without it: etcd-warden recover main -n shop".to_owned();
     }
@@ -604,7 +604,7 @@ fn unschedule(world: &mut World, at: usize, reasons: &str) {
 fn scale_in_takes_effect_with_a_quorum_of_the_volumes() {
     let mut world = created_over(&json!({"replicas": 5}), 3);
     let pod = &mut world.pods[2];
-    pod.stamp.stored_replicas = Some(3);
+    report_mut(pod).stamp.volume.stored_replicas = Some(3);
     report_mut(pod).volume = Volume::Data { member: MemberId(2), cluster: ClusterId(9), starts: 1 };
     report_mut(pod).id = Some(MemberId(2));
     report_mut(pod).waiting = waits(WaitReason::DataLost);

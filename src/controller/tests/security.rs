@@ -120,7 +120,7 @@ fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
     let mut other = secured(&json!({"tls": {}, "authentication": {}}));
     write_secrets(&mut other);
     world.secrets = other.secrets;
-    world.pods[0].security.rejected = Some("another CA".to_owned());
+    report_mut(&mut world.pods[0]).security.rejected = Some("another CA".to_owned());
     let ConditionState { status, message, .. } = world.condition("TLSReady");
     assert_eq!(
         (&*status, &*message),
@@ -162,7 +162,7 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
                     .copied()
                     .collect::<Vec<_>>(),
             );
-            pod.security.peer_cas =
+            report_mut(pod).security.peer_cas =
                 [&own.1[..], if at < trusting { &other.1 } else { &[] }].concat();
         }
 
@@ -270,7 +270,7 @@ fn with_authentication_off() -> World {
     write_secrets(&mut world);
 
     for pod in &mut world.pods {
-        pod.security.authentication = Some(Authentication::Disabled);
+        report_mut(pod).security.authentication = Some(Authentication::Disabled);
     }
     world
 }

@@ -149,7 +149,7 @@ fn expired_reports_prove_no_loss_of_quorum() {
             let mut world = at_rest(&three());
             world.pods[0].is_ready = is_first_ready;
             for ordinal in expired {
-                world.pods[*ordinal].stamp.written = Some(world.now.to_string());
+                report_mut(&mut world.pods[*ordinal]).stamp.written = Some(world.now.to_string());
             }
 
             world.pass(400);

@@ -71,12 +71,12 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 /// Returns the highest value that a member reports.
 fn highest(observed: &Observed, value: fn(&Usage) -> u64) -> u64 {
     let pods = (0..observed.target.members).filter_map(|ordinal| observed.pod(ordinal));
-    pods.map(|pod| value(&pod.usage)).max().unwrap_or_default()
+    pods.map(|pod| value(&pod.usage())).max().unwrap_or_default()
 }
 
 /// Whether there are members, and every member reports a value.
 fn all_report(observed: &Observed, value: fn(&Usage) -> u64) -> bool {
-    let reports = |ordinal| observed.pod(ordinal).is_some_and(|pod| value(&pod.usage) > 0);
+    let reports = |ordinal| observed.pod(ordinal).is_some_and(|pod| value(&pod.usage()) > 0);
     observed.target.members > 0 && (0..observed.target.members).all(reports)
 }
 

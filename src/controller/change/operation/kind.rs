@@ -272,11 +272,13 @@ pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
             pod.waits_for().unwrap_or_default()
         ),
         // The kubelet may not have noticed the failing disk yet.
-        Some(pod) if is_replaceable && pod.stamp.disk_fails && pod.role().is_none() => format!(
-            "if the volume of {member} stays unusable, run {} ({})",
-            command_to_replace(&observed.etcd, member),
-            pod.waits_for().unwrap_or_default()
-        ),
+        Some(pod) if is_replaceable && pod.stamp().volume.disk_fails && pod.role().is_none() => {
+            format!(
+                "if the volume of {member} stays unusable, run {} ({})",
+                command_to_replace(&observed.etcd, member),
+                pod.waits_for().unwrap_or_default()
+            )
+        }
         Some(pod) => pod.waits_for().unwrap_or_else(|| format!("{member} is not ready")),
         None => format!("{member} has no pod"),
     }

@@ -124,7 +124,7 @@ impl OperationKind for ReplaceMember {
             // members' lists show it.
             if let Some(pod) = observed.pod(ordinal)
                 && pod.is_unresponsive()
-                && !pod.stamp.disk_fails
+                && !pod.stamp().volume.disk_fails
                 && pod.removal_requested == Some(former)
                 && !self.has_had_no_effect(observed, operation)
             {
@@ -214,7 +214,7 @@ impl ReplaceMember {
         operation: &Operation,
         id: MemberId,
     ) -> Option<Next> {
-        let lacks_room = observed.pod_of(&self.member).is_some_and(|pod| pod.usage.lacks_room);
+        let lacks_room = observed.pod_of(&self.member).is_some_and(|pod| pod.usage().lacks_room);
         if lacks_room && !self.gets_volume() {
             let message = format!(
                 "{} wasn't removed: it would keep its present data, and its volume has no room for \

@@ -166,7 +166,7 @@ fn find_other(observed: &Observed, id: MemberId) -> Option<&Listed> {
 }
 
 fn describe_alarm(observed: &Observed, Alarm { kind, member }: &Alarm) -> String {
-    let quota = observed.pods.iter().find_map(|pod| pod.stamp.quotas.get(member));
+    let quota = observed.pods.iter().find_map(|pod| pod.stamp().cluster.quotas.get(member));
     let detail = match (find_other(observed, *member), quota) {
         (Some(other), Some(quota)) => {
             format!(" ({}, whose own quota is {})", other.name, size(*quota))

@@ -269,10 +269,9 @@ impl Cluster {
                 world.claims.insert(pod.name.clone(), new.clone());
             }
 
-            let security = &mut pod.security;
-            security.logins = has_token_key.then(Logins::default);
-            security.authentication = has_token_key.then_some(authentication);
             let report = report_mut(pod);
+            report.security.logins = has_token_key.then(Logins::default);
+            report.security.authentication = has_token_key.then_some(authentication);
             report.etcd_version = image(&set).unwrap().strip_prefix("etcd:v").map(str::to_owned);
             (report.members, report.holds_v2) = (listed.clone(), Some(false));
         }

@@ -16,8 +16,7 @@ use crate::controller::observe::status_record::STATUS_RECORD;
 use crate::controller::observe::{self, Claim};
 use crate::controller::render::{RETENTION, annotation, storage};
 use crate::controller::{Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
-use crate::member::stamp::Stamp;
-use crate::member::{BackupReport, ClusterId, ClusterRecord, SeenStarts, Starts, Usage};
+use crate::member::{BackupReport, ClusterId, ClusterRecord, Report, SeenStarts, Starts, Usage};
 
 /// Everything that an API server stores for one Etcd.
 #[derive(Clone, Default)]
@@ -364,16 +363,11 @@ impl Kubernetes {
             report_state: match &pod.report {
                 None => ReportState::Missing,
                 Some((container, _)) if *container != pod.container => ReportState::Stale,
-                Some((_, report)) => ReportState::Current(Box::new(report.clone())),
+                Some((_, report)) => {
+                    ReportState::Current(Box::new(self.complete_report(*ordinal, report)))
+                }
             },
             backup: pod.backup.clone(),
-            usage: if pod.ready { self.usage } else { Usage::default() },
-            security: pod.security.clone(),
-            // Only the age of a report that isn't renewed matters.
-            stamp: Stamp {
-                written: self.mute_since.map(|since| since.to_string()),
-                ..pod.stamp.clone()
-            },
             node: Some(format!("node-of-{}", pod.claim)),
             placement: pod.placement,
             ready_since: pod.ready.then_some(pod.ready_since),
@@ -384,18 +378,28 @@ impl Kubernetes {
         let mut all: Vec<_> = self.pods.iter().map(read).collect();
         for pod in &mut all {
             pod.set_task(self.pods[&pod.ordinal].task_request.clone());
-            pod.stamp.disk_fails = self.read_only.as_ref() == Some(&self.pods[&pod.ordinal].claim);
-            if let (Some(since), 0 | 2) = (self.link_broken_since, pod.ordinal) {
-                let other =
-                    self.pods.get(&(2 - pod.ordinal)).and_then(|other| other.report.as_ref()?.1.id);
-                pod.stamp.unreached_since.extend(other.map(|id| (id, since.to_string())));
-            }
         }
 
         all.iter_mut()
             .filter(|pod| self.pods[&pod.ordinal].placement == Placement::Lost)
             .for_each(|pod| pod.lose_node("lost"));
         all
+    }
+
+    /// Adds the parts that the model keeps apart from an agent's report.
+    fn complete_report(&self, ordinal: u32, report: &Report) -> Report {
+        let pod = &self.pods[&ordinal];
+        let mut stamp = pod.stamp.clone();
+        // Only the age of a report that isn't renewed matters.
+        stamp.written = self.mute_since.map(|since| since.to_string());
+        stamp.volume.disk_fails = self.read_only.as_ref() == Some(&pod.claim);
+        if let (Some(since), 0 | 2) = (self.link_broken_since, ordinal) {
+            let other = self.pods.get(&(2 - ordinal)).and_then(|other| other.report.as_ref()?.1.id);
+            stamp.cluster.unreached_since.extend(other.map(|id| (id, since.to_string())));
+        }
+
+        let usage = if pod.ready { self.usage } else { Usage::default() };
+        Report { security: pod.security.clone(), usage, stamp, ..report.clone() }
     }
 }
 

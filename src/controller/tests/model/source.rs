@@ -18,8 +18,10 @@ impl World {
         request: Option<&TaskRequest>,
     ) {
         let comparison = request.filter(|request| request.task.is_comparison()).map(|request| {
-            let last =
-                self.sites[site].pods.get(&ordinal).and_then(|pod| pod.stamp.comparison.clone());
+            let last = self.sites[site]
+                .pods
+                .get(&ordinal)
+                .and_then(|pod| pod.stamp.keys.comparison.clone());
             if let Some(last) = last
                 && last.verdict == Verdict::Equal
                 && last.occasion.as_ref() == Some(&request.occasion)
@@ -54,11 +56,11 @@ impl World {
         });
 
         let site = &mut self.sites[site];
-        if site.pods.get(&ordinal).is_some_and(|pod| pod.stamp.comparison != comparison) {
+        if site.pods.get(&ordinal).is_some_and(|pod| pod.stamp.keys.comparison != comparison) {
             let version = site.next();
             let pod = site.pods.get_mut(&ordinal).unwrap();
             pod.version = version;
-            pod.stamp.comparison = comparison;
+            pod.stamp.keys.comparison = comparison;
         }
     }
 
@@ -66,9 +68,10 @@ impl World {
     pub(super) fn note_unhealthy(&mut self, site: usize, ordinal: u32, members: &[Listed]) {
         let now = self.time();
         let Some(pod) = self.sites[site].pods.get_mut(&ordinal) else { return };
-        let mut before = std::mem::take(&mut pod.stamp.unhealthy_since);
+        let mut before = std::mem::take(&mut pod.stamp.cluster.unhealthy_since);
         for member in members.iter().filter(|member| member.unhealthy) {
             pod.stamp
+                .cluster
                 .unhealthy_since
                 .insert(member.id, before.remove(&member.id).unwrap_or_else(|| now.to_string()));
         }

@@ -228,7 +228,7 @@ impl Agent {
         let site = &mut world.sites[self.site];
         let Some(pod) = site.pods.get_mut(&self.ordinal) else { return step };
 
-        pod.stamp.restored = None;
+        pod.stamp.volume.restored = None;
         let (true, Some(log), Some(view)) = (is_checked, log, facts.controller_view()) else {
             return step;
         };
@@ -560,7 +560,7 @@ impl Agent {
         let origin = facts.record.copied_from(&facts.config.owner.namespace);
         report.id = report.id.filter(|_| origin.is_none());
         if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
-            pod.stamp.copied_from = origin.map(str::to_owned);
+            pod.stamp.volume.copied_from = origin.map(str::to_owned);
         }
 
         report.role = None;

@@ -221,7 +221,7 @@ impl Agent {
 
     fn evict(&mut self, member: MemberId, step: EvictionStep, cluster: Option<ClusterId>) {
         if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
-            pod.stamp.rejects_eviction = matches!(step, EvictionStep::Reject(_));
+            pod.stamp.cluster.rejects_eviction = matches!(step, EvictionStep::Reject(_));
         }
         let waiting = match step {
             EvictionStep::Done => {
