@@ -306,10 +306,8 @@ impl ClusterArgs {
 impl ControllerArgs {
     pub(super) fn installation(&self) -> render::Installation {
         render::Installation {
-            settings: render::Settings {
-                etcd_image: self.etcd_image.clone(),
-                agent_image: self.agent_image.clone().unwrap_or_default(),
-            },
+            etcd_image: self.etcd_image.clone(),
+            agent_image: self.agent_image.clone().unwrap_or_default(),
             architecture: self.agent_architecture.clone(),
             platform: render::Platform {
                 allowances: self.allowed.allowances(),
@@ -518,10 +516,8 @@ impl BackgroundTasks {
             Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
 
         let installation = args.installation();
-        let settings = installation.settings.clone();
         let controller =
-            Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
-                .with_installation(installation);
+            Controller::new(cluster.client.clone(), installation, identity, Arc::clone(&health));
 
         self.controller_user.clone_from(&cluster.user);
         self.add_metrics(move |registry| metrics.register(registry));

@@ -37,7 +37,7 @@ use kube::runtime::controller::{Config, applier};
 use kube::runtime::events::Reporter;
 use tokio_util::sync::CancellationToken;
 
-use super::render::{Installation, MANAGER, Settings};
+use super::render::{Installation, MANAGER};
 use reconciler::Reconciler;
 use recorder::EventRecorder;
 
@@ -64,21 +64,18 @@ pub struct Controller {
 
 impl Controller {
     /// Creates a controller. `identity` names this replica in events.
-    pub fn new(client: Client, settings: Settings, identity: String, health: Arc<Health>) -> Self {
+    pub fn new(
+        client: Client,
+        installation: Installation,
+        identity: String,
+        health: Arc<Health>,
+    ) -> Self {
         let reporter = Reporter { controller: MANAGER.to_owned(), instance: Some(identity) };
         Self {
             recorder: EventRecorder::new(client.clone(), reporter),
             client,
-            installation: Installation { settings, ..Installation::default() },
+            installation,
             health,
-        }
-    }
-
-    /// Sets the administrator's further settings.
-    pub(crate) fn with_installation(self, installation: Installation) -> Self {
-        Self {
-            installation: Installation { settings: self.installation.settings, ..installation },
-            ..self
         }
     }
 

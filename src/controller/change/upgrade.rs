@@ -100,7 +100,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 
 fn has_former_agent(observed: &Derived) -> bool {
     let present = observed.stateful_set().and_then(|set| agent_image(&set.object));
-    present.is_some_and(|image| image != observed.installation.settings.agent_image)
+    present.is_some_and(|image| image != observed.installation.agent_image)
 }
 
 /// Returns the next `status.upgrade`, which has a `revision` while the upgrade is the only reason
@@ -199,7 +199,7 @@ fn next_revision(observed: &Derived, template: &Value) -> String {
         Some(lasting) if Safeguard::UpgradeInTurn.is_on() => lasting.to_owned(),
         _ => hash(template),
     };
-    let agent = sha256(observed.installation.settings.agent_image.as_bytes());
+    let agent = sha256(observed.installation.agent_image.as_bytes());
     format!("{agent:.8}/{pod_hash:.16}")
 }
 

@@ -103,7 +103,7 @@ pub(in crate::controller) struct Inventory {
 impl Inputs {
     /// Returns the image of etcd that the spec, or else the administrator, names.
     pub(in crate::controller) fn wanted_image(&self) -> Option<&str> {
-        self.installation.settings.image(&self.etcd)
+        self.installation.image(&self.etcd)
     }
 
     /// Returns the pod template of the Etcd's StatefulSet.

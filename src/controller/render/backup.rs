@@ -221,7 +221,7 @@ pub(super) fn container(render: Render<'_>) -> Option<ContainerDraft> {
     let typed = Container {
         args: Some(arguments(render, store, scheme)),
         resources: Some(render.etcd.desired().resources(desired::Container::Backup)),
-        ..base_container(render, BACKUP_CONTAINER, &render.installation.settings.agent_image)
+        ..base_container(render, BACKUP_CONTAINER, &render.installation.agent_image)
     };
 
     let mut own_mounts = vec![

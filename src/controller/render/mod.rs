@@ -80,33 +80,26 @@ pub(crate) const DRUID: &str = Operator::Druid.name();
 pub const BELONGS_TO: &str = "etcd-warden.dev/etcd-uid";
 
 /// Settings of the administrator, from the program's flags.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Settings {
+#[derive(Clone, Debug, Default)]
+pub struct Installation {
     /// Image of etcd for each Etcd that names none.
     pub etcd_image: Option<String>,
     /// Image that contains the agent. This program runs from the same image.
     pub agent_image: String,
-}
-
-impl Settings {
-    /// Returns the image of etcd that an Etcd should run. Returns `None` if neither the Etcd nor
-    /// the settings name one.
-    pub fn image<'a>(&'a self, etcd: &'a Etcd) -> Option<&'a str> {
-        etcd.spec.etcd.image.as_deref().or(self.etcd_image.as_deref())
-    }
-}
-
-/// All settings of the administrator.
-#[derive(Clone, Debug, Default)]
-pub struct Installation {
-    /// The images.
-    pub settings: Settings,
     /// The only architecture of the agent's image, as in the label `kubernetes.io/arch`.
     pub(crate) architecture: Option<String>,
     /// What an Etcd may ask of its pods.
     pub(crate) platform: Platform,
     /// In how many Etcds an upgrade of etcd-warden restarts members at a time. `None` for all.
     pub(crate) concurrent_upgrades: Option<std::num::NonZeroUsize>,
+}
+
+impl Installation {
+    /// Returns the image of etcd that an Etcd should run. Returns `None` if neither the Etcd nor
+    /// the settings name one.
+    pub fn image<'a>(&'a self, etcd: &'a Etcd) -> Option<&'a str> {
+        etcd.spec.etcd.image.as_deref().or(self.etcd_image.as_deref())
+    }
 }
 
 /// An object in its desired state.

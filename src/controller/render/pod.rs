@@ -134,7 +134,7 @@ pub(super) fn init_container(render: Render<'_>) -> Container {
         args: Some(vec!["agent".to_owned(), "--copy-to".to_owned(), destination]),
         resources: Some(init_resources(render)),
         volume_mounts: Some(vec![program_mount(render)]),
-        ..base_container(render, COPY_AGENT, &render.installation.settings.agent_image)
+        ..base_container(render, COPY_AGENT, &render.installation.agent_image)
     }
 }
 
@@ -173,7 +173,7 @@ fn init_sizes(render: Render<'_>, defaults: &[(&str, &str)]) -> BTreeMap<String,
 pub(super) fn etcd_image(render: Render<'_>) -> Result<&str, RenderError> {
     match &render.target.image {
         Some(held_back) => Ok(held_back),
-        None => render.installation.settings.image(render.etcd).ok_or(RenderError::NoImage),
+        None => render.installation.image(render.etcd).ok_or(RenderError::NoImage),
     }
 }
 

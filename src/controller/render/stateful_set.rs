@@ -62,7 +62,7 @@ pub(super) fn build(render: Render<'_>) -> Result<ObjectPart, RenderError> {
     let content =
         with_pod_spec(&StatefulSet { spec: Some(spec), ..StatefulSet::default() }, pod_spec);
 
-    let agent_image = render.installation.settings.agent_image.as_str();
+    let agent_image = render.installation.agent_image.as_str();
     let annotations =
         string_map([(AGENT_IMAGE, agent_image), (ETCD_IMAGE, pod::etcd_image(render)?)]);
     Ok(ObjectPart {

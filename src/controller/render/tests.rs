@@ -8,11 +8,11 @@ use crate::controller::render::*;
 use crate::controller::sample;
 
 fn installation() -> Installation {
-    let settings = Settings {
+    Installation {
         etcd_image: Some("registry.example/etcd:v3.6.4".to_owned()),
         agent_image: "registry.example/etcd-warden:0.1.0".to_owned(),
-    };
-    Installation { settings, ..Installation::default() }
+        ..Installation::default()
+    }
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "specs are written where they are used")]

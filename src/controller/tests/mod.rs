@@ -42,7 +42,7 @@ use super::observe::{
 use super::ops_task::OpsTask;
 use super::plan::Write;
 use super::problem::{Problem, ProblemCode};
-use super::render::{Hold, Installation, Settings, Target, config, render_for};
+use super::render::{Hold, Installation, Target, config, render_for};
 use crate::etcd::LEAVE_FINALIZER;
 use crate::long::{by_depth, stride};
 use crate::member::stamp::ClusterFindings;
@@ -69,8 +69,12 @@ type Change = fn(&mut World);
 /// An Etcd with its rendered objects, and with pods whose agents wait for a bootstrap permit.
 type World = Inputs;
 
-fn settings() -> Settings {
-    Settings { etcd_image: Some("etcd:v3.6.4".to_owned()), agent_image: "etcd-warden:1".to_owned() }
+fn installation() -> Installation {
+    Installation {
+        etcd_image: Some("etcd:v3.6.4".to_owned()),
+        agent_image: "etcd-warden:1".to_owned(),
+        ..Installation::default()
+    }
 }
 
 fn etcd(spec: &Value) -> Etcd {
@@ -201,7 +205,7 @@ impl World {
         let etcd = etcd(spec);
         let mut world = Self {
             etcd,
-            installation: Installation { settings: settings(), ..Installation::default() },
+            installation: installation(),
             now: "2026-11-29T20:10:00.5Z".parse().unwrap(),
             ..Self::default()
         };

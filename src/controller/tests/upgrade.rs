@@ -6,7 +6,7 @@ use super::*;
 fn upgraded(before: Change) -> World {
     let mut world = at_rest(&three());
     before(&mut world);
-    "etcd-warden:2".clone_into(&mut world.installation.settings.agent_image);
+    "etcd-warden:2".clone_into(&mut world.installation.agent_image);
     world.etcd.status = world.decide().status;
     world
 }

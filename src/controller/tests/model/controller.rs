@@ -19,7 +19,7 @@ use crate::controller::observe::quota::{Trial, TrialError};
 use crate::controller::observe::{Inputs, RelatedEtcd, connected};
 use crate::controller::plan::Write;
 use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
-use crate::controller::render::{Installation, Platform, Settings};
+use crate::controller::render::{Installation, Platform};
 use crate::controller::{Etcd, EtcdEvent, Kind, OpsTask, Problem, ReportState};
 use crate::etcd::OwnedStatus;
 use crate::member::{Config, WaitReason};
@@ -120,13 +120,12 @@ impl Controller {
 
     fn inputs(&self, world: &World) -> Inputs {
         let own = self.own();
-        let settings =
-            Settings { etcd_image: Some(ETCD.to_owned()), agent_image: world.agent_image() };
         let reconnect_time = Duration::from_secs(if world.upkeep.has_clients { 6 } else { 0 });
         let mut inputs = Inputs {
             etcd: own.etcd.clone(),
             installation: Installation {
-                settings,
+                etcd_image: Some(ETCD.to_owned()),
+                agent_image: world.agent_image(),
                 platform: Platform { reconnect_time, ..Platform::default() },
                 ..Installation::default()
             },

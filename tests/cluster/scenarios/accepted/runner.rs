@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use etcd_warden::controller::render::{Installation, Rendered, Settings, Target, render_for};
+use etcd_warden::controller::render::{Installation, Rendered, Target, render_for};
 use etcd_warden::controller::{Etcd, Kind};
 use etcd_warden::member::Config;
 use serde_json::{Value, json};
@@ -45,10 +45,8 @@ impl Runner {
         let etcd = Etcd::read(&serde_json::from_value(stored).unwrap())
             .map_err(|error| error.to_string())?;
         let mut installation = Installation::default();
-        installation.settings = Settings {
-            etcd_image: Some("etcd:v3.6.4".to_owned()),
-            agent_image: "etcd-warden:1".to_owned(),
-        };
+        installation.etcd_image = Some("etcd:v3.6.4".to_owned());
+        "etcd-warden:1".clone_into(&mut installation.agent_image);
         let rendered = render_for(&installation, &etcd, &Target::from_etcd(&etcd))
             .map_err(|error| error.to_string())?;
         for Rendered { kind, object, .. } in &rendered {
