@@ -3,30 +3,54 @@
 use std::error::Error;
 use std::future::pending;
 
+use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::member::TaskRequest;
+use crate::member::{LastEntry, TaskRequest};
 
 /// Why a task has failed. Only the message is reported.
 pub(super) type TaskFailure = Box<dyn Error + Send + Sync>;
 
-/// The message of a successful task, or the cause of its failure.
-pub(super) type TaskOutcome = Result<String, TaskFailure>;
+/// What a successful task reports.
+#[derive(Debug, Default)]
+pub(crate) struct TaskSuccess {
+    pub(crate) message: String,
+    /// Where the inspected WAL ends.
+    pub(crate) last_entry: Option<LastEntry>,
+}
+
+impl From<String> for TaskSuccess {
+    fn from(message: String) -> Self {
+        Self { message, last_entry: None }
+    }
+}
+
+impl From<LastEntry> for TaskSuccess {
+    fn from(entry: LastEntry) -> Self {
+        Self { message: entry.to_string(), last_entry: Some(entry) }
+    }
+}
+
+/// The result of a successful task, or the cause of its failure. Most results are only a message.
+pub(super) type TaskOutcome<T = String> = Result<T, TaskFailure>;
 
 /// The part of a task that needs nothing of the agent.
-pub(super) type DetachedWork = BoxFuture<'static, TaskOutcome>;
+pub(super) type DetachedWork<T = String> = BoxFuture<'static, TaskOutcome<T>>;
 
 /// A task that has begun. Dropping this value abandons the task, which begins again after etcd's
 /// next start.
 pub(super) struct RunningTask {
     request: TaskRequest,
-    work: AbortOnDropHandle<TaskOutcome>,
+    work: AbortOnDropHandle<TaskOutcome<TaskSuccess>>,
 }
 
 impl RunningTask {
-    pub(super) fn begin(request: TaskRequest, work: DetachedWork) -> Self {
-        Self { request, work: AbortOnDropHandle::new(tokio::spawn(work)) }
+    pub(super) fn begin<T: Into<TaskSuccess> + 'static>(
+        request: TaskRequest,
+        work: DetachedWork<T>,
+    ) -> Self {
+        Self { request, work: AbortOnDropHandle::new(tokio::spawn(work.map_ok(T::into))) }
     }
 
     /// Abandons the task, and returns once its child processes are killed.
@@ -41,7 +65,7 @@ impl RunningTask {
 
     /// Waits until the task has finished, and takes the task out of the option. Never returns if
     /// there is no task.
-    pub(super) async fn end(task: &mut Option<Self>) -> (TaskRequest, TaskOutcome) {
+    pub(super) async fn end(task: &mut Option<Self>) -> (TaskRequest, TaskOutcome<TaskSuccess>) {
         let Some(running) = task else { return pending().await };
 
         let done = (&mut running.work).await.unwrap_or_else(|error| Err(error.into()));

@@ -23,3 +23,5 @@ mod withdrawal;
 
 #[cfg(test)]
 pub(crate) mod testing;
+#[cfg(test)]
+pub(crate) use background::TaskSuccess;

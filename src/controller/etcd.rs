@@ -6,6 +6,7 @@ use kube::core::DynamicObject;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::stored_results::complete_operations;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::own::read_owned;
 use crate::etcd::{
@@ -56,7 +57,10 @@ impl Etcd {
         let metadata = object.metadata.clone();
         let raw = object.data.get("spec").cloned().unwrap_or_default();
         let spec: OwnedSpec = read_part("spec", raw.clone())?;
-        let status = read_part("status", object.data.get("status").cloned().unwrap_or_default())?;
+        let mut status =
+            read_part("status", object.data.get("status").cloned().unwrap_or_default())?;
+        complete_operations(&mut status);
+
         let mut unknown = Vec::new();
         collect_unknown_fields(
             &raw,

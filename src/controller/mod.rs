@@ -5,6 +5,7 @@
 //!
 //! | module | what is in it |
 //! |---|---|
+//! | `stored_results` | the fields that the operations of an older status lack |
 //! | `etcd`, `kind`, `secret`, `ops_task` | an Etcd, the kinds of its objects, a Secret, and an `EtcdOpsTask` |
 //! | `problem`, `safeguard` | what failed, and the checks that the model switches off |
 //! | `render`, `diff` | the objects of a target, and whether an existing one is as rendered |
@@ -33,6 +34,7 @@ mod safeguard;
 mod sample;
 mod secret;
 pub mod status;
+mod stored_results;
 #[cfg(test)]
 mod tests;
 

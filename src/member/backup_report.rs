@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::member::format::decode;
 use crate::member::stored_sentences::{self, OVERSHADOWS};
 use crate::member::{ClusterId, TaskResult};
 
@@ -24,12 +25,23 @@ pub struct BackupReport {
     /// What keeps the backup from going on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
+    /// Whether the backup goes on despite the fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fault_is_notice: bool,
     /// The result of the last snapshot that was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested: Option<TaskResult>,
 }
 
 impl BackupReport {
+    /// Reads an annotation. The error explains what is wrong with the text.
+    pub fn read(annotation: &str) -> Result<Self, String> {
+        let mut report: Self = decode(annotation)?;
+        report.fault_is_notice |=
+            report.fault.as_deref().is_some_and(stored_sentences::is_backup_notice);
+        Ok(report)
+    }
+
     /// Returns the fault of a cluster that began empty over another cluster's backups.
     pub(crate) fn overshadows(other: ClusterId, until: Timestamp) -> String {
         format!(
@@ -45,11 +57,11 @@ impl BackupReport {
 
     /// Returns the fault, if the backup goes on despite the fault.
     pub(crate) fn notice(&self) -> Option<&str> {
-        self.fault.as_deref().filter(|fault| Self::is_notice(fault))
+        if self.fault_is_notice { self.fault.as_deref() } else { None }
     }
 
     /// Returns the fault, if the fault stops the backup.
     pub(crate) fn failure(&self) -> Option<&str> {
-        self.fault.as_deref().filter(|fault| !Self::is_notice(fault))
+        if self.fault_is_notice { None } else { self.fault.as_deref() }
     }
 }

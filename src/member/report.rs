@@ -6,6 +6,7 @@ use crate::member::id::{ClusterId, MemberId};
 use crate::member::security::SecurityReport;
 use crate::member::stamp::Stamp;
 use crate::member::starts::SeenStarts;
+use crate::member::succession::LastEntry;
 use crate::member::usage::Usage;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -147,6 +148,9 @@ pub struct TaskResult {
     /// Whether the task failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failed: bool,
+    /// Where the WAL ends, for the task `inspect`.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "known")]
+    pub last_entry: Option<LastEntry>,
 }
 
 /// How far a learner has caught up with the leader, according to the status of both.
@@ -448,7 +452,12 @@ impl Report {
         if annotation.len() > Self::BYTES_MAX {
             return Err(TooLong(annotation.len()).to_string());
         }
-        decode(annotation)
+
+        let mut report: Self = decode(annotation)?;
+        for result in report.tasks.iter_mut().filter(|result| result.last_entry.is_none()) {
+            result.last_entry = LastEntry::from_stored_message(&result.message);
+        }
+        Ok(report)
     }
 
     /// Returns the annotation's text. If the text is too long, cuts the beginning of the message,
@@ -543,6 +552,7 @@ mod tests {
                 occasion: "now".to_owned(),
                 message: "done".to_owned(),
                 failed: true,
+                last_entry: Some(LastEntry { term: 2, index: 812 }),
             }],
             waiting: Some(waiting("\"quoted\"\n", "2026-11-29T20:00:00Z")),
             progress: Some(Progress {

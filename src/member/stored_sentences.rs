@@ -1,8 +1,7 @@
-//! The two facts that released formats store only as a sentence. The words are part of those
-//! formats, and never change.
+//! Completes the reports of 0.7.0 and earlier, which have two facts only as a sentence. An older
+//! controller reads the same sentences after a rollback, so their words never change.
 
 use std::fmt;
-use std::str::FromStr;
 
 use crate::member::succession::LastEntry;
 
@@ -25,12 +24,54 @@ impl fmt::Display for LastEntry {
     }
 }
 
-impl FromStr for LastEntry {
-    type Err = ();
+impl LastEntry {
+    /// Parses the message of a stored result that has no field for the entry.
+    pub(crate) fn from_stored_message(message: &str) -> Option<Self> {
+        let (index, term) = message.strip_prefix(BEFORE_INDEX)?.split_once(BEFORE_TERM)?;
+        Some(Self { term: term.parse().ok()?, index: index.parse().ok()? })
+    }
+}
 
-    fn from_str(text: &str) -> Result<Self, ()> {
-        let numbers = text.strip_prefix(BEFORE_INDEX).ok_or(())?;
-        let (index, term) = numbers.split_once(BEFORE_TERM).ok_or(())?;
-        Ok(Self { term: term.parse().map_err(drop)?, index: index.parse().map_err(drop)? })
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::member::{BackupReport, ClusterId, Report};
+
+    fn read_last_entry(result: &Value) -> Option<LastEntry> {
+        let mut report = json!(Report::new(String::new(), String::new(), String::new()));
+        report["tasks"] = json!([result]);
+        Report::read(&report.to_string()).unwrap().tasks[0].last_entry
+    }
+
+    #[test]
+    fn last_entry_of_an_older_agent_is_read_from_its_message() {
+        let message = "its log ends with entry 812 of term 3";
+        let mut result = json!({"kind": "inspect", "occasion": "now", "message": message});
+        let entry = LastEntry { term: 3, index: 812 };
+        assert_eq!(read_last_entry(&result), Some(entry));
+        assert_eq!(entry.to_string(), message);
+
+        result["message"] = "its log is empty".into();
+        assert_eq!(read_last_entry(&result), None);
+
+        result["lastEntry"] = json!({"term": 3, "index": 812});
+        assert_eq!(read_last_entry(&result), Some(entry));
+    }
+
+    #[test]
+    fn notice_of_an_older_backup_is_read_from_its_fault() {
+        let notice = BackupReport::overshadows(ClusterId(9), Timestamp::UNIX_EPOCH);
+        for (stored, is_notice) in [
+            (json!({"fault": notice}), true),
+            (json!({"fault": "in other words", "faultIsNotice": true}), true),
+            (json!({"fault": "the store doesn't answer"}), false),
+        ] {
+            let report = BackupReport::read(&stored.to_string()).unwrap();
+            assert_eq!(report.notice().is_some(), is_notice, "{stored}");
+            assert_eq!(report.failure().is_none(), is_notice, "{stored}");
+        }
     }
 }

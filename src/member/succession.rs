@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::member::id::ClusterId;
 
 /// Key in the cluster's record, with the ids of the clusters that the recorded cluster has
@@ -21,8 +23,8 @@ pub(crate) fn read_former(data: Option<&BTreeMap<String, String>>) -> Vec<Cluste
 }
 
 /// The last entry of a WAL. By raft's rule, the greater entry belongs to the newer WAL. The
-/// displayed text is the result of the task `inspect`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// displayed text is the message of the task `inspect`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LastEntry {
     /// The term of the leader that has created the entry.
     pub term: u64,

@@ -5,9 +5,7 @@ use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of};
-use super::stored_messages::{
-    NextStep, names_spec_field, quotes_member, split_off_step, without_hint, without_pod_name,
-};
+use super::stored_messages::{Message, NextStep, quotes_member, without_hint, without_pod_name};
 use super::summary::{Event, Summary};
 use super::text::{Ages, DISASTERS, errors, join_parts, operation, since, titled, votes};
 use crate::controller::status::explanations;
@@ -22,7 +20,7 @@ const LINES_OF_CAUSES: usize = 10;
 struct OutageCause {
     members: Vec<String>,
     reason: Option<WaitReason>,
-    text: String,
+    message: Message,
 }
 
 impl Summary {
@@ -81,9 +79,9 @@ impl Summary {
         for mut cause in of_members {
             if is_explained && cause.only_waits() {
                 cause.reason = None;
-                "waits for a quorum".clone_into(&mut cause.text);
+                cause.message = Message::parse("waits for a quorum");
             }
-            match causes.iter_mut().find(|other| other.text == cause.text) {
+            match causes.iter_mut().find(|other| other.message.text == cause.message.text) {
                 Some(same) => same.members.extend(cause.members),
                 None => causes.push(cause),
             }
@@ -91,7 +89,7 @@ impl Summary {
 
         if let Some(obstacle) = self.obstacle()
             && !self.members.iter().any(|member| quotes_member(obstacle, member))
-            && causes.iter().all(|cause| !obstacle.contains(&cause.text))
+            && causes.iter().all(|cause| !obstacle.contains(&cause.message.text))
         {
             causes.insert(0, OutageCause::from_message(obstacle));
         }
@@ -126,7 +124,7 @@ impl Summary {
         Some(OutageCause {
             members: vec![name.clone()],
             reason: member.waiting.as_ref().map(|waiting| waiting.why),
-            text,
+            message: Message::parse(&text),
         })
     }
 
@@ -140,9 +138,9 @@ impl Summary {
 
     fn next_step(&self, causes: &[OutageCause]) -> NextStep {
         let namespace = &self.namespace;
-        let mut messages =
-            self.obstacle().into_iter().chain(causes.iter().map(|cause| cause.text.as_str()));
-        if let Some((_, step)) = messages.find_map(split_off_step) {
+        let obstacle = self.obstacle().map(Message::parse);
+        let mut messages = obstacle.iter().chain(causes.iter().map(|cause| &cause.message));
+        if let Some(step) = messages.find_map(|message| message.step.clone()) {
             return step;
         }
         if let Some(advice) = self
@@ -152,7 +150,7 @@ impl Summary {
         {
             return NextStep { purpose: advice.action.clone(), command: advice.command.clone() };
         }
-        if causes.iter().any(|cause| names_spec_field(&cause.text)) {
+        if causes.iter().any(|cause| cause.message.names_spec_field) {
             let command = format!("kubectl edit etcd {} -n {namespace}", self.name);
             return NextStep {
                 purpose: "correct the field that is named above".to_owned(),
@@ -201,7 +199,7 @@ impl Summary {
 
 impl OutageCause {
     fn from_message(text: &str) -> Self {
-        Self { members: Vec::new(), reason: None, text: text.to_owned() }
+        Self { members: Vec::new(), reason: None, message: Message::parse(text) }
     }
 
     const fn only_waits(&self) -> bool {
@@ -209,7 +207,7 @@ impl OutageCause {
     }
 
     fn describe(&self) -> String {
-        let text = split_off_step(&self.text).map_or(self.text.as_str(), |(rest, _)| rest);
+        let text = &self.message.problem;
         if self.members.is_empty() {
             return clean(text);
         }

@@ -5,9 +5,33 @@ use super::members::Member;
 use crate::controller::SEE_STATUS;
 
 /// A command that a person should run next.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct NextStep {
     pub(super) purpose: String,
     pub(super) command: String,
+}
+
+/// A message of a condition or of a member, with the way out that it names.
+pub(super) struct Message {
+    /// The whole message.
+    pub(super) text: String,
+    /// The message without its step.
+    pub(super) problem: String,
+    pub(super) step: Option<NextStep>,
+    /// Whether the message names a field of the spec.
+    pub(super) names_spec_field: bool,
+}
+
+impl Message {
+    pub(super) fn parse(text: &str) -> Self {
+        let (problem, step) = split_off_step(text).unzip();
+        Self {
+            text: text.to_owned(),
+            problem: problem.unwrap_or(text).to_owned(),
+            step,
+            names_spec_field: text.contains(" spec."),
+        }
+    }
 }
 
 /// Removes the hint to run `etcd-warden status` from a condition's message.
@@ -17,7 +41,7 @@ pub(super) fn without_hint(message: &str) -> &str {
 
 /// Splits a message whose last sentence is `PURPOSE: COMMAND`. Agents of all releases write their
 /// remedies in this form.
-pub(super) fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
+fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
     let (before, last) = message.rsplit_once(". ")?;
     let (purpose, command) = last.rsplit_once(": ")?;
     let command = command.split(" [").next()?;
@@ -28,11 +52,6 @@ pub(super) fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
         return None;
     }
     Some((before, NextStep { purpose: purpose.to_owned(), command: command.to_owned() }))
-}
-
-/// Whether a message names a field of the spec.
-pub(super) fn names_spec_field(message: &str) -> bool {
-    message.contains(" spec.")
 }
 
 /// Whether the message of the condition `Stalled` quotes a member's wait reason or its trouble.
@@ -49,4 +68,29 @@ pub(super) fn quotes_member(stall: &str, member: &Member) -> bool {
 /// text.
 pub(super) fn without_pod_name(message: &str, pod: &str) -> String {
     message.replace(&format!("the PVC of pod {pod} "), "its PVC ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_sentence_with_a_command_is_the_step() {
+        let message = Message::parse("it waits. To go on: etcd-warden recover main [DataLost]");
+        let step = NextStep {
+            purpose: "To go on".to_owned(),
+            command: "etcd-warden recover main".to_owned(),
+        };
+        assert_eq!(message.problem, "it waits");
+        assert_eq!(message.step, Some(step));
+        assert!(!message.names_spec_field);
+    }
+
+    #[test]
+    fn message_without_a_command_stays_whole() {
+        let message = Message::parse("it is full. Do this: raise spec.etcd.quota");
+        assert_eq!(message.problem, message.text);
+        assert_eq!(message.step, None);
+        assert!(message.names_spec_field);
+    }
 }

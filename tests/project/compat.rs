@@ -114,7 +114,8 @@ mod tests {
 
     fn report_of_task() -> Report {
         let (kind, occasion, message) = (text("defragment"), task_request().occasion, text("done"));
-        Report { tasks: vec![TaskResult { kind, occasion, message, failed: true }], ..report() }
+        let result = TaskResult { kind, occasion, message, failed: true, last_entry: None };
+        Report { tasks: vec![result], ..report() }
     }
 
     fn report_of_eviction() -> Report {
@@ -187,6 +188,7 @@ mod tests {
             until: Some(text("2026-12-18T08:00:00Z")),
             verified: None,
             fault: Some(text("the store doesn't answer")),
+            fault_is_notice: false,
             requested: None,
         }
     }
@@ -199,7 +201,7 @@ mod tests {
         let (kind, occasion, message) =
             (text("full"), snapshot_request().occasion, text("no space"));
         BackupReport {
-            requested: Some(TaskResult { kind, occasion, message, failed: true }),
+            requested: Some(TaskResult { kind, occasion, message, failed: true, last_entry: None }),
             ..backup_report()
         }
     }
@@ -321,8 +323,10 @@ mod tests {
             "task.json" => same(decode(text), &task_request()),
             "report-of-task.json" => same(Report::read(text), &report_of_task()),
             "report.json" => same(Report::read(text), &report()),
-            "backup-report.json" => same(decode(text), &backup_report()),
-            "backup-report-of-request.json" => same(decode(text), &backup_report_of_request()),
+            "backup-report.json" => same(BackupReport::read(text), &backup_report()),
+            "backup-report-of-request.json" => {
+                same(BackupReport::read(text), &backup_report_of_request())
+            }
             "snapshot-request.json" => same(decode(text), &snapshot_request()),
             "backup-full.json" => {
                 let read = serde_json::from_str(text).map_err(|error| error.to_string());

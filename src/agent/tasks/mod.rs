@@ -13,7 +13,7 @@ use std::future::ready;
 
 use futures_util::FutureExt as _;
 
-use crate::agent::background::{DetachedWork, RunningTask, TaskFailure, TaskOutcome};
+use crate::agent::background::{DetachedWork, RunningTask, TaskFailure, TaskOutcome, TaskSuccess};
 use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::etcd::observe::Seen;
@@ -86,15 +86,18 @@ impl Agent {
         &mut self,
         facts: &Facts,
         request: TaskRequest,
-        done: TaskOutcome,
+        done: TaskOutcome<TaskSuccess>,
     ) {
         let done = match (&request.task, done) {
-            (Task::Defragment { .. }, Ok(done)) => self.after_defragmentation(facts, done).await,
+            (Task::Defragment { .. }, Ok(done)) => {
+                self.after_defragmentation(facts, done.message).await.map(TaskSuccess::from)
+            }
             (_, done) => done,
         };
 
         let failed = done.is_err();
-        let message = done.unwrap_or_else(|fault| fault.to_string());
+        let TaskSuccess { message, last_entry } =
+            done.unwrap_or_else(|fault| fault.to_string().into());
         tracing::info!(occasion = request.occasion, failed, "{message}");
 
         if let Some(reporter) = &mut self.reporter {
@@ -107,7 +110,13 @@ impl Agent {
             tasks.retain(|done| {
                 done.kind != kind && [Task::Lead.kind(), "defragment"].contains(&done.kind.as_str())
             });
-            tasks.push(TaskResult { kind, occasion: request.occasion, message, failed });
+            tasks.push(TaskResult {
+                kind,
+                occasion: request.occasion,
+                message,
+                failed,
+                last_entry,
+            });
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::timeout;
 
-use super::{DetachedWork, RunningTask, TaskOutcome};
+use super::{DetachedWork, RunningTask, TaskOutcome, TaskSuccess};
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::membership::restore::{recover_backup, restored_member};
 use crate::agent::report::api::OwnPod;
@@ -84,14 +84,16 @@ impl Agent {
         }
     }
 
-    fn volume_work(&self, facts: &Facts, task: &Task) -> DetachedWork {
+    fn volume_work(&self, facts: &Facts, task: &Task) -> DetachedWork<TaskSuccess> {
         let volume = self.context.volume.clone();
         match task.clone() {
             Task::Inspect { cluster } => blocking(move || inspect(&volume, cluster)),
-            Task::Discard { cluster } => blocking(move || discard(&volume, cluster)),
+            Task::Discard { cluster } => {
+                blocking(move || discard(&volume, cluster).map(Into::into))
+            }
             Task::Prepare(new) => {
                 let facts = with_peer_scheme_of(&new.permit.initial_cluster, facts);
-                async move { prepare(&volume, &facts, &new).await }.boxed()
+                async move { prepare(&volume, &facts, &new).await.map(Into::into) }.boxed()
             }
             other => blocking(move || Err(format!("the task {} needs etcd", other.kind()).into())),
         }
@@ -107,7 +109,9 @@ fn with_peer_scheme_of(initial_cluster: &str, facts: &Facts) -> Facts {
     in_new_cluster
 }
 
-fn blocking(work: impl FnOnce() -> TaskOutcome + Send + 'static) -> DetachedWork {
+fn blocking(
+    work: impl FnOnce() -> TaskOutcome<TaskSuccess> + Send + 'static,
+) -> DetachedWork<TaskSuccess> {
     tokio::task::spawn_blocking(work)
         .map(|done| done.unwrap_or_else(|error| Err(error.into())))
         .boxed()
@@ -128,9 +132,9 @@ fn has_wal_of(volume: &Volume, wanted: ClusterId) -> bool {
     matches!(volume.observe(), Data::Log { cluster, .. } if cluster == wanted)
 }
 
-fn inspect(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
+fn inspect(volume: &Volume, cluster: ClusterId) -> TaskOutcome<TaskSuccess> {
     let last = wal::last_entry(&find_cluster_data(volume, cluster)?.data())?;
-    Ok(last.ok_or("its log is empty")?.to_string())
+    Ok(last.ok_or("its log is empty")?.into())
 }
 
 fn discard(volume: &Volume, cluster: ClusterId) -> TaskOutcome {

@@ -101,7 +101,7 @@ impl Requests {
         let message = escaped(&shortened(&result.unwrap_or_else(|fault| fault), FAULT_MAX));
         tracing::info!(occasion, full, failed, "{message}");
         let kind = if full { "full" } else { "delta" }.to_owned();
-        let result = TaskResult { kind, occasion, message, failed };
+        let result = TaskResult { kind, occasion, message, failed, last_entry: None };
         link.backup.state.send_modify(|state| state.requested = Some(result));
     }
 }

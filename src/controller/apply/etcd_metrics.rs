@@ -13,7 +13,6 @@ use prometheus_client::metrics::MetricType;
 use serde::Deserialize;
 
 use super::cache::{Cache, CacheKey, Name};
-use crate::member::format::decode;
 use crate::member::{BACKUP_REPORT, BackupReport};
 
 /// The values of one Etcd.
@@ -118,6 +117,6 @@ pub(super) fn newest_backup(pods: &Cache, etcd: &Name) -> i64 {
 }
 
 fn reported_backup_time(pod: &AnnotatedPod) -> Option<i64> {
-    let report: BackupReport = decode(pod.metadata.annotations.get(BACKUP_REPORT)?).ok()?;
+    let report = BackupReport::read(pod.metadata.annotations.get(BACKUP_REPORT)?).ok()?;
     report.until?.parse().ok().map(Timestamp::as_second)
 }

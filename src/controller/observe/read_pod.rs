@@ -18,9 +18,9 @@ use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::stamp::VALID;
 use crate::member::{
-    BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT,
-    REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SnapshotRequest, TASK_REQUEST,
-    TaskRequest, WaitReason, Waiting,
+    BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, EVICTION_REQUEST, EvictionRequest,
+    MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SnapshotRequest,
+    TASK_REQUEST, TaskRequest, WaitReason, Waiting,
 };
 
 impl ReportState {
@@ -105,9 +105,9 @@ impl Pod {
                 .map(|request: SnapshotRequest| request.occasion),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
             report_state,
-            backup: decoded(
-                annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX),
-            ),
+            backup: annotation(BACKUP_REPORT)
+                .filter(|text| text.len() <= Report::BYTES_MAX)
+                .and_then(|text| BackupReport::read(text).ok()),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             placement: Placement::from_pod(pod),
             ready_since: ready

@@ -200,6 +200,22 @@ fn learner_that_differs_stalls_the_join_at_once() {
 }
 
 #[test]
+fn wait_of_a_learner_that_differs_is_no_further_stall() {
+    let mut world = with_two_sources();
+    world.pods[2].is_ready = false;
+    answer(&mut world.pods[2], Verdict::Different, &[&[2], &[0, 1, 3, 4]]);
+    let report = report_mut(&mut world.pods[2]);
+    report.role = Some(Role::Learner);
+    report.waiting = waits(WaitReason::SourceMismatch);
+    "Different. In any words".clone_into(&mut report.waiting.as_mut().unwrap().message);
+    world.settle();
+
+    let stalled = world.condition("Stalled");
+    assert_eq!(stalled.reason, "MembersDisagree");
+    assert!(!stalled.message.contains("In any words"), "{}", stalled.message);
+}
+
+#[test]
 fn member_with_an_alias_is_known_by_its_url_alone() {
     for (url, joined) in
         [("http://src-0.src.shop.svc:2380", "True"), ("http://other:2380", "False")]

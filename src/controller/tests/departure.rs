@@ -387,8 +387,13 @@ fn leadership_is_requested_once_before_a_source_member_stops() {
         world.pods[0].task_requested = Some(occasion.clone());
         assert_eq!(world.settle(), []);
 
-        report_mut(&mut world.pods[0]).tasks =
-            vec![TaskResult { kind, occasion, message: "ended".to_owned(), failed }];
+        report_mut(&mut world.pods[0]).tasks = vec![TaskResult {
+            kind,
+            occasion,
+            message: "ended".to_owned(),
+            failed,
+            last_entry: None,
+        }];
         assert_writes!(world.settle(), [Write::RevokeRequests(_)]);
 
         world.pods[0].task_requested = None;

@@ -20,7 +20,7 @@ fn carried_out(world: &mut World) -> (Vec<String>, Option<TaskRequest>) {
         let (occasion, message) = (request.occasion.clone(), "done".to_owned());
         let kind = request.task.kind().to_owned();
         report_mut(&mut world.pods[at]).tasks =
-            vec![TaskResult { kind, occasion, message, failed: false }];
+            vec![TaskResult { kind, occasion, message, failed: false, last_entry: None }];
         assert_writes!(world.settle(), [Write::RevokeRequests(done)] if done.name == pod.name);
 
         world.pods[at].task_requested = None;
@@ -184,7 +184,7 @@ fn cancelled_operation_ends_after_the_member_at_work() {
 
     let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
     report_mut(&mut world.pods[1]).tasks =
-        vec![TaskResult { kind, occasion, message, failed: false }];
+        vec![TaskResult { kind, occasion, message, failed: false, last_entry: None }];
     assert_writes!(world.settle(), [Write::RevokeRequests(_)]);
     assert_eq!(world.operation("a").state, "Cancelled");
 }
@@ -306,6 +306,7 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
             occasion,
             message: "broken pipe".to_owned(),
             failed: true,
+            last_entry: None,
         }];
     }
 

@@ -31,7 +31,7 @@ fn ask(world: &mut World) -> Option<(String, SnapshotRequest)> {
 fn answer(world: &mut World, pod: usize, occasion: &str, failed: bool) {
     let (kind, occasion, message) =
         ("full".to_owned(), occasion.to_owned(), "so it was".to_owned());
-    let requested = Some(TaskResult { kind, occasion, message, failed });
+    let requested = Some(TaskResult { kind, occasion, message, failed, last_entry: None });
     world.pods[pod].backup = Some(BackupReport { requested, ..BackupReport::default() });
     world.settle();
 }

@@ -19,8 +19,7 @@ use crate::etcd::operation::OpState;
 use crate::member::format::{decode, encode};
 use crate::member::succession::read_former;
 use crate::member::{
-    BackupReport, ClusterRecord, Config, LastEntry, Report, SnapshotRequest, Starts, Task,
-    TaskRequest,
+    BackupReport, ClusterRecord, Config, Report, SnapshotRequest, Starts, Task, TaskRequest,
 };
 
 /// Key of the [`Protection`] in the members' ConfigMap.
@@ -177,7 +176,7 @@ fn reports_keep_results_security_and_usage() {
         for result in
             report.tasks.iter().filter(|result| result.kind == "inspect" && !result.failed)
         {
-            assert!(result.message.parse::<LastEntry>().is_ok(), "{result:?}");
+            assert!(result.last_entry.is_some(), "{result:?}");
         }
     }
 }
@@ -223,7 +222,8 @@ fn reports_of_backups_are_read_whole() {
 #[test]
 fn notice_of_a_backup_is_no_failure() {
     for stored in read_stored("backup-notices.jsonl") {
-        let report: BackupReport = decode_whole(&stored);
+        let report = BackupReport::read(&stored.to_string()).unwrap();
+        assert_kept(&stored, &parse(&encode(&report)));
         assert!(report.notice().is_some(), "{stored}");
         assert!(report.failure().is_none(), "{stored}");
     }

@@ -26,11 +26,11 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
                 return Some(pod.name.clone());
             }
 
-            let last = logs[pod.ordinal as usize]
-                .map(|(term, index)| LastEntry { term, index }.to_string());
+            let last = logs[pod.ordinal as usize].map(|(term, index)| LastEntry { term, index });
+            let message = String::new();
             let (kind, failed) = (task.kind().to_owned(), last.is_none());
             report_mut(pod).tasks =
-                vec![TaskResult { kind, occasion, message: last.unwrap_or_default(), failed }];
+                vec![TaskResult { kind, occasion, message, failed, last_entry: last }];
         }
     }
     None
@@ -65,6 +65,7 @@ fn recovery_ends_if_the_quorum_or_more_data_returns() {
             occasion,
             message: String::new(),
             failed: false,
+            last_entry: None,
         }];
 
         assert!(

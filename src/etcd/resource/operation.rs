@@ -2,7 +2,7 @@
 
 use crate::etcd::json::fields::owned;
 use crate::etcd::json::scalar::Text;
-use crate::etcd::json::schema::{SmallCount, Time};
+use crate::etcd::json::schema::{LongCount, SmallCount, Time};
 use crate::text::{escaped, shortened};
 
 /// Longest message of an operation, in characters.
@@ -76,6 +76,10 @@ owned! {
         "message" => message: Text<'a>,
         /// Whether it failed.
         "failed" => failed: bool,
+        /// In the stage Inspect: the raft term of the last entry in the member's WAL.
+        "lastTerm" => last_term: LongCount?,
+        /// In the stage Inspect: the index of that entry.
+        "lastIndex" => last_index: LongCount?,
     }
 }
 

@@ -13,7 +13,6 @@ use super::kind::{
     NOT_READY, Next, OpFault, OperationKind, SHARED, StageEntry, available_pods, end_with,
     follow_task,
 };
-use super::stored_results::minor_in_snapshot_result;
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
 use crate::controller::etcd::Etcd;
@@ -107,10 +106,7 @@ impl OperationKind for Downgrade {
 
 /// Returns the minor that an operation goes back to. The spec may have changed again.
 fn recorded_minor(operation: &Operation) -> Option<Minor> {
-    match operation.parameter(MINOR_PARAMETER) {
-        Some(minor) => Minor::of_version(&minor),
-        None => minor_in_snapshot_result(operation),
-    }
+    Minor::of_version(&operation.parameter(MINOR_PARAMETER)?)
 }
 
 /// Waits for the snapshot that precedes each change of the minor version. Unlike an update, a

@@ -216,6 +216,8 @@ pub(super) fn follow_task(
                 member,
                 message,
                 failed: result.failed,
+                last_term: result.last_entry.map(|entry| entry.term),
+                last_index: result.last_entry.map(|entry| entry.index),
             };
             return Some(Next::Note(new));
         }

@@ -26,7 +26,6 @@ mod revert;
 mod rotate_ca;
 mod snapshot;
 mod sources;
-mod stored_results;
 mod succession;
 
 use serde::de::DeserializeOwned;

@@ -33,7 +33,12 @@ impl OperationKind for Restart {
         if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
             let stage = OpStage::Restart.to_string();
             let message = "has restarted".to_owned();
-            return Next::Note(OperationResult { stage, member, message, failed: false });
+            return Next::Note(OperationResult {
+                stage,
+                member,
+                message,
+                ..OperationResult::default()
+            });
         }
 
         let old: Vec<&Pod> =

@@ -1,7 +1,6 @@
 //! The conditions about changes, which follow from the mechanisms' progress.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
-use super::stored_messages::quotes_learner_with_difference;
 use super::{Assessment, finding, stopped};
 use crate::controller::observe::deadline::PATIENCE;
 use crate::controller::observe::membership::new_members;
@@ -11,6 +10,7 @@ use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
 use crate::controller::status::unnamed::UnnamedVoters;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
+use crate::member::comparison::Verdict;
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.stateful_set().is_none() {
@@ -58,8 +58,9 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Assessment {
         && !observed.etcd.is_terminating
         && observed.target.pods > 0
     {
-        let also =
-            find_unrelated_stall(plan).map(|why| format!(". Also, {why}")).unwrap_or_default();
+        let also = find_unrelated_stall(observed, plan)
+            .map(|why| format!(". Also, {why}"))
+            .unwrap_or_default();
         return finding(Reason::MembersDisagree, difference + &also);
     }
 
@@ -91,11 +92,16 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Assessment {
 }
 
 /// Returns the message of the first stall that doesn't merely repeat the result of a comparison.
-fn find_unrelated_stall(plan: &Plan) -> Option<&str> {
+fn find_unrelated_stall<'p>(observed: &Derived, plan: &'p Plan) -> Option<&'p str> {
+    let comparisons = observed.pods.iter().filter_map(|pod| pod.stamp().keys.comparison.as_ref());
+    let differences = comparisons.filter(|comparison| comparison.verdict == Verdict::Different);
+
     for (mechanism, progress) in plan.open() {
         let Progress::Stalled(why) = progress else { continue };
         let is_verdict = mechanism == Mechanism::Comparison && plan.stalling_verdict.is_some();
-        if !is_verdict && !quotes_learner_with_difference(why) {
+        // A learner's wait quotes its comparison, and any mechanism may quote that wait.
+        let is_quoted = differences.clone().any(|difference| why.contains(&difference.message));
+        if !is_verdict && !is_quoted {
             return Some(why);
         }
     }

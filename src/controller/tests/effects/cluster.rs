@@ -208,8 +208,13 @@ impl Cluster {
 
         let pod = self.pod(pod);
         pod.task_requested = Some(occasion.clone());
-        report_mut(pod).tasks =
-            vec![TaskResult { kind, occasion, message: "done".to_owned(), failed: false }];
+        report_mut(pod).tasks = vec![TaskResult {
+            kind,
+            occasion,
+            message: "done".to_owned(),
+            failed: false,
+            last_entry: None,
+        }];
     }
 
     fn pod(&mut self, name: &str) -> &mut Pod {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::agent::TaskSuccess;
 use crate::agent::decide::facts::Facts;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::agent::volume::succession::{Move, next_move};
@@ -75,17 +76,19 @@ impl World {
         volume: &str,
         facts: &Facts,
         task: &Task,
-    ) -> Option<String> {
+    ) -> Option<TaskSuccess> {
         let own = self.volumes.get_mut(volume)?;
         match task {
             Task::Inspect { cluster } => own
                 .log_of(*cluster)
-                .map(|log| LastEntry { term: 1, index: log.length as u64 }.to_string()),
+                .map(|log| LastEntry { term: 1, index: log.length as u64 }.into()),
             Task::Discard { cluster } => {
                 own.aside.former.remove(cluster);
-                Some("discarded".to_owned())
+                Some("discarded".to_owned().into())
             }
-            Task::Prepare(new) => self.prepare(volume, facts, new).map(|()| "prepared".to_owned()),
+            Task::Prepare(new) => {
+                self.prepare(volume, facts, new).map(|()| "prepared".to_owned().into())
+            }
             other => panic!("the model doesn't know {other:?}"),
         }
     }

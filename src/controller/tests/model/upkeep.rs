@@ -302,7 +302,8 @@ impl World {
         let pod = self.sites[site].pods.values_mut().find(|pod| is_due(pod)).unwrap();
         let (kind, occasion, message) =
             ("full".to_owned(), pod.snapshot_request.clone().unwrap(), "taken".to_owned());
-        let requested = Some(TaskResult { kind, occasion, message, failed: false });
+        let requested =
+            Some(TaskResult { kind, occasion, message, failed: false, last_entry: None });
         (pod.version, pod.backup.get_or_insert_default().requested) = (version, requested);
         self.upkeep.snapshots += 1;
     }

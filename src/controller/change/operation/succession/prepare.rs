@@ -9,7 +9,6 @@ use crate::controller::change::operation::OpFault;
 use crate::controller::change::operation::kind::{
     MEMBER_FAILED, NOT_READY, Next, StageEntry, follow_task, why_no_voter,
 };
-use crate::controller::change::operation::stored_results::last_entry_in_result;
 use crate::controller::change::size::advise_size;
 use crate::controller::observe::copies::LostCopies;
 use crate::controller::observe::node::command_to_delete;
@@ -241,6 +240,10 @@ fn find_inspection<'o>(
     operation.results_of(OpStage::Inspect).find(|result| result.member == member)
 }
 
+fn last_entry(inspection: &OperationResult) -> Option<LastEntry> {
+    Some(LastEntry { term: inspection.last_term?, index: inspection.last_index? })
+}
+
 /// Compares the members' answers, of which `needed` must show data.
 fn member_with_newest_log(
     operation: &Operation,
@@ -249,7 +252,7 @@ fn member_with_newest_log(
 ) -> Result<&str, OpFault> {
     let logs = operation
         .results_of(OpStage::Inspect)
-        .filter_map(|result| Some((last_entry_in_result(result)?, &result.member)));
+        .filter_map(|result| Some((last_entry(result)?, &result.member)));
     let logs: Vec<(LastEntry, &String)> = logs.collect();
     let Some(&(_, member)) =
         logs.iter().min_by_key(|(last, member)| (std::cmp::Reverse(*last), *member))

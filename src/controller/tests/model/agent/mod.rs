@@ -5,6 +5,7 @@ mod running;
 
 use std::time::{Duration, Instant};
 
+use crate::agent::TaskSuccess;
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Sibling, Unseen};
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::restored::{Restored, StoredVoters};
@@ -290,8 +291,8 @@ impl Agent {
             let done = world.work_on_volume(&self.volume, facts, &task);
             world.event(format!("{}: {} for {occasion}: {done:?}", self.volume, task.kind()));
             let (kind, failed) = (task.kind().to_owned(), done.is_none());
-            report.tasks =
-                vec![TaskResult { kind, occasion, message: done.unwrap_or_default(), failed }];
+            let TaskSuccess { message, last_entry } = done.unwrap_or_default();
+            report.tasks = vec![TaskResult { kind, occasion, message, failed, last_entry }];
         }
 
         stops_etcd

@@ -363,7 +363,7 @@ impl Agent {
         };
         let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
         self.report.as_mut().unwrap().tasks =
-            vec![TaskResult { kind, occasion, message, failed: !is_done }];
+            vec![TaskResult { kind, occasion, message, failed: !is_done, last_entry: None }];
     }
 
     fn report_security(&self, cluster: ClusterId) {
