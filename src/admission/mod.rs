@@ -41,10 +41,8 @@ mod validate;
 
 pub(crate) use compose::EtcdRequest;
 pub(crate) use mutate::rewrite;
-pub use mutate::{Mutation, mutate};
 pub use outcome::{Outcome, Policy, review, timed_out};
-pub use replay::{Missing, Replayed, decided, replay};
-pub(crate) use replay::{ValueRemoved, decide_again, recorded_decision};
+pub(crate) use replay::{Missing, Replayed, ValueRemoved, decide_again, recorded_decision};
 pub use reply::Facts;
 pub(crate) use reply::{Reply, reply, reply_too_late};
 pub use review::NoReview;

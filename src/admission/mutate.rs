@@ -6,7 +6,7 @@ use super::hibernation::note_size;
 use super::protection::keep_protection;
 use super::stored_urls::{PortRule, StoredList, StoredLists, StoredUrls, Texts};
 use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, canonical};
-use crate::rules::{CANONICAL_URL, Finding, Warning, warning};
+use crate::rules::{CANONICAL_URL, Finding, warning};
 use crate::text::phrase::{phrase, quote};
 use crate::text::shortened;
 use json_patch::{PatchOperation, RemoveOperation, ReplaceOperation};
@@ -16,18 +16,10 @@ use std::collections::{HashMap, HashSet};
 
 /// The result of mutation.
 #[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct Mutation {
-    /// The JSON Patch operations, in the order in which to apply them.
-    pub patch: Vec<PatchOperation>,
-    /// One warning for each URL whose spelling changes, and one if the deletion protection is kept.
-    pub warnings: Vec<Warning>,
-}
-
-/// A [`Mutation`] whose warnings are findings instead of text.
-#[derive(Debug, Default)]
 pub(crate) struct Rewrite {
+    /// The JSON Patch operations, in the order in which to apply them.
     pub(crate) patch: Vec<PatchOperation>,
+    /// One warning for each URL whose spelling changes, and one if the deletion protection is kept.
     pub(crate) warnings: Vec<Finding>,
     /// The new spelling of each client endpoint that gets one, by its former spelling.
     pub(super) respelled_endpoints: HashMap<String, String>,
@@ -53,15 +45,6 @@ struct UrlList<'t> {
 
 /// Mutates an object in place, and returns the patch that does the same. On UPDATE, `old` is the
 /// stored object.
-pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
-    let Rewrite { patch, warnings, .. } = rewrite(new, old);
-    Mutation {
-        patch,
-        warnings: warnings.iter().map(|finding| Warning::from_finding(finding, "")).collect(),
-    }
-}
-
-/// Mutates an object like [`mutate`], and returns the warnings as findings.
 pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
     let mut mutation = Rewrite { is_update: old.is_some(), ..Rewrite::default() };
     if let Some(old) = old {

@@ -12,7 +12,7 @@ use super::validate::{Unchecked, check_review};
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, RecordedLevels, Redacted, is_removed_within, restored};
 use crate::etcd::raw::at;
-use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, RuleLevel, Settings};
+use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, RuleLevel};
 use crate::util::tree::Tree;
 
 /// Where a review has its objects.
@@ -20,7 +20,7 @@ const OBJECTS: [&str; 2] = ["request.object", "request.oldObject"];
 
 /// A verdict on a recorded review.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Replayed {
+pub(crate) enum Replayed {
     /// The review violates no rule.
     Accepted,
     /// The review violates these rules, sorted and without duplicates.
@@ -31,7 +31,7 @@ pub enum Replayed {
 
 /// Why a record can't be validated again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Missing {
+pub(crate) enum Missing {
     /// The record has no manifest.
     Manifest,
     /// The record of an update lacks the stored object, because an earlier release didn't record
@@ -48,7 +48,7 @@ pub enum Missing {
 
 impl Missing {
     /// Returns the text after the number in a summary of `count` records: `N <words>`.
-    pub const fn words(self, count: u64) -> &'static str {
+    pub(crate) const fn words(self, count: u64) -> &'static str {
         match self {
             Self::Manifest => "without a manifest",
             Self::Stored if count == 1 => {
@@ -66,7 +66,7 @@ impl Missing {
     }
 
     /// Returns a short id for programs.
-    pub const fn id(self) -> &'static str {
+    pub(crate) const fn id(self) -> &'static str {
         match self {
             Self::Manifest => "manifest",
             Self::Stored => "stored",
@@ -77,13 +77,8 @@ impl Missing {
     }
 }
 
-/// Returns the recorded decision of the rules. Under `--enforcement warn`, a review that would have
-/// been rejected counts as rejected.
-pub fn decided(entry: &Entry) -> Replayed {
-    recorded_decision(entry, &RecordedLevels::default())
-}
-
-/// Returns the recorded decision without the rules that had the level `warn`.
+/// Returns the recorded decision without the rules that had the level `warn`. Under
+/// `--enforcement warn`, a review that would have been rejected counts as rejected.
 pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Replayed {
     let rejects =
         |rule: &&str| levels.get(*rule).is_none_or(|level| level != RuleLevel::Warn.word());
@@ -98,14 +93,6 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
         _ if rules.is_empty() => Replayed::Accepted,
         _ => Replayed::Rejected(rules),
     }
-}
-
-/// Returns the decision of the current rules with these settings. A record that lacks a removed
-/// value on which the decision depends counts as one without a manifest.
-pub fn replay(entry: &Entry, evidence: Evidence, settings: &Settings) -> Replayed {
-    let settings = ReviewSettings { rules: settings.clone(), ..ReviewSettings::default() };
-    decide_again(entry, evidence, &RecordedLevels::new(), &settings)
-        .unwrap_or(Replayed::NotValidated(Missing::Manifest))
 }
 
 /// The decision on a record may depend on a value that was removed from the record.
@@ -184,7 +171,7 @@ fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> 
     if subresource == Some("scale") {
         return Err(Missing::ScaledEtcd);
     }
-    if decided(entry) == Replayed::NotValidated(Missing::Rule) {
+    if recorded_decision(entry, &RecordedLevels::new()) == Replayed::NotValidated(Missing::Rule) {
         return Err(Missing::Rule);
     }
     if entry.rules().iter().any(|rule| [BACKUP_STORE_SHARED, DRUID_PREFIX].contains(rule)) {

@@ -26,12 +26,6 @@ pub struct Before {
 
 /// Returns the places where `old` differs from `manifest`. If there are too many, returns the whole
 /// of `old` instead, so that the result is never much longer than `old`.
-#[allow(clippy::needless_pass_by_value, reason = "a released signature")]
-pub fn before(manifest: &Value, old: Value) -> Vec<Before> {
-    differences(&Tree::from_value(manifest), &Tree::from_value(&old))
-}
-
-/// Like [`before`], for trees.
 pub(super) fn differences(manifest: &Tree<'_>, old: &Tree<'_>) -> Vec<Before> {
     let mut found = Differences::default();
     found.compare(&mut PointerBuf::default(), Some(manifest), Some(old));
@@ -111,6 +105,10 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::{Map, json};
 
+    fn before(manifest: &Value, old: &Value) -> Vec<Before> {
+        differences(&Tree::from_value(manifest), &Tree::from_value(old))
+    }
+
     fn line(before: &[Before]) -> String {
         serde_json::to_string(before).unwrap()
     }
@@ -135,7 +133,7 @@ mod tests {
             ),
             (json!(1), json!({}), r#"[{"path":"","value":{}}]"#),
         ] {
-            assert_eq!(line(&before(&new, old)), expected, "{new}");
+            assert_eq!(line(&before(&new, &old)), expected, "{new}");
         }
     }
 
@@ -146,7 +144,7 @@ mod tests {
         let below_a_long_name =
             |value: i32| json!({long_name.as_str(): {"a": value, "b": value, "c": value}});
         for (new, old) in [(many(1), many(2)), (below_a_long_name(1), below_a_long_name(2))] {
-            let places = before(&new, old.clone());
+            let places = before(&new, &old);
             assert_eq!(places, [Before { path: PointerBuf::default(), value: Some(old.clone()) }]);
             assert_eq!(restored(new, &places), Some(old));
         }
@@ -177,7 +175,7 @@ mod tests {
     proptest! {
         #[test]
         fn restored_returns_the_stored_object(new in any_json(), old in any_json()) {
-            let places = before(&new, old.clone());
+            let places = before(&new, &old);
             let read: Vec<Before> = serde_json::from_str(&line(&places)).unwrap();
             prop_assert_eq!(restored(new, &read), Some(old));
         }

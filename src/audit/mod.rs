@@ -19,7 +19,7 @@ mod sink;
 mod stored_messages;
 mod writer;
 
-pub use before::{Before, before, restored};
+pub use before::{Before, restored};
 pub use counters::{Counters, Failure};
 pub use file::{OpenError, Rotation, Target};
 pub use format::Format;

@@ -36,15 +36,8 @@ pub struct Sink {
 
 impl Sink {
     /// Starts the writer thread. The returned receiver resolves when that thread has ended.
+    /// `counters` are those that the medium has too.
     pub fn start(
-        medium: impl Medium + 'static,
-        bounds: Bounds,
-    ) -> io::Result<(Self, oneshot::Receiver<()>)> {
-        Self::start_with(medium, bounds, Counters::new())
-    }
-
-    /// Like [`Sink::start`], with the counters that the medium has too.
-    pub(crate) fn start_with(
         medium: impl Medium + 'static,
         bounds: Bounds,
         counters: Counters,
@@ -178,7 +171,7 @@ mod tests {
     #[tokio::test]
     async fn write_returns_once_record_is_logged() {
         let disk = Arc::new(Disk::default());
-        let (sink, end) = Sink::start(Arc::clone(&disk), BOUNDS).unwrap();
+        let (sink, end) = Sink::start(Arc::clone(&disk), BOUNDS, Counters::new()).unwrap();
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Ok(()));
         assert_eq!(disk.text(), "one\n");
         assert_eq!((sink.counters().written.get(), sink.counters().degraded()), (1, false));
@@ -192,7 +185,7 @@ mod tests {
     async fn record_is_written_once_disk_has_space() {
         let disk = Arc::new(Disk::default());
         disk.full.store(true, Ordering::SeqCst);
-        let (sink, _end) = Sink::start(Arc::clone(&disk), BOUNDS).unwrap();
+        let (sink, _end) = Sink::start(Arc::clone(&disk), BOUNDS, Counters::new()).unwrap();
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Err(Failure::io));
         assert!(sink.counters().degraded());
 
@@ -211,7 +204,7 @@ mod tests {
     #[tokio::test]
     async fn hung_disk_bounds_wait_and_queue() {
         let (gate, hung) = mpsc::channel();
-        let (sink, _end) = Sink::start(Hung(hung), BOUNDS).unwrap();
+        let (sink, _end) = Sink::start(Hung(hung), BOUNDS, Counters::new()).unwrap();
         let short = Duration::from_millis(20);
         assert_eq!(sink.write(vec![b'a'; 32], short).await, Err(Failure::timeout));
         assert_eq!(sink.write(vec![b'b'; 32], short).await, Err(Failure::timeout));
@@ -229,7 +222,7 @@ mod tests {
     #[tokio::test]
     async fn write_beyond_waiter_limit_fails_at_once() {
         let (_gate, hung) = mpsc::channel();
-        let (sink, _end) = Sink::start(Hung(hung), BOUNDS).unwrap();
+        let (sink, _end) = Sink::start(Hung(hung), BOUNDS, Counters::new()).unwrap();
         let sink = Arc::new(sink);
         let waiting: Vec<_> = (0..2)
             .map(|_| {
@@ -250,7 +243,7 @@ mod tests {
 
     #[tokio::test]
     async fn oversized_record_is_rejected() {
-        let (sink, _end) = Sink::start(Arc::new(Disk::default()), BOUNDS).unwrap();
+        let (sink, _end) = Sink::start(Arc::new(Disk::default()), BOUNDS, Counters::new()).unwrap();
         assert_eq!(sink.write(vec![b'x'; RECORD_BYTES + 1], SOON).await, Err(Failure::too_large));
         assert_eq!(sink.counters().failures(Failure::too_large), 1);
     }

@@ -16,8 +16,7 @@ use crate::admission::{Audited, Enforcement, ReviewSettings};
 use crate::audit::{Format, Rotation, Target};
 use crate::pki::{self, Done, Files};
 use crate::rules::still_enforced;
-use crate::server::decide::Rules;
-use crate::server::{self, Clients, Config, Limits, Server, Source, Tls, TlsVersion};
+use crate::server::{self, Clients, Config, Limits, Rules, Server, Source, Tls, TlsVersion};
 
 use super::cluster::{
     self, BackgroundTasks, CLUSTER, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs,

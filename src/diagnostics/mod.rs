@@ -77,16 +77,6 @@ impl Finding {
         );
     }
 
-    /// Returns the finding of a rule about a field, from a message that is only text. `message` is
-    /// the server's, with or without the rule's id at the end.
-    pub fn of_field(level: Level, rule: &str, field: &str, message: &str, place: Location) -> Self {
-        let message =
-            message.strip_prefix(field).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message);
-        let sentence = Sentence::read(message, rule);
-        let place = if is_about_its_key(field, &sentence.what) { place.at_key() } else { place };
-        Self::at_field(level, rule, field, sentence, place)
-    }
-
     /// Returns the finding of a rule about a field. Only a text shows whether a required value is
     /// missing or empty.
     pub(crate) fn at_field(

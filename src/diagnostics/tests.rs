@@ -9,13 +9,10 @@ fn shown(text: &str, field: &str) -> String {
     let source = Source::new("c2.yaml", text);
     let file = manifest::read(source.text());
     let part = file.documents.last().unwrap().root(source.text());
-    let finding = Finding::of_field(
-        Level::Error,
-        "some-rule",
-        field,
-        "Invalid value: is wrong; write another [some-rule]",
-        part.at_field(field),
-    );
+    let sentence =
+        Sentence { what: "Invalid value: is wrong".into(), help: Some("write another".into()) };
+    let finding =
+        Finding::at_field(Level::Error, "some-rule", field, sentence, part.at_field(field));
     render(&source, &finding, Style::PLAIN)
 }
 
@@ -96,13 +93,8 @@ fn a_whole_text_shows_every_finding() {
     let file = manifest::read(text);
     let part = file.documents[0].root(text);
     let findings = ["spec.replicas", "spec.labels[a]"].map(|field| {
-        Finding::of_field(
-            Level::Error,
-            "some-rule",
-            field,
-            "Invalid value: no",
-            part.at_field(field),
-        )
+        let sentence = Sentence { what: "Invalid value: no".into(), help: None };
+        Finding::at_field(Level::Error, "some-rule", field, sentence, part.at_field(field))
     });
     assert_eq!(
         annotated(&source, &findings, Style::PLAIN),
@@ -148,6 +140,5 @@ fn a_field_path_becomes_a_pointer() {
         ("", ""),
     ] {
         assert_eq!(part.pointer(field).as_str(), pointer);
-        assert_eq!(part.at_pointer(&part.pointer(field)), part.at_field(field));
     }
 }

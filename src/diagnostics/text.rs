@@ -233,13 +233,16 @@ impl<'s> SourceExcerpt<'s> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::diagnostics::Sentence;
 
     const MEGABYTE: usize = 1 << 20;
 
     fn finding(source: &Source, span: Span, alias: Option<Span>) -> Finding {
         let place = Location { span, alias, key: None, missing: false };
         assert!(span.end <= source.text().len());
-        Finding::of_field(Level::Error, "r", "spec.x", "Invalid value: no; write yes", place)
+        let sentence =
+            Sentence { what: "Invalid value: no".into(), help: Some("write yes".into()) };
+        Finding::at_field(Level::Error, "r", "spec.x", sentence, place)
     }
 
     /// Checks characters of one byte and of several.

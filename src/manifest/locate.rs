@@ -2,7 +2,7 @@
 
 use super::node::{Child, Content, Node, Span};
 use crate::text::escaped;
-use jsonptr::{Pointer, PointerBuf};
+use jsonptr::PointerBuf;
 use std::borrow::Cow;
 
 /// The position of a value in a text.
@@ -118,11 +118,6 @@ impl<'d> Part<'d> {
     /// Returns the position of the value.
     pub fn location(&self) -> Location {
         locate(self.text, self.child, self.child.alias, self.child.key, /* missing */ false)
-    }
-
-    /// Returns the position of the value at a JSON pointer.
-    pub fn at_pointer(&self, pointer: &Pointer) -> Location {
-        self.locate_steps(pointer.tokens().map(|token| token.decoded().into_owned()))
     }
 
     /// Returns the position of the value at a Kubernetes field path, such as

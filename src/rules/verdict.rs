@@ -3,9 +3,8 @@
 use std::fmt::Display;
 
 use super::engine::{Request, find};
-use super::finding::{Cause, EffectiveLevels, Finding, FindingOrigin, Findings, Report, warning};
+use super::finding::{Cause, EffectiveLevels, Finding, FindingOrigin, Findings, warning};
 use super::input::Settings;
-use crate::text::WOULD_BE_REJECTED;
 use crate::text::phrase::plain;
 
 /// The result of validation.
@@ -43,12 +42,6 @@ fn print_warnings(findings: &Findings, origin: FindingOrigin) -> Vec<Warning> {
     warnings.map(|finding| Warning::from_finding(finding, "")).collect()
 }
 
-impl From<Report> for Verdict {
-    fn from(report: Report) -> Self {
-        Self::from_findings(&report.found)
-    }
-}
-
 /// A violation of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
@@ -60,7 +53,6 @@ pub struct Violation {
     pub cause: Cause,
     /// What is wrong with which value, and how to fix it. Ends with the rule's id in brackets.
     pub message: String,
-    warning: Warning,
 }
 
 impl Violation {
@@ -70,13 +62,7 @@ impl Violation {
             field: finding.field.clone(),
             cause: finding.cause,
             message: finding.message(),
-            warning: Warning::from_finding(finding, WOULD_BE_REJECTED),
         }
-    }
-
-    /// Returns the warning that is given if the violation doesn't reject the request.
-    pub fn as_warning(&self) -> Warning {
-        self.warning.clone()
     }
 }
 
@@ -95,12 +81,6 @@ impl Warning {
     /// Creates a warning of one line.
     pub fn new(id: &'static str, sentence: impl Display) -> Self {
         Self::from_finding(&warning("", plain(sentence)).without_fix().with_id(id), "")
-    }
-
-    /// Sets the field that the warning is about.
-    pub fn at(mut self, field: impl Display) -> Self {
-        self.field = Some(field.to_string());
-        self
     }
 
     /// Prints a finding as a warning that begins with `prefix`.

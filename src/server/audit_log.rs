@@ -52,8 +52,8 @@ impl AuditLog {
         let bounds =
             Bounds { queue_bytes: AUDIT_QUEUE_BYTES, waiters: config.limits.max_connections };
         let counters = Counters::new();
-        let medium = audit.target.open_with(counters.clone())?;
-        let (sink, end) = Sink::start_with(medium, bounds, counters)?;
+        let medium = audit.target.open(counters.clone())?;
+        let (sink, end) = Sink::start(medium, bounds, counters)?;
         Ok((Self { sink, format: audit.format, seen: Mutex::default() }, end))
     }
 

@@ -24,9 +24,9 @@ use std::time::{Duration, Instant, SystemTime};
 use etcd_warden::admission::{Audited, Enforcement};
 use etcd_warden::audit::{Format, Rotation, Target};
 use etcd_warden::pki;
-use etcd_warden::server::decide::Rules;
 use etcd_warden::server::{
-    Addresses, Attached, Audit, Config, Limits, RunError, Server, Shutdown, Source, Tls, TlsVersion,
+    Addresses, Attached, Audit, Config, Limits, Rules, RunError, Server, Shutdown, Source, Tls,
+    TlsVersion,
 };
 use tokio::task::JoinHandle;
 

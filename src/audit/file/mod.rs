@@ -69,12 +69,8 @@ pub enum OpenError {
 
 impl Target {
     /// Opens the target. Creates and locks a file, and removes a torn last line.
-    pub fn open(&self) -> Result<Box<dyn Medium>, OpenError> {
-        self.open_with(Counters::new())
-    }
-
-    /// Like [`Target::open`]. A file tells `counters` why it can't be rotated.
-    pub(crate) fn open_with(&self, counters: Counters) -> Result<Box<dyn Medium>, OpenError> {
+    /// A file tells `counters` why it can't be rotated.
+    pub fn open(&self, counters: Counters) -> Result<Box<dyn Medium>, OpenError> {
         match self {
             Self::Stdout => open_stdout(),
             Self::File(path, rotation) => open(path, *rotation, Disk, counters),

@@ -8,7 +8,7 @@ use super::*;
 const ROTATION: Rotation = Rotation { max_bytes: 10, max_files: 2 };
 
 fn open(path: &Path, rotation: Rotation) -> Result<Box<dyn Medium>, OpenError> {
-    Target::File(path.to_owned(), rotation).open()
+    Target::File(path.to_owned(), rotation).open(Counters::new())
 }
 
 pub(in crate::audit) fn in_directory() -> (tempfile::TempDir, PathBuf) {

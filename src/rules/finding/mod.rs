@@ -8,7 +8,6 @@
 //! ```
 
 mod cause;
-mod compat;
 mod draft;
 mod findings;
 mod identity;

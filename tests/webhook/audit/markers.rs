@@ -202,13 +202,31 @@ fn plant_in_fixture(mut review: Value, schema: &Value, random: &mut fastrand::Rn
     review
 }
 
+/// Lists the entries of `before` at and below a JSON pointer, with their unfiltered values.
+fn list_differences(path: &str, new: Option<&Value>, old: Option<&Value>) -> Vec<Value> {
+    let below = |key: &str| format!("{path}/{}", key.replace('~', "~0").replace('/', "~1"));
+    match (new, old) {
+        _ if new == old => Vec::new(),
+        (Some(Value::Object(new)), Some(Value::Object(old))) => {
+            let keys = new.keys().chain(old.keys().filter(|key| !new.contains_key(*key)));
+            keys.flat_map(|key| list_differences(&below(key), new.get(key), old.get(key))).collect()
+        }
+        (Some(Value::Array(new)), Some(Value::Array(old))) if new.len() == old.len() => (0..new
+            .len())
+            .flat_map(|at| list_differences(&format!("{path}/{at}"), new.get(at), old.get(at)))
+            .collect(),
+        (_, Some(old)) => vec![json!({"path": path, "value": old})],
+        (_, None) => vec![json!({"path": path})],
+    }
+}
+
 /// Returns a record as 0.6.0 would have written it: with the objects and the messages of the review.
 fn unfiltered(mut record: Value, review: &Value, answer: &Value) -> Value {
     let old = review["request"]["oldObject"].clone();
     let new = Some(&review["request"]["object"]).filter(|new| !new.is_null()).unwrap_or(&old);
     record["manifest"] = new.clone();
     if record.get("before").is_some() {
-        record["before"] = json!(etcd_warden::audit::before(new, old.clone()));
+        record["before"] = list_differences("", Some(new), Some(&old)).into();
     }
 
     let causes = answer["response"]["status"]["details"]["causes"].as_array().into_iter().flatten();

@@ -12,8 +12,7 @@ use std::time::Duration;
 
 use etcd_warden::admission::{Audited, Enforcement};
 use etcd_warden::audit::{Format, Rotation, Target};
-use etcd_warden::server::Config;
-use etcd_warden::server::decide::Rules;
+use etcd_warden::server::{Config, Rules};
 
 use crate::support::client::{Options, connect, connect_with, post};
 use crate::support::clock::StoppedClock;

@@ -3,7 +3,6 @@
 //! `serve` starts the program. `start` runs a server in this process: only there can a test stop
 //! the clock, replace the rules, or change a setting that has no flag.
 
-mod adapter;
 mod audit;
 mod bounds;
 mod drain;
