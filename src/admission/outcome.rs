@@ -6,7 +6,7 @@ use super::reply::{Facts, Reply, reply, reply_too_late};
 use super::review::NoReview;
 use super::settings::{Audited, Enforcement, ReviewSettings};
 use super::stored::Stored;
-use crate::audit::{Decision, FullRecord, Record, Stage};
+use crate::audit::{Decision, Record, Stage};
 use crate::rules::{Settings, Warning};
 
 /// The settings for reviews that users of the library choose.
@@ -58,20 +58,18 @@ pub struct Outcome {
 
 impl Outcome {
     pub(crate) fn from_reply(Reply { body, facts, record, warnings, .. }: Reply) -> Self {
-        Self {
-            body,
-            facts,
-            record: record.map(|record| Box::new(record.into_released())),
-            warnings,
-        }
+        Self { body, facts, record, warnings }
     }
 
     pub(crate) fn into_reply(self) -> Reply {
         let Self { body, facts, record, warnings } = self;
-        let provisional = facts.decision == Decision::Found;
-        let record =
-            record.map(|record| Box::new(FullRecord { provisional, ..record.into_full() }));
-        Reply { body, counts_violations: !provisional, facts, record, warnings }
+        Reply {
+            body,
+            counts_violations: facts.decision != Decision::Found,
+            facts,
+            record,
+            warnings,
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use super::answer::{INVALID, PrintedViolation, Rejection};
 use super::context::ReviewContext;
 use super::manifest::{self, Manifests};
 use crate::audit::{
-    Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, Redacted, User,
+    self, Before, Decision, Manifest, Object, Record, RecordedLevels, Redacted, User,
 };
 use crate::etcd::json::audit::content::OBJECT_NAME;
 use crate::rules::{Finding, Levels, RuleLevel, Warning};
@@ -59,7 +59,7 @@ pub(super) fn record(
     mut context: ReviewContext<'_>,
     decided: DecidedReview<'_>,
     levels: &Levels,
-) -> FullRecord {
+) -> Record {
     let DecidedReview {
         decision,
         is_provisional,
@@ -95,7 +95,7 @@ pub(super) fn record(
     let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
     let code = rejection.as_ref().map_or(INVALID, |rejection| rejection.code);
     let name = |text: String| shortened(&text, RECORDED_NAME_MAX);
-    FullRecord {
+    Record {
         time: String::new(),
         stage: context.stage,
         decision,
@@ -204,7 +204,7 @@ fn record_warnings(
 fn record_violations(
     violations: Vec<PrintedViolation<'_>>,
     objects: &Redacted<'_>,
-) -> Vec<FullFinding> {
+) -> Vec<audit::Finding> {
     let mut recorded = Vec::new();
     let mut text_bytes = 0;
     for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
@@ -227,7 +227,7 @@ fn record_violations(
 }
 
 /// Counts the first violations that fit into a record as JSON.
-fn count_fitting(violations: &[FullFinding]) -> usize {
+fn count_fitting(violations: &[audit::Finding]) -> usize {
     let mut bytes = "[".len();
     let fitting = violations.iter().take_while(|violation| {
         bytes += serde_json::to_vec(violation).map_or(0, |json| json.len() + ",".len());
@@ -236,8 +236,8 @@ fn count_fitting(violations: &[FullFinding]) -> usize {
     fitting.count()
 }
 
-fn record_violation(finding: &Finding, message: String) -> FullFinding {
-    FullFinding {
+fn record_violation(finding: &Finding, message: String) -> audit::Finding {
+    audit::Finding {
         rule: finding.id,
         field: finding.field.clone(),
         cause: finding.cause.name(),
@@ -250,7 +250,11 @@ fn record_violation(finding: &Finding, message: String) -> FullFinding {
 
 /// Returns the changed levels that a record shows. A rule that is off has no violation, but may
 /// have let the request in.
-fn changed_levels(levels: &Levels, namespace: &str, violations: &[FullFinding]) -> RecordedLevels {
+fn changed_levels(
+    levels: &Levels,
+    namespace: &str,
+    violations: &[audit::Finding],
+) -> RecordedLevels {
     let mut shown = RecordedLevels::new();
     for (rule, level) in levels.in_namespace(namespace).all_changed() {
         if level == RuleLevel::Off || violations.iter().any(|violation| violation.rule == rule) {

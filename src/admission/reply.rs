@@ -11,7 +11,7 @@ use super::review::{Body, NoReview};
 use super::settings::{Audited, Enforcement, ReviewSettings};
 use super::stored::Stored;
 use super::validate::validate;
-use crate::audit::{Decision, FullRecord, Stage};
+use crate::audit::{Decision, Record, Stage};
 use crate::rules::{Finding, Findings, NOT_VALIDATED, TYPE, Warning, warning};
 use crate::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, escaped, shortened};
 
@@ -26,7 +26,7 @@ pub(crate) struct Reply {
     /// Whether the metrics count the violations. Of the calls for one request, only one does.
     pub(crate) counts_violations: bool,
     /// The audit record without time and duration, if the decision gets one.
-    pub(crate) record: Option<Box<FullRecord>>,
+    pub(crate) record: Option<Box<Record>>,
     /// All warnings, including those that the response has no room for.
     pub(crate) warnings: Vec<Warning>,
 }

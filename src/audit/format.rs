@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use anstyle::{AnsiColor, Style};
 
-use super::{Decision, FullFinding, FullRecord, Record};
+use super::{Decision, Finding, Record};
 use crate::text::escaped;
 
 /// Room for a record with a few violations and warnings, apart from its manifest, in bytes.
@@ -28,11 +28,6 @@ pub enum Format {
 impl Format {
     /// Returns the record, with a line break at the end.
     pub fn line(self, record: &Record) -> serde_json::Result<Vec<u8>> {
-        self.print(&record.clone().into_full())
-    }
-
-    /// Returns a record with its fixes and levels, with a line break at the end.
-    pub(crate) fn print(self, record: &FullRecord) -> serde_json::Result<Vec<u8>> {
         let manifest_bytes = record.manifest.as_ref().map_or(0, |manifest| manifest.json().len());
         let mut line = Vec::with_capacity(USUAL_BYTES + manifest_bytes);
         match self {
@@ -45,7 +40,7 @@ impl Format {
     }
 }
 
-fn to_text(record: &FullRecord, coloured: bool) -> String {
+fn to_text(record: &Record, coloured: bool) -> String {
     let style = if coloured { decision_style(record.decision) } else { Style::new() };
     // The time of day, out of a complete time.
     let time = record.time.get(11..19).unwrap_or(&record.time);
@@ -63,7 +58,7 @@ fn to_text(record: &FullRecord, coloured: bool) -> String {
     );
 
     // The violation of a rule with the level `warn` is among the warnings.
-    for FullFinding { rule, field, message, .. } in &record.violations {
+    for Finding { rule, field, message, .. } in &record.violations {
         if record.levels.get(*rule).is_some_and(|level| level == "warn") {
             continue;
         }
@@ -87,8 +82,7 @@ fn decision_style(decision: Decision) -> Style {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::Finding;
-    use crate::audit::released::tests::record;
+    use crate::audit::record::tests::record;
 
     #[test]
     fn text_names_the_decision_and_each_mistake() {

@@ -10,69 +10,71 @@ use super::before::Before;
 
 /// Everything that the audit log stores about one review. The field names are part of the log's
 /// format.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct FullRecord {
+#[non_exhaustive]
+pub struct Record {
     /// When the answer was ready: RFC 3339, UTC, with milliseconds. The server sets this field.
-    pub(crate) time: String,
+    pub time: String,
     /// The webhook that the API server called.
-    pub(crate) stage: Stage,
+    pub stage: Stage,
     /// What the webhook decided.
-    pub(crate) decision: Decision,
+    pub decision: Decision,
     /// Whether a later mutating webhook may have repaired what `/mutate` has found.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) provisional: bool,
+    pub provisional: bool,
     /// `request.uid` of the review.
-    pub(crate) uid: String,
+    pub uid: String,
     /// `CREATE`, `UPDATE` or `DELETE`; any other value is copied from the review.
-    pub(crate) operation: String,
+    pub operation: String,
     /// `status` or `scale`, if the request was for a subresource.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) subresource: Option<String>,
+    pub subresource: Option<String>,
     /// The object that was validated.
-    pub(crate) object: Object,
+    pub object: Object,
     /// The user who made the request.
-    pub(crate) user: User,
+    pub user: User,
     /// Whether the request was a dry run, which stores nothing.
-    pub(crate) dry_run: bool,
+    pub dry_run: bool,
     /// `warn` if the request was allowed only because violations are warnings; otherwise `None`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) enforcement: Option<&'static str>,
+    pub enforcement: Option<&'static str>,
     /// The answer's HTTP-like status code, if the request was rejected or would have been.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) code: Option<u16>,
+    pub code: Option<u16>,
     /// The answer's own text if no rule was violated, for example because the review is for another
     /// resource.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) message: Option<String>,
+    pub message: Option<String>,
     /// The violations, at most a thousand, including those that the answer had no space for.
-    pub(crate) violations: Vec<FullFinding>,
+    pub violations: Vec<Finding>,
     /// Number of violations that the record omits.
     #[serde(skip_serializing_if = "is_zero")]
-    pub(crate) violations_left_out: usize,
+    pub violations_left_out: usize,
     /// The warnings, at most a hundred.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) warnings: Vec<String>,
+    pub warnings: Vec<String>,
     /// The validated manifest, without managed fields and the last-applied annotation.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) manifest: Option<Manifest>,
+    pub manifest: Option<Manifest>,
     /// Length of the manifest in bytes of JSON, if the manifest was too long for the record.
     /// `object.hash` identifies the manifest.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) manifest_bytes: Option<usize>,
+    pub manifest_bytes: Option<usize>,
     /// For an update: the places where the stored object differs from the manifest. Managed fields
     /// and the last-applied annotation are ignored there, too. An empty list means that the
     /// manifest changes nothing. `None` if either of the two was too long for a record.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) before: Option<Vec<Before>>,
+    pub before: Option<Vec<Before>>,
     /// Time from receiving the request's head to the decision. The server sets this field.
-    pub(crate) duration_micros: u64,
+    pub duration_micros: u64,
+    /// The level of each violated rule whose level the administrator has changed, and of each rule
+    /// that is off.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) levels: RecordedLevels,
+    pub levels: RecordedLevels,
 }
 
-/// The field `levels` of a record: the level of each violated rule whose level the administrator
-/// has changed, and of each rule that is off.
+/// The field `levels` of a record: `reject`, `warn` or `off`, by the id of the rule.
 pub(crate) type RecordedLevels = BTreeMap<String, String>;
 
 /// A manifest as JSON without white space. Records contain this text unchanged.
@@ -105,28 +107,29 @@ impl PartialEq for Manifest {
 }
 
 /// One violation.
-#[derive(Debug, Serialize)]
-pub(crate) struct FullFinding {
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Finding {
     /// The rule's id.
-    pub(crate) rule: &'static str,
+    pub rule: &'static str,
     /// The Kubernetes field path.
-    pub(crate) field: String,
+    pub field: String,
     /// The cause type, such as `FieldValueInvalid`.
-    pub(crate) cause: &'static str,
+    pub cause: &'static str,
     /// The message for the user.
-    pub(crate) message: String,
+    pub message: String,
     /// The part of the message that says what is wrong.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) problem: Option<String>,
+    pub problem: Option<String>,
     /// The part that says what to do.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fix: Option<String>,
+    pub fix: Option<String>,
     /// Whether the mistake is in the key of the field, and not in its value.
     #[serde(rename = "atKey", skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) at_key: bool,
+    pub at_key: bool,
 }
 
-impl FullFinding {
+impl Finding {
     /// Returns the total length of the strings, before JSON escapes them.
     pub(crate) fn text_bytes(&self) -> usize {
         let Self { rule, field, cause, message, problem, fix, at_key: _ } = self;
@@ -194,6 +197,38 @@ pub enum Decision {
 
 // serde's `skip_serializing_if` passes a reference.
 #[allow(clippy::trivially_copy_pass_by_ref)]
-pub(super) fn is_zero(count: &usize) -> bool {
+fn is_zero(count: &usize) -> bool {
     *count == 0
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// Returns the record of a rejected create request, as the server fills it in.
+    pub(in crate::audit) fn record() -> Record {
+        Record {
+            time: "2026-11-29T16:00:00.000Z".into(),
+            stage: Stage::Validate,
+            decision: Decision::Rejected,
+            provisional: false,
+            uid: "705ab4f5-6393-11e8-b7cc-42010a800002".into(),
+            operation: "CREATE".into(),
+            subresource: None,
+            object: Object { namespace: "shop".into(), name: "main".into(), ..Object::default() },
+            user: User { name: "alice".into(), groups: vec![] },
+            dry_run: false,
+            enforcement: None,
+            code: Some(422),
+            message: None,
+            violations: vec![],
+            violations_left_out: 0,
+            warnings: vec![],
+            manifest: None,
+            manifest_bytes: None,
+            before: None,
+            duration_micros: 41,
+            levels: RecordedLevels::new(),
+        }
+    }
 }

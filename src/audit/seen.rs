@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use super::{Object, Record, User};
+use super::Record;
 
 /// A controller retries a rejected manifest within minutes. After an hour, the object is logged
 /// again.
@@ -82,11 +82,8 @@ impl Seen {
 impl Key {
     /// Returns the key of a record. Truncates names longer than Kubernetes allows; the
     /// hash still distinguishes such objects.
-    pub fn of(record: &Record) -> Self {
-        Self::new(&record.object, &record.user, record.dry_run)
-    }
-
-    pub(crate) fn new(object: &Object, user: &User, dry_run: bool) -> Self {
+    pub fn from_record(record: &Record) -> Self {
+        let Record { object, user, .. } = record;
         let cut = |name: &str| name.chars().take(NAME_MAX).collect::<String>();
         Self {
             namespace: cut(&object.namespace),
@@ -94,7 +91,7 @@ impl Key {
             uid: object.uid.as_deref().map(cut),
             generation: object.generation,
             hash: object.hash.clone(),
-            dry_run,
+            dry_run: record.dry_run,
             user: cut(&user.name),
         }
     }
@@ -103,7 +100,7 @@ impl Key {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::released::tests::record;
+    use crate::audit::record::tests::record;
 
     fn named(name: &str) -> Record {
         let mut record = record();
@@ -112,7 +109,7 @@ mod tests {
     }
 
     fn key(name: &str) -> Key {
-        Key::of(&named(name))
+        Key::from_record(&named(name))
     }
 
     #[test]
@@ -148,7 +145,7 @@ mod tests {
         for change in changes {
             let mut other = named("main");
             change(&mut other);
-            assert!(seen.is_new(&Key::of(&other), now), "{other:?}");
+            assert!(seen.is_new(&Key::from_record(&other), now), "{other:?}");
         }
     }
 

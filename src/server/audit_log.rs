@@ -71,7 +71,7 @@ impl AuditLog {
 
         let mut dedup_key = None;
         if record.decision == Decision::Found {
-            let key = Key::new(&record.object, &record.user, record.dry_run);
+            let key = Key::from_record(&record);
             if !self.seen().is_new(&key, Instant::now()) {
                 return None;
             }
@@ -79,7 +79,7 @@ impl AuditLog {
         }
 
         let format = self.format;
-        let Ok(Ok(text)) = call.run(move || format.print(&record)).await else {
+        let Ok(Ok(text)) = call.run(move || format.line(&record)).await else {
             self.counters().failed(Failure::io);
             tracing::error!(uid = %reply.facts.uid, "audit record can't be written as JSON");
             return None;

@@ -169,7 +169,7 @@ impl Decision {
 #[cfg(test)]
 pub(in crate::audit) mod tests {
     use super::*;
-    use crate::audit::released::tests::record;
+    use crate::audit::record::tests::record;
     use crate::audit::{Finding, Manifest, Record};
     use serde_json::json;
 
@@ -193,6 +193,7 @@ pub(in crate::audit) mod tests {
             field: "spec.replicas".into(),
             cause: "FieldValueInvalid",
             message: "no".into(),
+            ..Finding::default()
         }
     }
 

@@ -231,7 +231,7 @@ fn classify_error(text: &[u8], error: &serde_json::Error) -> Why {
 #[cfg(test)]
 pub(in crate::audit) mod tests {
     use super::*;
-    use crate::audit::released::tests::record;
+    use crate::audit::record::tests::record;
     use crate::audit::{Format, Manifest};
 
     /// Returns a record as it is read from the log. `change` edits it before it is written.

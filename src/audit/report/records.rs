@@ -164,8 +164,13 @@ mod tests {
             record.warnings = vec![HOSTILE.into()];
 
             let text = || HOSTILE.to_owned();
-            record.violations =
-                vec![Finding { rule: "<i>\"", field: text(), cause: "<i>", message: text() }];
+            record.violations = vec![Finding {
+                rule: "<i>\"",
+                field: text(),
+                cause: "<i>",
+                message: text(),
+                ..Finding::default()
+            }];
             record.manifest = Manifest::from_serializable(
                 &json!({HOSTILE: HOSTILE, "long": "<b>".repeat(MANIFEST_MAX)}),
             );
@@ -185,6 +190,7 @@ mod tests {
             field: field.into(),
             cause: "FieldValueInvalid",
             message: format!("{message} [{rule}]"),
+            ..Finding::default()
         }
     }
 
@@ -271,6 +277,7 @@ mod tests {
                 field: "spec.replicas".into(),
                 cause: "FieldValueInvalid",
                 message: "no".into(),
+                ..Finding::default()
             }];
             record.manifest = Manifest::from_serializable(
                 &json!({"kind": "Etcd", "spec": {"replicas": -1, "storageCapacity": "<"}}),
