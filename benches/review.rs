@@ -71,7 +71,13 @@ impl Validator for Constant {
             name: String::new(),
             user: String::new(),
         };
-        Ok(Outcome { body: body.to_vec(), facts, record: None, warnings: Vec::new() })
+        Ok(Outcome {
+            body: body.to_vec(),
+            facts,
+            counts_violations: true,
+            record: None,
+            warnings: Vec::new(),
+        })
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {

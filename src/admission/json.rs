@@ -1,6 +1,6 @@
 //! The review at the crate's root.
 
-use super::reply::reply;
+use super::outcome::reply;
 use super::review::NoReview;
 use super::settings::ReviewSettings;
 use crate::audit::Stage;
@@ -16,6 +16,6 @@ use crate::audit::Stage;
 ///
 /// Fails if the text is no AdmissionReview of `admission.k8s.io/v1` with a `request.uid`.
 pub fn review(stage: Stage, request: &str) -> Result<String, NoReview> {
-    let reply = reply(stage, request.as_bytes(), &ReviewSettings::default(), None)?;
-    Ok(String::from_utf8_lossy(&reply.body).into_owned())
+    let outcome = reply(stage, request.as_bytes(), &ReviewSettings::default(), None)?;
+    Ok(String::from_utf8_lossy(&outcome.body).into_owned())
 }

@@ -365,9 +365,8 @@ async fn serve(args: Args) -> Result<(), Failure> {
 
     let operator = settings.rules.operator();
     let rules = Arc::new(Rules { settings, stored: background.stored.clone() });
-    let (config, certs) =
-        build_config(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
-    let mut server = Server::bind_with_rules(config, rules).map_err(failed)?;
+    let (config, certs) = build_config(args, output, &background, rules).map_err(failed)?;
+    let mut server = Server::bind(config).map_err(failed)?;
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use tokio::sync::oneshot;
 
-use crate::admission::Reply;
+use crate::admission::Outcome;
 use crate::audit::{Bounds, Counters, Decision, Failure, Format, Key, OpenError, Seen, Sink};
 
 use super::Config;
@@ -61,10 +61,14 @@ impl AuditLog {
         self.sink.counters()
     }
 
-    /// Returns the record of a reply as a line. Returns `None` if there is no record, or if the log
-    /// already has that object.
-    pub(super) async fn line(&self, call: &WebhookCall, reply: &mut Reply) -> Option<AuditLine> {
-        let mut record = reply.record.take()?;
+    /// Returns the record of an outcome as a line. Returns `None` if there is no record, or if the
+    /// log already has that object.
+    pub(super) async fn line(
+        &self,
+        call: &WebhookCall,
+        outcome: &mut Outcome,
+    ) -> Option<AuditLine> {
+        let mut record = outcome.record.take()?;
         record.time = format!("{:.3}", jiff::Timestamp::now());
         record.duration_micros =
             u64::try_from(call.started.elapsed().as_micros()).unwrap_or(u64::MAX);
@@ -81,7 +85,7 @@ impl AuditLog {
         let format = self.format;
         let Ok(Ok(text)) = call.run(move || format.line(&record)).await else {
             self.counters().failed(Failure::io);
-            tracing::error!(uid = %reply.facts.uid, "audit record can't be written as JSON");
+            tracing::error!(uid = %outcome.facts.uid, "audit record can't be written as JSON");
             return None;
         };
         Some(AuditLine { text, dedup_key })

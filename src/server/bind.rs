@@ -13,7 +13,6 @@ use super::attached::{AttachedTask, Work};
 use super::audit_log::{AuditLog, AuditLogError};
 use super::config::Config;
 use super::connections::Connections;
-use super::decide::{Reviewer, Rules};
 use super::descriptors;
 use super::handler::Webhooks;
 use super::limits::{BACKLOG, PROBE_CONNECTIONS, SHORT_AT_ONCE};
@@ -24,7 +23,6 @@ use super::reload::Reloader;
 use super::semaphore::FairSemaphore;
 use super::shutdown::Shutdown;
 use super::tls::TlsError;
-use crate::rules::Levels;
 
 /// Why a server can't start. Every message names the cause and the fix.
 #[derive(Debug, thiserror::Error)]
@@ -93,18 +91,6 @@ impl Server {
     /// Listens on both addresses, reads the certificates and opens the audit log. Needs a tokio
     /// runtime.
     pub fn bind(config: Config) -> Result<Self, StartError> {
-        let reviewer = Reviewer::Other(Arc::clone(&config.validate));
-        Self::bind_with(config, reviewer, &Levels::default())
-    }
-
-    /// Binds like [`Self::bind`], and validates with the built-in rules instead of
-    /// `config.validate`.
-    pub fn bind_with_rules(config: Config, rules: Arc<Rules>) -> Result<Self, StartError> {
-        let levels = rules.settings.levels.clone();
-        Self::bind_with(config, Reviewer::Rules(rules), &levels)
-    }
-
-    fn bind_with(config: Config, reviewer: Reviewer, levels: &Levels) -> Result<Self, StartError> {
         let (https, https_address) = listen(config.listen, "--listen")?;
         let (probes, probes_address) = listen(config.probes_listen, "--probes-listen")?;
 
@@ -120,7 +106,7 @@ impl Server {
             audit_log.as_deref().map(AuditLog::counters),
             &config.attached.metrics,
         ));
-        metrics.show_levels(levels);
+        metrics.show_levels(&config.validate.levels());
 
         let shutdown = Shutdown::default();
         let readiness = Arc::new(create_readiness(&config, &shutdown, audit_log.as_deref()));
@@ -142,7 +128,7 @@ impl Server {
             handshakes: FairSemaphore::new(half_of_the_workers()),
             addresses: Addresses { https: https_address, probes: probes_address },
             webhooks: Arc::new(Webhooks {
-                reviewer,
+                validator: Arc::clone(&config.validate),
                 audit_log: audit_log.clone(),
                 short: FairSemaphore::new(half_of_the_workers()),
                 long: FairSemaphore::new(config.limits.max_concurrent),

@@ -10,9 +10,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
 use crate::admission::{
-    Audited, Enforcement, NoReview, Outcome, Reply, ReviewSettings, Stored, reply, reply_too_late,
+    Audited, Enforcement, NoReview, Outcome, ReviewSettings, Stored, reply, reply_too_late,
 };
 use crate::audit::Stage;
+use crate::rules::Levels;
 
 use super::answer::HttpRejection;
 use super::limits::SHORT_BODY_BYTES;
@@ -25,6 +26,11 @@ pub trait Validator: Send + Sync {
 
     /// Returns the answer to a review that was not validated within `limit`.
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview>;
+
+    /// Returns the levels of the rules, which the server shows in its metrics.
+    fn levels(&self) -> Levels {
+        Levels::default()
+    }
 }
 
 /// Validates reviews with the catalogue of rules.
@@ -44,41 +50,15 @@ impl Rules {
 
 impl Validator for Rules {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        reply(stage, body, &self.settings, self.stored.as_deref()).map(Outcome::from_reply)
+        reply(stage, body, &self.settings, self.stored.as_deref())
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        reply_too_late(stage, body, limit, &self.settings).map(Outcome::from_reply)
-    }
-}
-
-/// Who validates a server's reviews. An [`Outcome`] has no room for the fixes and the levels of an
-/// audit record, so the program's own rules don't answer through [`Validator`].
-#[derive(Clone)]
-pub(super) enum Reviewer {
-    Rules(Arc<Rules>),
-    Other(Arc<dyn Validator>),
-}
-
-impl Reviewer {
-    fn reply(&self, call: &WebhookCall) -> Result<Reply, NoReview> {
-        match self {
-            Self::Rules(rules) => {
-                reply(call.stage, &call.body, &rules.settings, rules.stored.as_deref())
-            }
-            Self::Other(other) => other.review(call.stage, &call.body).map(Outcome::into_reply),
-        }
+        reply_too_late(stage, body, limit, &self.settings)
     }
 
-    fn reply_too_late(&self, call: &WebhookCall) -> Result<Reply, NoReview> {
-        match self {
-            Self::Rules(rules) => {
-                reply_too_late(call.stage, &call.body, call.limit, &rules.settings)
-            }
-            Self::Other(other) => {
-                other.timed_out(call.stage, &call.body, call.limit).map(Outcome::into_reply)
-            }
-        }
+    fn levels(&self) -> Levels {
+        self.settings.levels.clone()
     }
 }
 
@@ -95,9 +75,9 @@ pub(super) struct WebhookCall {
     pub(super) permit: Arc<Permit>,
 }
 
-/// The reply to a request, and whether the deadline was met.
-pub(super) struct TimedReply {
-    pub(super) reply: Reply,
+/// The outcome of a request, and whether the deadline was met.
+pub(super) struct TimedOutcome {
+    pub(super) outcome: Outcome,
     /// Whether the deadline passed before the review was validated.
     pub(super) late: bool,
 }
@@ -108,28 +88,31 @@ impl WebhookCall {
     }
 
     /// Validates the review. If the deadline passes first, returns the answer for that case.
-    pub(super) async fn decide(&self, reviewer: &Reviewer) -> Result<TimedReply, HttpRejection> {
+    pub(super) async fn decide(
+        &self,
+        validator: &Arc<dyn Validator>,
+    ) -> Result<TimedOutcome, HttpRejection> {
         let validated = {
-            let reviewer = reviewer.clone();
+            let validator = Arc::clone(validator);
             let call = self.clone();
-            self.run(move || reviewer.reply(&call))
+            self.run(move || validator.review(call.stage, &call.body))
         };
         if let Ok(finished) = timeout_at(self.deadline(), validated).await
             && Instant::now() < self.deadline()
         {
-            let reply = finished?.map_err(HttpRejection::NoReview)?;
-            return Ok(TimedReply { reply, late: false });
+            let outcome = finished?.map_err(HttpRejection::NoReview)?;
+            return Ok(TimedOutcome { outcome, late: false });
         }
 
-        self.give_up(reviewer).await
+        self.give_up(validator).await
     }
 
-    async fn give_up(&self, reviewer: &Reviewer) -> Result<TimedReply, HttpRejection> {
-        let reviewer = reviewer.clone();
+    async fn give_up(&self, validator: &Arc<dyn Validator>) -> Result<TimedOutcome, HttpRejection> {
+        let validator = Arc::clone(validator);
         let call = self.clone();
-        let answered = self.run(move || reviewer.reply_too_late(&call));
-        let reply = answered.await?.map_err(HttpRejection::NoReview)?;
-        Ok(TimedReply { reply, late: true })
+        let answered = self.run(move || validator.timed_out(call.stage, &call.body, call.limit));
+        let outcome = answered.await?.map_err(HttpRejection::NoReview)?;
+        Ok(TimedOutcome { outcome, late: true })
     }
 
     /// Runs `work` on this thread, or on a thread for blocking work if the body is long. That

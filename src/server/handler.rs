@@ -18,7 +18,7 @@ use super::answer::{self, HttpRejection};
 use super::audit_log::AuditLog;
 use super::body::{self, ReceivedBody};
 use super::deadline::time_for;
-use super::decide::{Reviewer, TimedReply, WebhookCall};
+use super::decide::{TimedOutcome, Validator, WebhookCall};
 use super::listener::Caller;
 use super::log;
 use super::metrics::ServerMetrics;
@@ -26,7 +26,7 @@ use super::semaphore::{FairSemaphore, Permit};
 
 /// State that both webhooks share.
 pub(super) struct Webhooks {
-    pub(super) reviewer: Reviewer,
+    pub(super) validator: Arc<dyn Validator>,
     pub(super) audit_log: Option<Arc<AuditLog>>,
     /// Permits for the short reviews that are validated at once.
     pub(super) short: Arc<FairSemaphore>,
@@ -104,26 +104,26 @@ impl Webhooks {
     }
 
     async fn validate(&self, call: WebhookCall) -> Result<Response, HttpRejection> {
-        let TimedReply { mut reply, late } = call
-            .decide(&self.reviewer)
+        let TimedOutcome { mut outcome, late } = call
+            .decide(&self.validator)
             .await
             .map_err(|rejection| rejection.explain_by(&call.body))?;
-        self.metrics.count_decision(&reply, late);
+        self.metrics.count_decision(&outcome, late);
 
         let started = call.started;
         let deadline = call.deadline();
 
         if let Some(audit_log) = &self.audit_log {
-            let line = audit_log.line(&call, &mut reply).await;
+            let line = audit_log.line(&call, &mut outcome).await;
             // Frees the permit: other reviews needn't wait for the audit log as well.
             drop(call);
             if let Some(line) = line {
-                audit_log.write(line, deadline, &reply.facts.uid).await;
+                audit_log.write(line, deadline, &outcome.facts.uid).await;
             }
         }
 
-        log::decision(&reply.facts, started.elapsed());
-        Ok(answer::review(reply.body))
+        log::decision(&outcome.facts, started.elapsed());
+        Ok(answer::review(outcome.body))
     }
 }
 

@@ -13,7 +13,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
-use crate::admission::Reply;
+use crate::admission::Outcome;
 use crate::audit::{Counters, Stage};
 use crate::rules::{self, Levels, RuleLevel};
 
@@ -308,11 +308,11 @@ impl ServerMetrics {
         }
     }
 
-    pub(super) fn count_decision(&self, reply: &Reply, late: bool) {
-        let facts = &reply.facts;
+    pub(super) fn count_decision(&self, outcome: &Outcome, late: bool) {
+        let facts = &outcome.facts;
         self.deadline_exceeded.inc_by(u64::from(late));
         self.decisions.get_or_create(&decision_labels(facts)).inc();
-        if reply.counts_violations {
+        if outcome.counts_violations {
             for rule in &facts.rules {
                 self.violations.get_or_create(&RuleLabels { rule }).inc();
             }

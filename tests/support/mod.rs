@@ -83,25 +83,12 @@ pub fn start(change: impl FnOnce(&mut Config)) -> Running {
 }
 
 pub fn start_in(directory: tempfile::TempDir, change: impl FnOnce(&mut Config)) -> Running {
-    start_with_rules(directory, Rules::new(Audited::Rejections, Enforcement::Deny), change)
-}
-
-pub fn start_with_rules(
-    directory: tempfile::TempDir,
-    rules: Rules,
-    change: impl FnOnce(&mut Config),
-) -> Running {
     // Another test in this process may have installed it already.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let mut config = config(directory.path());
-    let rules = Arc::new(rules);
-    config.validate = rules.clone();
     change(&mut config);
 
-    let has_double = !std::ptr::addr_eq(Arc::as_ptr(&config.validate), Arc::as_ptr(&rules));
-    let server =
-        if has_double { Server::bind(config) } else { Server::bind_with_rules(config, rules) };
-    let server = server.unwrap();
+    let server = Server::bind(config).unwrap();
     let (addresses, shutdown) = (server.addresses(), server.shutdown());
     let ca = directory.path().join("certs/ca.crt");
     Running { addresses, shutdown, done: tokio::spawn(server.run()), directory, ca }

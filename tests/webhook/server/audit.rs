@@ -19,7 +19,7 @@ use crate::support::clock::StoppedClock;
 use crate::support::long::by_depth;
 use crate::support::process::{Process, command, spawn};
 use crate::support::serving::serve;
-use crate::support::{accepted, rejected, review_of, start, start_with_rules, until};
+use crate::support::{accepted, rejected, review_of, start, until};
 
 fn records(log: &str) -> Vec<serde_json::Value> {
     log.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
@@ -38,7 +38,7 @@ async fn other_decisions_are_written_before_the_answer_too() {
         (Enforcement::Warn, "/validate", rejected(), "warned"),
     ] {
         let rules = Rules::new(Audited::All, enforcement);
-        let server = start_with_rules(tempfile::tempdir().unwrap(), rules, |_| {});
+        let server = start(|config| config.validate = Arc::new(rules));
         connect(server.addresses.https, &server.ca).await.post(path, &review).await.unwrap();
         assert_eq!(records(&server.audit())[0]["decision"], decision);
     }

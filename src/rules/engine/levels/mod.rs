@@ -19,7 +19,7 @@ fn default_levels() -> impl Iterator<Item = (&'static str, RuleLevel)> {
 
 /// The levels in all namespaces.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Levels {
+pub struct Levels {
     settings: Vec<Setting>,
     everywhere: EffectiveLevels,
     namespaces: BTreeMap<String, EffectiveLevels>,
