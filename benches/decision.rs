@@ -84,7 +84,7 @@ impl<'de> Deserialize<'de> for Tree<'de> {
 
 fn main() {
     let settings = Settings::default();
-    let policy = Policy::new(&settings, Audited::Rejections);
+    let policy = Policy::new(settings, Audited::Rejections);
     for (name, body) in bodies::all() {
         let body = body.as_bytes();
         let [decide, parse, skip] = timing::median_times([

@@ -25,9 +25,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use etcd_warden::admission::{self, Audited, NoReview, Outcome, Policy};
+use etcd_warden::admission::{self, NoReview, Outcome, Policy};
 use etcd_warden::audit::Stage;
-use etcd_warden::rules::Settings;
 use etcd_warden::server::Validator;
 
 mod bodies;
@@ -81,12 +80,7 @@ impl Validator for Constant {
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(
-            stage,
-            body,
-            limit,
-            &Policy::new(&Settings::default(), Audited::Nothing),
-        )
+        admission::timed_out(stage, body, limit, &Policy::default())
     }
 }
 

@@ -12,7 +12,7 @@ use libfuzzer_sys::fuzz_target;
 use serde_json::Value;
 
 fn answer(stage: Stage, body: &[u8]) -> Option<Value> {
-    let outcome = review(stage, body, &Policy::new(&Settings::default(), Audited::All)).ok()?;
+    let outcome = review(stage, body, &Policy::new(Settings::default(), Audited::All)).ok()?;
     assert!(
         outcome.body.len() < 64 * 1024 || stage == Stage::Mutate,
         "an answer of {} bytes",

@@ -1,6 +1,6 @@
 //! Answers the AdmissionReview requests of the API server.
 //!
-//! The functions here are pure. `reply` takes bytes and the `ReviewSettings`, has `validate` find
+//! The functions here are pure. `reply` takes bytes and the `Policy`, has `validate` find
 //! the `Findings`, and prints the findings as the response and the audit record. The server handles
 //! sockets, clocks and files. [`review()`] does the same for users of the library.
 //!
@@ -31,7 +31,6 @@ mod replay;
 pub(crate) mod replay_diff;
 mod review;
 mod scan;
-mod settings;
 mod shape;
 mod stored;
 mod stored_urls;
@@ -39,17 +38,15 @@ mod target;
 mod typed;
 mod validate;
 
+pub use crate::audit::{Decision, Record};
 pub(crate) use compose::EtcdRequest;
 pub(crate) use mutate::rewrite;
-pub use outcome::{Facts, Outcome};
-pub(crate) use outcome::{reply, reply_too_late};
-pub use policy::{Policy, review, timed_out};
+pub use outcome::{Facts, Outcome, review, review_with_stored, timed_out};
+pub use policy::{Audited, Enforcement, Policy};
 pub(crate) use replay::{Missing, Replayed, ValueRemoved, decide_again, recorded_decision};
 pub use review::NoReview;
 pub(crate) use review::{VALUES_MAX, is_manifest};
 pub(crate) use scan::{Neighbours, Scanned};
-pub(crate) use settings::ReviewSettings;
-pub use settings::{Audited, Enforcement};
 pub use stored::{Asked, Lookup, Stored};
 pub(crate) use typed::find_mistyped_status;
 pub(crate) use validate::{Unchecked, check_review, validate_write};

@@ -5,10 +5,10 @@ use std::time::Duration;
 use super::answer::{Answer, PrintedViolation, Rejection, distinct, rejecting_rules};
 use super::context::ReviewContext;
 use super::hint::hint;
+use super::policy::{Audited, Enforcement, Policy};
 use super::record::{DecidedReview, PrefixedFinding, record};
 use super::reinvocation::{AuditAction, AuditStep};
 use super::review::{Body, NoReview};
-use super::settings::{Audited, Enforcement, ReviewSettings};
 use super::stored::Stored;
 use super::validate::validate;
 use crate::audit::{Decision, Record, Stage};
@@ -60,35 +60,45 @@ pub struct Facts {
     pub user: String,
 }
 
-/// Answers a webhook call. `stored` is `None` if there is no cluster.
-pub(crate) fn reply(
+/// Answers a webhook call. `body` is an AdmissionReview as JSON.
+///
+/// The function knows no other Etcds: it validates a Scale without its Etcd, and finds no shared
+/// backup store.
+pub fn review(stage: Stage, body: &[u8], policy: &Policy) -> Result<Outcome, NoReview> {
+    review_with_stored(stage, body, policy, None)
+}
+
+/// Answers a webhook call, and looks up other Etcds in `stored`, which is `None` if there is no
+/// cluster.
+pub fn review_with_stored(
     stage: Stage,
     body: &[u8],
-    settings: &ReviewSettings,
+    policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Result<Outcome, NoReview> {
     let body = Body::read(body)?;
     let (request, mut context) = ReviewContext::read(stage, &body)?;
-    let result = validate(request, &mut context, settings, stored);
-    Ok(build_outcome(result, context, settings))
+    let result = validate(request, &mut context, policy, stored);
+    Ok(build_outcome(result, context, policy))
 }
 
-/// Answers a review that wasn't validated within `limit`.
-pub(crate) fn reply_too_late(
+/// Answers a review that wasn't validated within `limit`: `/validate` rejects the request with code
+/// 504 and reason Timeout, `/mutate` allows the request without a patch.
+pub fn timed_out(
     stage: Stage,
     body: &[u8],
     limit: Duration,
-    settings: &ReviewSettings,
+    policy: &Policy,
 ) -> Result<Outcome, NoReview> {
     let body = Body::read(body)?;
     let (_, context) = ReviewContext::read(stage, &body)?;
-    Ok(build_outcome(Err(Rejection::timed_out(limit)), context, settings))
+    Ok(build_outcome(Err(Rejection::timed_out(limit)), context, policy))
 }
 
 fn build_outcome(
     result: Result<Findings, Rejection>,
     context: ReviewContext<'_>,
-    settings: &ReviewSettings,
+    policy: &Policy,
 ) -> Outcome {
     let mut found = Findings::default();
     let mut rejection = None;
@@ -100,7 +110,7 @@ fn build_outcome(
     }
 
     let is_invalid = rejection.is_some() || found.rejects();
-    let decision = decide(context.stage, is_invalid, &found, settings.enforcement);
+    let decision = decide(context.stage, is_invalid, &found, policy.enforcement);
     let not_validated = rejection.as_ref().map(not_validated_warning);
     let as_warnings = list_warnings(&found, not_validated.as_ref(), decision);
     let warnings: Vec<Warning> = as_warnings
@@ -110,7 +120,7 @@ fn build_outcome(
     let violations: Vec<PrintedViolation<'_>> =
         found.violations().map(PrintedViolation::from_finding).collect();
 
-    let audit = if settings.audits_after_mutation && context.has_metadata {
+    let audit = if policy.audits_after_mutation && context.has_metadata {
         AuditStep::with_reinvocation(context.stage, decision, context.body)
     } else {
         AuditStep::without_reinvocation(context.stage)
@@ -126,7 +136,7 @@ fn build_outcome(
     };
     let reported = if is_deferred { Decision::Allowed } else { decision };
     let facts = Facts::new(&context, reported, answer.code(), &found, &warnings);
-    let hint = hint(decision, &rejecting_rules(&found), settings.docs_url.as_deref());
+    let hint = hint(decision, &rejecting_rules(&found), policy.docs_url.as_deref());
     let body = answer.into_body(&context.uid, &warnings, hint);
 
     let decided = DecidedReview {
@@ -140,8 +150,8 @@ fn build_outcome(
         as_warnings,
         warnings: &warnings,
     };
-    let record = if !is_deferred && is_audited(decision, settings.audited) {
-        Some(Box::new(record(context, decided, &settings.levels)))
+    let record = if !is_deferred && is_audited(decision, policy.audited) {
+        Some(Box::new(record(context, decided, &policy.levels)))
     } else {
         None
     };

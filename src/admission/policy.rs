@@ -1,60 +1,56 @@
-//! Reviews for users of the library, with the default levels.
+//! The administrator's settings for reviews.
 
-use std::time::Duration;
+use crate::etcd::allowances::Allowances;
+use crate::rules::{Levels, Settings};
 
-use super::outcome::{Outcome, reply, reply_too_late};
-use super::review::NoReview;
-use super::settings::{Audited, Enforcement, ReviewSettings};
-use super::stored::Stored;
-use crate::audit::Stage;
-use crate::rules::Settings;
+/// What happens to a request that violates a rule.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Enforcement {
+    /// The request is rejected.
+    #[default]
+    Deny,
+    /// The request is allowed with a warning for each violation, for a first rollout.
+    Warn,
+}
 
-/// The settings for reviews that users of the library choose.
-#[derive(Clone, Copy, Debug)]
-pub struct Policy<'a> {
-    /// The administrator's settings for the rules.
-    pub settings: &'a Settings,
-    /// Which reviews get an audit record.
-    pub audited: Audited,
+/// Which reviews get an audit record.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Audited {
+    /// No review.
+    #[default]
+    Nothing,
+    /// Rejections, reviews that [`Enforcement::Deny`] would reject, and violations that `/mutate`
+    /// found.
+    Rejections,
+    /// Every decision.
+    All,
+}
+
+/// All settings for reviews. The default validates as `etcd-warden serve` does without flags, and
+/// returns no audit records.
+#[derive(Clone, Debug, Default)]
+pub struct Policy {
+    /// What the rules read.
+    pub rules: Settings,
+    /// The level of each rule, as `--rule-levels` sets it.
+    pub levels: Levels,
     /// What happens to a request that violates a rule.
     pub enforcement: Enforcement,
-    /// Provides the stored Etcds, for Scales and for rules about several Etcds. `None` if there is
-    /// no cluster.
-    pub stored: Option<&'a dyn Stored>,
+    /// Which reviews get an audit record.
+    pub audited: Audited,
     /// Address of the documentation for people whose request is rejected, without a slash at the
     /// end.
-    pub docs_url: Option<&'a str>,
+    pub docs_url: Option<String>,
+    /// What the controller allows, so that `not-allowed` doesn't report those settings.
+    pub(crate) allowances: Allowances,
+    /// Whether `/mutate` is registered twice, so that the audit record can wait for the other
+    /// mutating webhooks.
+    pub(crate) audits_after_mutation: bool,
 }
 
-impl<'a> Policy<'a> {
-    /// Creates a policy that rejects violations, and validates a Scale without its Etcd.
-    pub fn new(settings: &'a Settings, audited: Audited) -> Self {
-        Self { settings, audited, enforcement: Enforcement::Deny, stored: None, docs_url: None }
+impl Policy {
+    /// Creates a policy that rejects violations, with the default levels.
+    pub fn new(rules: Settings, audited: Audited) -> Self {
+        Self { rules, audited, ..Self::default() }
     }
-
-    fn review_settings(&self) -> ReviewSettings {
-        ReviewSettings {
-            rules: self.settings.clone(),
-            enforcement: self.enforcement,
-            audited: self.audited,
-            docs_url: self.docs_url.map(str::to_owned),
-            ..ReviewSettings::default()
-        }
-    }
-}
-
-/// Answers a webhook call.
-pub fn review(stage: Stage, body: &[u8], policy: &Policy<'_>) -> Result<Outcome, NoReview> {
-    reply(stage, body, &policy.review_settings(), policy.stored)
-}
-
-/// Answers a review that wasn't validated in time: `/validate` rejects the request with code 504
-/// and reason Timeout, `/mutate` allows the request without a patch.
-pub fn timed_out(
-    stage: Stage,
-    body: &[u8],
-    limit: Duration,
-    policy: &Policy<'_>,
-) -> Result<Outcome, NoReview> {
-    reply_too_late(stage, body, limit, &policy.review_settings())
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::answer::rejecting_rules;
 use super::compose::EtcdRequest;
-use super::settings::ReviewSettings;
+use super::policy::Policy;
 use super::validate::{Unchecked, check_review};
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, RecordedLevels, Redacted, is_removed_within, restored};
@@ -99,24 +99,24 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ValueRemoved;
 
-/// Returns the decision of the current rules with these settings.
+/// Returns the decision of the current rules under a policy.
 pub(crate) fn decide_again(
     entry: &Entry,
     evidence: Evidence,
     recorded_levels: &RecordedLevels,
-    settings: &ReviewSettings,
+    policy: &Policy,
 ) -> Result<Replayed, ValueRemoved> {
     let body = match recreate_review(entry, evidence) {
         Ok(body) => body,
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
-    let found = match check_review(body.to_string().as_bytes(), settings, None) {
+    let found = match check_review(body.to_string().as_bytes(), policy, None) {
         Ok(found) => found,
         Err(Unchecked::Rejected(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
         Err(Unchecked::NoReview(_)) => return Ok(Replayed::NotValidated(Missing::Manifest)),
     };
 
-    let levels = settings.levels.in_namespace(&entry.object.namespace);
+    let levels = policy.levels.in_namespace(&entry.object.namespace);
     let then: ViolatedFields<'_> =
         entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
     let now: ViolatedFields<'_> =

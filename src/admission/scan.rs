@@ -6,8 +6,8 @@ use std::hash::Hash;
 
 use serde::Serialize;
 
+use super::policy::Policy;
 use super::review::DEPTH_MAX;
-use super::settings::ReviewSettings;
 use super::shape::shape;
 use super::validate::validate_write;
 use crate::etcd::Operator;
@@ -39,7 +39,7 @@ impl Scanned {
     }
 }
 
-impl ReviewSettings {
+impl Policy {
     /// Finds the neighbours of the Etcd with this name, whose backups are at `place`.
     pub(crate) fn neighbours<P: Borrow<BackupPlace> + Clone + Eq + Hash>(
         &self,
@@ -96,24 +96,23 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::rules::{Levels, Setting};
 
     #[test]
     fn neighbours_add_what_the_rules_find_at_each_level() {
         let neighbours = Neighbours { same: Some("a/same".into()), near: Some("a/near".into()) };
         for (level, count) in [("reject", 2), ("warn", 2), ("off", 0)] {
-            let settings = format!("a/{BACKUP_STORE_SHARED}={level},a/{DRUID_PREFIX}={level}");
-            let levels = Levels::new(Setting::parse_all(&settings).unwrap()).unwrap();
-            let settings = ReviewSettings { levels, ..ReviewSettings::default() };
+            let levels = format!("a/{BACKUP_STORE_SHARED}={level},a/{DRUID_PREFIX}={level}");
+            let levels = levels.parse().unwrap();
+            let policy = Policy { levels, ..Policy::default() };
             let check = |neighbours| -> BTreeSet<_> {
-                let found = settings.scan("{}", "a", neighbours, usize::MAX).unwrap();
+                let found = policy.scan("{}", "a", neighbours, usize::MAX).unwrap();
                 found.iter().map(|found| (found.rule, found.level)).collect()
             };
 
             let added = &check(neighbours.clone()) - &check(Neighbours::default());
             assert_eq!(added.len(), count, "{level}");
             assert_eq!(
-                settings.scan_neighbours("a", &neighbours).collect::<BTreeSet<_>>(),
+                policy.scan_neighbours("a", &neighbours).collect::<BTreeSet<_>>(),
                 added,
                 "{level}"
             );

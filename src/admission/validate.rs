@@ -6,8 +6,8 @@ use super::case::{Case, UpdatePair};
 use super::context::ReviewContext;
 use super::mutate::{Rewrite, rewrite};
 use super::ownership::move_ownership;
+use super::policy::{Enforcement, Policy};
 use super::review::{Body, NoReview, Request};
-use super::settings::{Enforcement, ReviewSettings};
 use super::stored::{Stored, look_up, validate_scale};
 use super::typed;
 use crate::audit::Stage;
@@ -24,20 +24,20 @@ pub(crate) enum Unchecked {
 /// Returns what `/validate` finds in a review.
 pub(crate) fn check_review(
     body: &[u8],
-    settings: &ReviewSettings,
+    policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Unchecked> {
     let body = Body::read(body).map_err(Unchecked::NoReview)?;
     let (request, mut context) =
         ReviewContext::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
-    validate(request, &mut context, settings, stored).map_err(Unchecked::Rejected)
+    validate(request, &mut context, policy, stored).map_err(Unchecked::Rejected)
 }
 
 /// Mutates the object at `/mutate`, and validates the request.
 pub(super) fn validate(
     request: Request<'_>,
     context: &mut ReviewContext<'_>,
-    settings: &ReviewSettings,
+    policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
     let mut case = Case::from_request(request, context.target).map_err(Rejection::bad_request)?;
@@ -49,7 +49,7 @@ pub(super) fn validate(
         let Rewrite { patch, warnings, respelled_endpoints, .. } = mutate(&mut case);
         context.ownership = move_ownership(context.body, &respelled_endpoints);
         context.patch = patch;
-        let mut found = run_rules(&case, context, settings, stored)?;
+        let mut found = run_rules(&case, context, policy, stored)?;
 
         // Only `/validate`, which decides, returns the other warnings, so that each is given once.
         found.all.retain(Finding::is_violation);
@@ -57,11 +57,11 @@ pub(super) fn validate(
         return Ok(found);
     }
 
-    let mut found = run_rules(&case, context, settings, stored)?;
+    let mut found = run_rules(&case, context, policy, stored)?;
     if found.has_ratcheted() && context.keeps_spec() {
         found.remove_ratcheted();
     }
-    if settings.enforcement == Enforcement::Deny {
+    if policy.enforcement == Enforcement::Deny {
         found.enforce();
     }
 
@@ -82,16 +82,16 @@ fn mutate(case: &mut Case<'_>) -> Rewrite {
 fn run_rules(
     case: &Case<'_>,
     context: &ReviewContext<'_>,
-    settings: &ReviewSettings,
+    policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
     let view = |etcd| View::new(etcd, &context.namespace);
-    let check_request = |request: &rules::Request<'_>| check_request(request, context, settings);
+    let check_request = |request: &rules::Request<'_>| check_request(request, context, policy);
 
     Ok(match case {
-        Case::Create(new) => check_write(view(new), None, context, settings, stored),
+        Case::Create(new) => check_write(view(new), None, context, policy, stored),
         Case::Update(UpdatePair { old, new }) => {
-            check_write(view(new), Some(&view(old)), context, settings, stored)
+            check_write(view(new), Some(&view(old)), context, policy, stored)
         }
         Case::UpdateStatus(UpdatePair { old, new }) => {
             check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
@@ -107,11 +107,11 @@ fn run_rules(
 fn check_request(
     request: &rules::Request<'_>,
     context: &ReviewContext<'_>,
-    settings: &ReviewSettings,
+    policy: &Policy,
 ) -> Findings {
-    let levels = settings.levels.in_namespace(&context.namespace);
-    let warnings = Vec::from_iter(check_namespace(request, settings));
-    rules::find(request, &settings.rules, &context.user.name, levels, warnings)
+    let levels = policy.levels.in_namespace(&context.namespace);
+    let warnings = Vec::from_iter(check_namespace(request, policy));
+    rules::find(request, &policy.rules, &context.user.name, levels, warnings)
 }
 
 /// Runs the rules on a created or updated Etcd, and adds the warnings that need the other Etcds or
@@ -120,12 +120,12 @@ fn check_write(
     mut new: View<'_>,
     old: Option<&View<'_>>,
     context: &ReviewContext<'_>,
-    settings: &ReviewSettings,
+    policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Findings {
-    let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
+    let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, policy));
     let more_warnings = overlap.into_iter().chain(bare_keys(context.body)).collect();
-    validate_write(&new, old, &context.user.name, settings, more_warnings)
+    validate_write(&new, old, &context.user.name, policy, more_warnings)
 }
 
 /// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are the warnings
@@ -134,30 +134,24 @@ pub(crate) fn validate_write(
     new: &View<'_>,
     old: Option<&View<'_>>,
     user: &str,
-    settings: &ReviewSettings,
+    policy: &Policy,
     more_warnings: Vec<Finding>,
 ) -> Findings {
     let request = match old {
         Some(old) => rules::Request::Update { old, new },
         None => rules::Request::Create(new),
     };
-    let mut warnings = rules::not_allowed(new, old, &settings.rules, &settings.allowances);
-    warnings.extend(check_namespace(&request, settings));
+    let mut warnings = rules::not_allowed(new, old, &policy.rules, &policy.allowances);
+    warnings.extend(check_namespace(&request, policy));
     warnings.extend(more_warnings);
-    rules::find(
-        &request,
-        &settings.rules,
-        user,
-        settings.levels.in_namespace(new.namespace),
-        warnings,
-    )
+    rules::find(&request, &policy.rules, user, policy.levels.in_namespace(new.namespace), warnings)
 }
 
 /// Warns of a request that waits for a controller, in a namespace that has none.
-fn check_namespace(request: &rules::Request<'_>, settings: &ReviewSettings) -> Option<Finding> {
+fn check_namespace(request: &rules::Request<'_>, policy: &Policy) -> Option<Finding> {
     use rules::Request::{Create, Delete, Update, UpdateScale, UpdateStatus};
 
-    let warn = |view| rules::no_controller(view, &settings.rules, &settings.allowances.namespaces);
+    let warn = |view| rules::no_controller(view, &policy.rules, &policy.allowances.namespaces);
     match *request {
         Create(new) => warn(new),
         Update { old, new } | UpdateScale { old, new } => {
@@ -176,12 +170,12 @@ fn find_other_backups(
     new: &mut View<'_>,
     old: Option<&View<'_>>,
     stored: &dyn Stored,
-    settings: &ReviewSettings,
+    policy: &Policy,
 ) -> Option<Finding> {
     let place = new.new_backup_place(old)?;
     let own = (new.namespace, new.name());
     new.backup_place_of = stored.with_backups_at(&place, own);
-    if settings.rules.operator() == Operator::Warden {
+    if policy.rules.operator() == Operator::Warden {
         return None;
     }
     stored.with_backups_near(&place, own).map(|near| rules::overlapping_prefix(&near))

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use super::readiness;
 use super::values::{duration, duration_up_to};
-use crate::admission::{ReviewSettings, Stored};
+use crate::admission::{Policy, Stored};
 use crate::controller::{Controller, render};
 use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
 use crate::etcd::checks::Quantity;
@@ -438,11 +438,7 @@ impl BackgroundTasks {
 
     /// Caches and checks the stored Etcds. Watches the cluster or, without a cluster, uses the
     /// Etcds of a file.
-    pub(super) fn keep_etcds(
-        &mut self,
-        settings: ReviewSettings,
-        of_file: Option<Vec<WatchedEtcd>>,
-    ) {
+    pub(super) fn keep_etcds(&mut self, settings: Policy, of_file: Option<Vec<WatchedEtcd>>) {
         let metrics = stored_etcds::Metrics::default();
         let etcds = Arc::new(Etcds::scanning(metrics.clone(), settings));
         match (self.cluster.take(), of_file) {

@@ -21,7 +21,6 @@ use crate::lint::objects::Objects;
 use crate::lint::{Filter, Lint};
 use crate::member::stamp::VALID;
 use crate::member::{MEMBER_REPORT, Report as MemberReport};
-use crate::rules::Settings;
 use crate::telemetry;
 use crate::text::escaped;
 
@@ -89,10 +88,10 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
     let sources: Vec<Source> =
         args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
-    let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
-    let mut lint = Lint::new(settings, Filter::default());
+    let mut policy = args.levels.policy(&args.controller.allowed)?;
+    policy.rules.controller_user = Some(String::new());
+    let mut lint = Lint::new(policy, Filter::default());
     lint.namespace.clone_from(&args.namespace);
-    lint.filter.settings = args.levels.review_settings(&args.controller.allowed)?;
 
     let objects = Objects::read(&sources, args.name.as_deref(), lint)
         .map_err(|error| Failure::Unreadable(error.to_string()))?;

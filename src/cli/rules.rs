@@ -4,7 +4,7 @@ use clap::builder::BoolishValueParser;
 
 use super::Failure;
 use super::cluster::AllowanceArgs;
-use crate::admission::ReviewSettings;
+use crate::admission::Policy;
 use crate::lint::find;
 use crate::rules::{Levels, Setting, SettingError, Settings};
 
@@ -85,16 +85,13 @@ fn parse_entries(text: &str) -> Result<Entries, String> {
 }
 
 impl LevelArgs {
-    /// Returns the default settings with the levels and these allowances, unless two entries
+    /// Returns the default policy with the levels and these allowances, unless two entries
     /// contradict each other.
-    pub(super) fn review_settings(
-        &self,
-        allowed: &AllowanceArgs,
-    ) -> Result<ReviewSettings, Failure> {
+    pub(super) fn policy(&self, allowed: &AllowanceArgs) -> Result<Policy, Failure> {
         let settings = self.rule_levels.iter().flat_map(|entries| entries.0.clone()).collect();
         let levels = Levels::new(settings)
             .map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))?;
-        Ok(ReviewSettings { allowances: allowed.allowances(), levels, ..ReviewSettings::default() })
+        Ok(Policy { allowances: allowed.allowances(), levels, ..Policy::default() })
     }
 }
 

@@ -11,7 +11,7 @@ use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
 use super::which::{ClusterAccess, WHICH};
 use super::{Failure, run_until_done, usage};
-use crate::admission::{ReviewSettings, Scanned};
+use crate::admission::{Policy, Scanned};
 use crate::kubernetes::CallError;
 use crate::remote::RemoteError;
 use crate::rules::{Levels, RuleLevel, Settings, list_enforcers};
@@ -68,7 +68,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         return Err(usage(NamesNothing("--allowed-images")));
     }
 
-    let settings = args.levels.review_settings(&args.allowed)?;
+    let settings = args.levels.policy(&args.allowed)?;
     run_until_done(async move {
         let unreadable =
             |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
@@ -99,7 +99,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
             ..Settings::default()
         };
 
-        let settings = ReviewSettings { rules, ..settings };
+        let settings = Policy { rules, ..settings };
         let scan = Scan::new(&etcds, &settings);
         let text = args.output.document(&scan)?.unwrap_or_else(|| describe_scan(&scan, &settings));
         print_as_is(text.as_bytes())?;
@@ -130,7 +130,7 @@ fn warn_of_unused_namespaces(levels: &Levels, etcds: &[WatchedEtcd]) {
     }
 }
 
-fn describe_scan(scan: &Scan, settings: &ReviewSettings) -> String {
+fn describe_scan(scan: &Scan, settings: &Policy) -> String {
     let mut text = String::new();
     for findings in scan
         .findings

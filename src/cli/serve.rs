@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime};
 use clap::ValueEnum;
 use clap::builder::BoolishValueParser;
 
-use crate::admission::{Audited, Enforcement, ReviewSettings};
+use crate::admission::{Audited, Enforcement, Policy};
 use crate::audit::{Format, Rotation, Target};
 use crate::pki::{self, Done, Files};
 use crate::rules::still_enforced;
@@ -353,18 +353,18 @@ async fn serve(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen_as_daemon().map_err(failed)?;
     let managed = (args.source() == CertificateMode::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
-    let mut settings = args.review_settings()?;
+    let mut policy = args.policy()?;
     let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
 
     let mut background =
         BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(failed)?;
     let output = StdoutUse::from_args(&args);
-    settings.rules = args.rules.settings(background.controller_user.clone());
-    background.keep_etcds(settings.clone(), of_file);
-    log_levels(&settings);
+    policy.rules = args.rules.settings(background.controller_user.clone());
+    background.keep_etcds(policy.clone(), of_file);
+    log_levels(&policy);
 
-    let operator = settings.rules.operator();
-    let rules = Arc::new(Rules { settings, stored: background.stored.clone() });
+    let operator = policy.rules.operator();
+    let rules = Arc::new(Rules { policy, stored: background.stored.clone() });
     let (config, certs) = build_config(args, output, &background, rules).map_err(failed)?;
     let mut server = Server::bind(config).map_err(failed)?;
     for (name, task) in background.tasks(&server.shutdown()) {
@@ -389,10 +389,10 @@ async fn serve(args: Args) -> Result<(), Failure> {
 }
 
 impl Args {
-    /// Returns the settings for reviews, except the settings that depend on a controller in this
+    /// Returns the policy for reviews, without the settings that depend on a controller in this
     /// process.
-    fn review_settings(&self) -> Result<ReviewSettings, Failure> {
-        Ok(ReviewSettings {
+    fn policy(&self) -> Result<Policy, Failure> {
+        Ok(Policy {
             audited: match self.auditing.audit {
                 AuditScope::Rejections => Audited::Rejections,
                 AuditScope::All => Audited::All,
@@ -404,18 +404,18 @@ impl Args {
                 Enforced::Warn => Enforcement::Warn,
             },
             docs_url: self.docs_url.clone(),
-            ..self.rules.levels.review_settings(&self.controlling.allowed)?
+            ..self.rules.levels.policy(&self.controlling.allowed)?
         })
     }
 }
 
 /// Logs the levels that are set, and who still rejects the mistakes of the lowered rules.
-fn log_levels(settings: &ReviewSettings) {
-    let levels: Vec<String> = settings.levels.settings().iter().map(ToString::to_string).collect();
+fn log_levels(policy: &Policy) {
+    let levels: Vec<String> = policy.levels.settings().iter().map(ToString::to_string).collect();
     if !levels.is_empty() {
         tracing::info!(levels = %levels.join(","), "rule levels");
     }
-    for (by, rules) in still_enforced(&settings.levels, &settings.rules) {
+    for (by, rules) in still_enforced(&policy.levels, &policy.rules) {
         tracing::warn!(rules = %rules.join(","), by, "lowered rules are still enforced, at least in part");
     }
 }

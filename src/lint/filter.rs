@@ -1,9 +1,6 @@
 //! Selects the rules that are applied.
 
-use std::sync::OnceLock;
-
 use super::own::ALWAYS;
-use crate::admission::ReviewSettings;
 use crate::rules::Entry;
 
 /// Selects the rules that are applied. Default: all rules.
@@ -11,25 +8,13 @@ use crate::rules::Entry;
 pub struct Filter {
     only: Vec<&'static str>,
     skipped: Vec<&'static str>,
-    /// The levels of the rules, and what the controller allows. [`super::Lint::settings`] replaces
-    /// the field `rules`.
-    pub(crate) settings: ReviewSettings,
-    stricter: OnceLock<Vec<(String, Vec<&'static str>)>>,
 }
 
 impl Filter {
     /// Selects the rules in `only`, or all rules if `only` is empty, except the rules in `skipped`.
     pub fn new(only: &[Entry], skipped: &[Entry]) -> Self {
         let ids = |entries: &[Entry]| entries.iter().map(|entry| entry.id).collect();
-        Self { only: ids(only), skipped: ids(skipped), ..Self::default() }
-    }
-
-    /// Lists the namespaces with stricter levels, each with the ids of the rules that reject there
-    /// and not elsewhere.
-    pub(super) fn stricter_namespaces(&self) -> &[(String, Vec<&'static str>)] {
-        let found = || self.settings.levels.stricter_namespaces();
-        self.stricter
-            .get_or_init(|| found().map(|(namespace, ids)| (namespace.to_owned(), ids)).collect())
+        Self { only: ids(only), skipped: ids(skipped) }
     }
 
     /// Whether the findings of a rule are shown. Findings about unreadable, unvalidated or omitted

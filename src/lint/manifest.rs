@@ -9,7 +9,7 @@ use super::locate::locate;
 use super::select::describe_etcd;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own};
-use crate::admission::{ReviewSettings, find_mistyped_status, rewrite, validate_write};
+use crate::admission::{Policy, find_mistyped_status, rewrite, validate_write};
 use crate::diagnostics::Finding;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator, crd};
 use crate::manifest::Part;
@@ -23,7 +23,6 @@ impl Lint {
     /// of this Etcd's backup.
     pub(super) fn validate_manifest(
         &self,
-        settings: &ReviewSettings,
         part: Part<'_>,
         old: Option<&Value>,
         backups: &BackupPlaces,
@@ -35,9 +34,9 @@ impl Lint {
             crd::fill_in(&mut old);
             old
         });
-        let validate_with = |settings: &ReviewSettings, manifest: Value| {
+        let validate_with = |policy: &Policy, manifest: Value| {
             validate_as_sent(
-                settings,
+                policy,
                 as_sent(manifest, old.as_ref()),
                 old.as_ref(),
                 &namespace,
@@ -47,27 +46,27 @@ impl Lint {
 
         found_backups.extend(find_backup_place(&manifest, &namespace));
 
-        let mut found = validate_with(settings, manifest);
+        let mut found = validate_with(&self.policy, manifest);
         if namespace.is_empty() {
             found
                 .all
                 .retain(|finding| !finding.is_violation() || finding.related != Some(NAMESPACE));
         }
         found.all.extend(check_metadata(part));
-        advise_quotes(&mut found, part, |manifest| validate_with(settings, manifest));
+        advise_quotes(&mut found, part, |manifest| validate_with(&self.policy, manifest));
 
         let object = describe_etcd(part, self.namespace.as_deref());
         let locate = |finding| locate(finding, part).about(&object);
         let mut findings: Vec<Finding> = found.violations().map(locate).collect();
-        advice::name_enforcers(&mut findings, &self.settings);
+        advice::name_enforcers(&mut findings, &self.policy.rules);
         if namespace.is_empty() {
-            let stricter = self.find_stricter_namespace(settings, part, old.as_ref());
+            let stricter = self.find_stricter_namespace(part, old.as_ref());
             findings.extend(stricter.map(|finding| finding.about(&object)));
         }
         findings.extend(found.warnings().map(locate));
 
-        if self.settings.operator() == Operator::Druid && !findings.is_empty() {
-            let mut ours = settings.clone();
+        if self.policy.rules.operator() == Operator::Druid && !findings.is_empty() {
+            let mut ours = self.policy.clone();
             ours.rules.controller_user = Some(String::new());
             let mut for_controller = validate_with(&ours, part.value());
             for_controller.all.extend(check_metadata(part));
@@ -77,7 +76,7 @@ impl Lint {
             && let Some(kept) =
                 old.as_ref().and_then(|old| with_unattributed_fields(&part.value(), old))
         {
-            let mut if_kept = validate_with(settings, kept);
+            let mut if_kept = validate_with(&self.policy, kept);
             if_kept.all.extend(check_metadata(part));
             advice::qualify(&mut findings, &found, &if_kept, advice::ONLY_IF_REMOVED);
         }
@@ -86,15 +85,10 @@ impl Lint {
     }
 
     /// Reports a manifest without a namespace that the levels of some namespace would reject.
-    fn find_stricter_namespace(
-        &self,
-        settings: &ReviewSettings,
-        part: Part<'_>,
-        old: Option<&Value>,
-    ) -> Option<Finding> {
-        self.filter.stricter_namespaces().iter().find_map(|(namespace, raised)| {
+    fn find_stricter_namespace(&self, part: Part<'_>, old: Option<&Value>) -> Option<Finding> {
+        self.stricter_namespaces.iter().find_map(|(namespace, raised)| {
             let found = validate_as_sent(
-                settings,
+                &self.policy,
                 as_sent(part.value(), old),
                 old,
                 namespace,
@@ -128,7 +122,7 @@ fn find_backup_place(manifest: &Value, namespace: &str) -> Option<(BackupPlace, 
 
 /// Mutates and validates a manifest in the form that [`as_sent`] returns.
 fn validate_as_sent(
-    settings: &ReviewSettings,
+    policy: &Policy,
     mut new: Value,
     old: Option<&Value>,
     namespace: &str,
@@ -149,7 +143,7 @@ fn validate_as_sent(
         let own = qualified_name(&view);
         view.backup_place_of =
             backups.names_at(&place).find(|other| !placeholder::may_equal(other, &own)).cloned();
-        if settings.rules.operator() == Operator::Druid {
+        if policy.rules.operator() == Operator::Druid {
             more_warnings.extend(backups.near(&place).map(|other| overlapping_prefix(&other)));
         }
     }
@@ -158,14 +152,14 @@ fn validate_as_sent(
         more_warnings.extend(find_mistyped_status(stored, "oldObject.status"));
     }
 
-    let mut found = validate_write(&view, old_view.as_ref(), "", settings, more_warnings);
+    let mut found = validate_write(&view, old_view.as_ref(), "", policy, more_warnings);
     if old.is_some_and(|old| old.get("spec") == new.get("spec")) {
         found.remove_ratcheted();
     }
     found.all.splice(..0, mutation.warnings);
 
     Unknowns::new(&new, old)
-        .excuse(&mut found, || validate_write(&view, None, "", settings, Vec::new()));
+        .excuse(&mut found, || validate_write(&view, None, "", policy, Vec::new()));
     found.enforce();
     found
 }
@@ -282,7 +276,7 @@ mod tests {
         let value = part.value().to_string();
         let etcd = Etcd::parse(&value).unwrap();
         let mut found =
-            validate_write(&View::new(&etcd, ""), None, "", &ReviewSettings::default(), Vec::new());
+            validate_write(&View::new(&etcd, ""), None, "", &Policy::default(), Vec::new());
         found.all.retain(|finding| finding.id == rules::TYPE);
 
         let seen = std::cell::RefCell::new(Vec::new());

@@ -32,6 +32,7 @@ mod tests;
 mod unknown;
 mod wrapped;
 
+pub use crate::diagnostics::{Finding, Level, Report, Source};
 pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
 pub(crate) use moves::{Move, Moved, Moves};
@@ -40,12 +41,11 @@ pub(crate) use removed::Removed;
 pub(crate) use stored::EtcdKey;
 pub use stored::Stored;
 
-use crate::admission::{ReviewSettings, VALUES_MAX};
-use crate::diagnostics::{Finding, Level, Report, Source};
+use crate::admission::{Policy, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::etcd::json::path::is_within;
 use crate::manifest as reader;
-use crate::rules::{ANNOUNCEMENTS, Settings};
+use crate::rules::ANNOUNCEMENTS;
 use select::{Manifest, Subject};
 use std::collections::{BTreeMap, HashSet};
 
@@ -71,11 +71,13 @@ fn is_helm_values(path: &str) -> bool {
     path.rsplit('/').take(2).any(|name| name.split(['.', '-', '_']).any(|word| word == "values"))
 }
 
-/// Validates texts with these settings.
+/// Validates texts under a policy.
 #[derive(Debug, Default)]
 pub struct Lint {
-    /// The administrator's settings for the rules.
-    pub settings: Settings,
+    policy: Policy,
+    /// The namespaces with stricter levels, each with the ids of the rules that reject there and
+    /// not elsewhere.
+    stricter_namespaces: Vec<(String, Vec<&'static str>)>,
     /// The namespace of manifests that name none, if known.
     pub namespace: Option<String>,
     /// The rules that are applied.
@@ -117,9 +119,12 @@ pub struct Counts {
 }
 
 impl Lint {
-    /// Returns a linter with these settings and rules.
-    pub fn new(settings: Settings, filter: Filter) -> Self {
-        Self { settings, filter, ..Self::default() }
+    /// Returns a linter that validates as a server with this policy does, and reports the rules
+    /// that `filter` selects.
+    pub fn new(policy: Policy, filter: Filter) -> Self {
+        let stricter = policy.levels.stricter_namespaces();
+        let stricter_namespaces = stricter.map(|(name, ids)| (name.to_owned(), ids)).collect();
+        Self { policy, stricter_namespaces, filter, ..Self::default() }
     }
 
     /// Validates a text. `stored` contains the objects that the text's manifests replace.
@@ -198,7 +203,6 @@ impl Lint {
 /// The state while one text is validated.
 struct TextValidation<'l> {
     lint: &'l Lint,
-    settings: ReviewSettings,
     stored: &'l Stored,
     /// The places of all backups in the text, if a first pass found that two Etcds share a place.
     /// Manifests in different files may be for different clusters, where equal names of Secrets
@@ -255,10 +259,6 @@ impl<'l> TextValidation<'l> {
     ) -> Self {
         let mut run = Self {
             lint,
-            settings: ReviewSettings {
-                rules: lint.settings.clone(),
-                ..lint.filter.settings.clone()
-            },
             stored,
             backups,
             found_backups: BackupPlaces::default(),
@@ -272,12 +272,7 @@ impl<'l> TextValidation<'l> {
             run.validate_document(document, source);
         }
 
-        run.findings.extend(allow::apply(
-            Vec::new(),
-            &file.loose,
-            source,
-            &lint.filter.settings.levels,
-        ));
+        run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.policy.levels));
         run
     }
 
@@ -304,7 +299,7 @@ impl<'l> TextValidation<'l> {
                 }
                 Subject::Etcd(etcd) => found.extend(self.validate_etcd(etcd, document, source)),
                 Subject::Review(part) => {
-                    let validated = review::validate_review(&self.settings, part);
+                    let validated = review::validate_review(&self.lint.policy, part);
                     found.extend(self.count_object(validated, part));
                     found.extend(own::replaced_bytes(document, part));
                 }
@@ -331,7 +326,7 @@ impl<'l> TextValidation<'l> {
         }
 
         found.extend(own::replaced_etcd(document, document.root(text), source));
-        let levels = &self.lint.filter.settings.levels;
+        let levels = &self.lint.policy.levels;
         self.findings.extend(allow::apply(found, &document.comments, source, levels));
     }
 
@@ -374,15 +369,8 @@ impl<'l> TextValidation<'l> {
 
         self.counts.updates += usize::from(old.is_some());
         self.counts.creations += usize::from(old.is_none());
-        let mut validate = |old| {
-            self.lint.validate_manifest(
-                &self.settings,
-                part,
-                old,
-                self.backups,
-                &mut self.found_backups,
-            )
-        };
+        let mut validate =
+            |old| self.lint.validate_manifest(part, old, self.backups, &mut self.found_backups);
         let joined = if self.stored.lacks_status { old.and_then(stored::as_joined) } else { None };
         let mut validated = match &joined {
             Some(joined) => validate(Some(joined)).or_while_joining(validate(old)),
@@ -403,7 +391,6 @@ impl<'l> TextValidation<'l> {
         let candidates = self.stored.candidates(&key);
         for (_, candidate) in candidates.iter().take(CANDIDATES_MAX) {
             let update = self.lint.validate_manifest(
-                &self.settings,
                 etcd.part,
                 Some(candidate),
                 self.backups,

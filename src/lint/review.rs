@@ -5,15 +5,15 @@ use serde::de::IgnoredAny;
 use super::Validated;
 use super::locate::locate;
 use super::select::describe_etcd;
-use crate::admission::{ReviewSettings, Unchecked, check_review};
+use crate::admission::{Policy, Unchecked, check_review};
 use crate::diagnostics::{Finding, Level};
 use crate::manifest::Part;
 use crate::rules::{NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO};
 use crate::text::phrase::Mistake;
 
 /// Returns what the server would find in a review.
-pub(super) fn validate_review(settings: &ReviewSettings, part: Part<'_>) -> Validated {
-    let found = match check_review(request_body(part).as_bytes(), settings, None) {
+pub(super) fn validate_review(policy: &Policy, part: Part<'_>) -> Validated {
+    let found = match check_review(request_body(part).as_bytes(), policy, None) {
         Ok(found) => found,
         Err(Unchecked::Rejected(rejection)) => return not_validated(part, &rejection.why),
         Err(Unchecked::NoReview(no_review)) => return not_validated(part, &no_review.explain()),

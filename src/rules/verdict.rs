@@ -44,6 +44,7 @@ fn print_warnings(findings: &Findings, origin: FindingOrigin) -> Vec<Warning> {
 
 /// A violation of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Violation {
     /// The rule's id.
     pub rule: &'static str,
@@ -53,6 +54,8 @@ pub struct Violation {
     pub cause: Cause,
     /// What is wrong with which value, and how to fix it. Ends with the rule's id in brackets.
     pub message: String,
+    /// The part of the message that says what to do.
+    pub fix: Option<String>,
 }
 
 impl Violation {
@@ -62,6 +65,7 @@ impl Violation {
             field: finding.field.clone(),
             cause: finding.cause,
             message: finding.message(),
+            fix: finding.describe_fix(),
         }
     }
 }

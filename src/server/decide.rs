@@ -9,9 +9,7 @@ use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::{
-    Audited, Enforcement, NoReview, Outcome, ReviewSettings, Stored, reply, reply_too_late,
-};
+use crate::admission::{self, NoReview, Outcome, Policy, Stored};
 use crate::audit::Stage;
 use crate::rules::Levels;
 
@@ -35,30 +33,23 @@ pub trait Validator: Send + Sync {
 
 /// Validates reviews with the catalogue of rules.
 pub struct Rules {
-    pub(crate) settings: ReviewSettings,
-    /// `None` if there is no cluster.
-    pub(crate) stored: Option<Arc<dyn Stored>>,
-}
-
-impl Rules {
-    /// Creates the validator of a server without a cluster, with the default settings.
-    pub fn new(audited: Audited, enforcement: Enforcement) -> Self {
-        let settings = ReviewSettings { enforcement, audited, ..ReviewSettings::default() };
-        Self { settings, stored: None }
-    }
+    /// The administrator's settings.
+    pub policy: Policy,
+    /// The stored Etcds. `None` if there is no cluster.
+    pub stored: Option<Arc<dyn Stored>>,
 }
 
 impl Validator for Rules {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        reply(stage, body, &self.settings, self.stored.as_deref())
+        admission::review_with_stored(stage, body, &self.policy, self.stored.as_deref())
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        reply_too_late(stage, body, limit, &self.settings)
+        admission::timed_out(stage, body, limit, &self.policy)
     }
 
     fn levels(&self) -> Levels {
-        self.settings.levels.clone()
+        self.policy.levels.clone()
     }
 }
 

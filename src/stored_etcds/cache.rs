@@ -17,7 +17,7 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
 use super::watched::WatchedEtcd;
-use crate::admission::{Asked, Lookup, Neighbours, ReviewSettings, Stored};
+use crate::admission::{Asked, Lookup, Neighbours, Policy, Stored};
 use crate::etcd::{BackupPlace, BackupPlaces};
 use crate::rules::RuleLevel;
 
@@ -98,7 +98,7 @@ pub struct Etcds {
     bounds: CacheLimits,
     metrics: Metrics,
     /// Checks each Etcd that comes in.
-    scanner: Option<ReviewSettings>,
+    scanner: Option<Policy>,
     state: RwLock<CacheState>,
     /// The last change that a review has shown, and that the cache didn't have.
     missed: watch::Sender<Option<MissedChange>>,
@@ -192,7 +192,7 @@ impl Etcds {
     }
 
     /// Creates an empty cache that also checks its Etcds against the rules.
-    pub(crate) fn scanning(metrics: Metrics, scanner: ReviewSettings) -> Self {
+    pub(crate) fn scanning(metrics: Metrics, scanner: Policy) -> Self {
         Self { scanner: Some(scanner), ..Self::new(metrics) }
     }
 

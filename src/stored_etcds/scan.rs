@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::watched::WatchedEtcd;
-use crate::admission::{ReviewSettings, Scanned, VALUES_MAX};
+use crate::admission::{Policy, Scanned, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::rules::RuleLevel;
 
@@ -31,7 +31,7 @@ pub(crate) struct ScanFinding {
 }
 
 impl Scan {
-    pub(crate) fn new(etcds: &[WatchedEtcd], settings: &ReviewSettings) -> Self {
+    pub(crate) fn new(etcds: &[WatchedEtcd], settings: &Policy) -> Self {
         let operator = settings.rules.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
 

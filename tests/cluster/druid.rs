@@ -27,7 +27,7 @@ fn druids_examples_are_accepted_unchanged() {
             let outcome = review(
                 stage,
                 body.as_bytes(),
-                &Policy::new(&Settings::default(), Audited::Rejections),
+                &Policy::new(Settings::default(), Audited::Rejections),
             )
             .expect("a review");
             let answer: Value = serde_json::from_slice(&outcome.body).expect("JSON");

@@ -21,9 +21,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use etcd_warden::admission::{Audited, Enforcement};
+use etcd_warden::admission::{Audited, Policy};
 use etcd_warden::audit::{Format, Rotation, Target};
 use etcd_warden::pki;
+use etcd_warden::rules::Settings;
 use etcd_warden::server::{
     Addresses, Attached, Audit, Config, Limits, Rules, RunError, Server, Shutdown, Source, Tls,
     TlsVersion,
@@ -68,7 +69,10 @@ pub fn config(directory: &Path) -> Config {
         limits: Limits::default(),
         drain_time: Duration::ZERO,
         shutdown_grace: SOON,
-        validate: Arc::new(Rules::new(Audited::Rejections, Enforcement::Deny)),
+        validate: Arc::new(Rules {
+            policy: Policy::new(Settings::default(), Audited::Rejections),
+            stored: None,
+        }),
         attached: Attached::default(),
     }
 }

@@ -73,7 +73,7 @@ fn reviews() -> Vec<Value> {
 fn causes(sent: &Value, ignored: &[(&str, String)]) -> Option<Vec<Value>> {
     let settings = Settings::default();
     let outcome =
-        review(Stage::Validate, sent.to_string().as_bytes(), &Policy::new(&settings, Audited::All))
+        review(Stage::Validate, sent.to_string().as_bytes(), &Policy::new(settings, Audited::All))
             .ok()?;
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
 

@@ -20,7 +20,7 @@ pub const OPERATORS: [Operator; 2] = [Operator::Druid, Operator::Warden];
 pub fn validate(operator: Operator, request: &Value) -> Value {
     let controller_user = (operator == Operator::Warden).then(|| "controller".to_owned());
     let settings = Settings { controller_user, ..Settings::default() };
-    let policy = Policy::new(&settings, Audited::Nothing);
+    let policy = Policy::new(settings, Audited::Nothing);
     let outcome = review(Stage::Validate, request.to_string().as_bytes(), &policy).unwrap();
     serde_json::from_slice::<Value>(&outcome.body).unwrap()["response"].take()
 }

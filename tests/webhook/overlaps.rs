@@ -10,8 +10,9 @@ use crate::support::reviews::{create, delete, etcd, joining, update};
 
 fn answer(stage: Stage, review: &Value, settings: &Settings) -> Value {
     let body = review.to_string();
-    let outcome = self::review(stage, body.as_bytes(), &Policy::new(settings, Audited::Rejections))
-        .expect("a review");
+    let outcome =
+        self::review(stage, body.as_bytes(), &Policy::new(settings.clone(), Audited::Rejections))
+            .expect("a review");
     assert!(outcome.body.len() < 64 * 1024, "{} bytes", outcome.body.len());
     serde_json::from_slice(&outcome.body).expect("JSON")
 }

@@ -16,7 +16,7 @@ use crate::support::long::by_depth;
 use crate::support::reviews::{create, delete, etcd, joining, update};
 
 fn ask(stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-    review(stage, body, &Policy::new(&Settings::default(), Audited::All))
+    review(stage, body, &Policy::new(Settings::default(), Audited::All))
 }
 
 fn answer(stage: Stage, review: &Value) -> Value {

@@ -5,7 +5,7 @@ mod tests {
     use std::sync::Arc;
 
     use etcd_warden::admission::{
-        Asked, Audited, Enforcement, Lookup, Outcome, Policy, Stored, review,
+        Asked, Audited, Enforcement, Lookup, Outcome, Policy, Stored, review_with_stored,
     };
     use etcd_warden::audit::{Decision, Stage};
     use etcd_warden::etcd::BackupPlace;
@@ -113,13 +113,10 @@ mod tests {
         enforcement: Enforcement,
         body: &str,
     ) -> (Outcome, Value) {
-        let settings = Settings::default();
-        let policy = Policy {
-            stored: Some(stored),
-            enforcement,
-            ..Policy::new(&settings, Audited::Rejections)
-        };
-        let outcome = review(stage, body.as_bytes(), &policy).expect("a review");
+        let mut policy = Policy::new(Settings::default(), Audited::Rejections);
+        policy.enforcement = enforcement;
+        let outcome =
+            review_with_stored(stage, body.as_bytes(), &policy, Some(stored)).expect("a review");
         let answer: Value = serde_json::from_slice(&outcome.body).expect("JSON");
         (outcome, answer["response"].clone())
     }

@@ -42,7 +42,7 @@ fn respond(review: &Value, settings: &Settings) -> Value {
     let outcome = ask(
         Stage::Validate,
         review.to_string().as_bytes(),
-        &Policy::new(settings, Audited::Nothing),
+        &Policy::new(settings.clone(), Audited::Nothing),
     );
     serde_json::from_slice::<Value>(&outcome.unwrap().body).unwrap()["response"].take()
 }

@@ -67,7 +67,7 @@ enum Output {
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     args.rules.check().map_err(usage)?;
 
-    let mut settings = args.rules.levels.review_settings(&args.allowed)?;
+    let mut settings = args.rules.levels.policy(&args.allowed)?;
     settings.rules = args.rules.settings(None);
     let mut for_controller = settings.clone();
     for_controller.rules.controller_user.get_or_insert_default();

@@ -209,9 +209,10 @@ fn build_linter(args: &Args) -> Result<Lint, Failure> {
         ..Settings::default()
     };
 
-    let mut lint = Lint::new(settings, filter);
+    let mut policy = args.levels.policy(&args.allowed)?;
+    policy.rules = settings;
+    let mut lint = Lint::new(policy, filter);
     lint.namespace.clone_from(&args.namespace);
-    lint.filter.settings = args.levels.review_settings(&args.allowed)?;
     lint.deny_warnings = args.deny.is_some();
     Ok(lint)
 }

@@ -9,7 +9,7 @@ use clap::{Args as _, FromArgMatches as _};
 use serde_json::{Value, json};
 
 use super::Args;
-use crate::admission::{ReviewSettings, Stored, check_review};
+use crate::admission::{Policy, Stored, check_review};
 use crate::cli::stored;
 use crate::rules::{Finding, Findings, Levels, RuleLevel, Setting, WARNINGS, WITHOUT_LEVEL};
 use crate::stored_etcds::{Etcds, Metrics};
@@ -20,7 +20,7 @@ const HAS_A_HIDDEN_MISTAKE: &str = "enums/rejected-compaction-mode-and-retention
 
 /// A server with the flags of a folder of fixtures.
 struct Server {
-    settings: ReviewSettings,
+    settings: Policy,
     stored: Option<Etcds>,
 }
 
@@ -31,8 +31,7 @@ impl Server {
         let command = command.mut_args(|flag| flag.env(None::<&str>));
         let args =
             Args::from_arg_matches(&command.get_matches_from(flags.split_whitespace())).unwrap();
-        let settings =
-            ReviewSettings { rules: args.rules.settings(None), ..args.review_settings().unwrap() };
+        let settings = Policy { rules: args.rules.settings(None), ..args.policy().unwrap() };
         let stored = args.stored_etcds.map(|file| {
             let etcds = Etcds::new(Metrics::default());
             etcds.fill(stored::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap());

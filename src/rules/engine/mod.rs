@@ -8,8 +8,8 @@ mod levels;
 mod rules;
 mod warnings;
 
-pub use levels::Levels;
-pub(crate) use levels::{Setting, SettingError, list_enforcers, still_enforced};
+pub use levels::{Levels, SettingError};
+pub(crate) use levels::{Setting, list_enforcers, still_enforced};
 
 use super::finding::{EffectiveLevels, Finding, Findings, Report};
 use super::input::{Change, Settings, View};

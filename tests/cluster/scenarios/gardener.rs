@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use etcd_warden::admission::{Audited, NoReview, Outcome, Policy, review};
+use etcd_warden::admission::{NoReview, Outcome, Policy, review};
 use etcd_warden::audit::Stage;
-use etcd_warden::rules::Settings;
 use etcd_warden::server::{Source, Validator};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -32,7 +31,7 @@ struct Provider;
 
 impl Validator for Provider {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        let outcome = review(stage, body, &Policy::new(&Settings::default(), Audited::Nothing))?;
+        let outcome = review(stage, body, &Policy::default())?;
         let patch =
             json!([{"op": "add", "path": "/spec/storageClass", "value": "gardener.cloud-fast"}]);
         let response = json!({"uid": outcome.facts.uid, "allowed": true,

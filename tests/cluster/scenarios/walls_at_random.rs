@@ -141,7 +141,7 @@ fn verdict(case: &Case, settings: &Settings) -> Verdict {
         },
     });
 
-    let policy = Policy::new(settings, Audited::Rejections);
+    let policy = Policy::new(settings.clone(), Audited::Rejections);
     let outcome = review(Stage::Validate, review_of.to_string().as_bytes(), &policy).unwrap();
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
     let response = &answer["response"];

@@ -6,7 +6,7 @@
     reason = "a test; clippy knows only functions that are tests themselves"
 )]
 
-use etcd_warden::admission::{Audited, Policy, review as ask};
+use etcd_warden::admission::{Audited, Policy, review_with_stored};
 use etcd_warden::audit::Stage;
 use etcd_warden::diagnostics::{Finding, Level, Source};
 use etcd_warden::lint::{Lint, Stored};
@@ -145,8 +145,8 @@ fn put(review: &Value, options: &str, others: &Known) -> Answer {
         }
     }
 
-    let policy = Policy { stored: Some(others), ..Policy::new(&settings, Audited::All) };
-    let outcome = ask(stage, review.to_string().as_bytes(), &policy);
+    let policy = Policy::new(settings, Audited::All);
+    let outcome = review_with_stored(stage, review.to_string().as_bytes(), &policy, Some(others));
     let answer: Value = serde_json::from_slice(&outcome.expect("a review").body).expect("JSON");
     read(&answer["response"])
 }

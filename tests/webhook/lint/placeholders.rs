@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use etcd_warden::admission::{Audited, Policy};
 use etcd_warden::diagnostics::{Finding, Level, Source};
 use etcd_warden::lint::{Filter, Lint};
 use etcd_warden::rules::Settings;
@@ -34,7 +35,7 @@ struct Case {
 }
 
 fn errors(settings: &Settings, new: &Value, old: &Value) -> Vec<Finding> {
-    let lint = Lint::new(settings.clone(), Filter::default());
+    let lint = Lint::new(Policy::new(settings.clone(), Audited::Nothing), Filter::default());
     let stored = lint.stored(Source::new("old", old.to_string())).0;
     let mut findings = lint.text(Source::new("new", new.to_string()), &stored).report.findings;
     findings.retain(|finding| finding.level == Level::Error);

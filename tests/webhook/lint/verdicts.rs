@@ -66,7 +66,8 @@ pub fn fixtures() -> Vec<Fixture> {
 /// Returns whether the server allows a review, and the rules that the review breaks. Returns `None`
 /// if the server rejects the request itself.
 fn server(body: &[u8], settings: &Settings) -> Option<(bool, Ids)> {
-    let outcome = review(Stage::Validate, body, &Policy::new(settings, Audited::All)).ok()?;
+    let outcome =
+        review(Stage::Validate, body, &Policy::new(settings.clone(), Audited::All)).ok()?;
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
     let rules = outcome.facts.rules.iter().map(|rule| (*rule).to_owned()).collect();
     Some((answer["response"]["allowed"] == json!(true), rules))
@@ -103,7 +104,7 @@ fn every_review_gets_the_servers_verdict() {
         // The server rejects text that isn't UTF-8 before it parses it.
         let Ok(text) = String::from_utf8(bytes.clone()) else { continue };
 
-        let lint = Lint::new(settings(), Filter::default());
+        let lint = Lint::new(Policy::new(settings(), Audited::Nothing), Filter::default());
         let linted = lint.text(Source::new("x", text), &Stored::default());
         match server(&bytes, &settings()) {
             Some((allowed, rules)) => {
@@ -150,8 +151,9 @@ fn review_in_cluster(request: &Value, settings: &Settings) -> Value {
     let body =
         json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
             .to_string();
-    let outcome = review(Stage::Mutate, body.as_bytes(), &Policy::new(settings, Audited::All))
-        .expect("a review");
+    let outcome =
+        review(Stage::Mutate, body.as_bytes(), &Policy::new(settings.clone(), Audited::All))
+            .expect("a review");
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
     json_patch::patch(&mut request["object"], &patch(&answer)).expect("a patch that fits");
     json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
@@ -201,7 +203,7 @@ fn every_object_gets_the_servers_verdict_as_a_manifest() {
         // The API server rejects an unknown field before it asks the server. `scenarios::linted`
         // compares that.
         let mut lint = Lint::new(
-            settings(),
+            Policy::new(settings(), Audited::Nothing),
             Filter::new(&[], &[etcd_warden::lint::find("unknown-field").unwrap()]),
         );
         lint.namespace = namespace.map(str::to_owned);

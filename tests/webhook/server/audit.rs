@@ -10,8 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use etcd_warden::admission::{Audited, Enforcement};
+use etcd_warden::admission::{Audited, Enforcement, Policy};
 use etcd_warden::audit::{Format, Rotation, Target};
+use etcd_warden::rules::Settings;
 use etcd_warden::server::{Config, Rules};
 
 use crate::support::client::{Options, connect, connect_with, post};
@@ -37,7 +38,9 @@ async fn other_decisions_are_written_before_the_answer_too() {
         (Enforcement::Deny, "/validate", accepted(), "allowed"),
         (Enforcement::Warn, "/validate", rejected(), "warned"),
     ] {
-        let rules = Rules::new(Audited::All, enforcement);
+        let mut policy = Policy::new(Settings::default(), Audited::All);
+        policy.enforcement = enforcement;
+        let rules = Rules { policy, stored: None };
         let server = start(|config| config.validate = Arc::new(rules));
         connect(server.addresses.https, &server.ca).await.post(path, &review).await.unwrap();
         assert_eq!(records(&server.audit())[0]["decision"], decision);

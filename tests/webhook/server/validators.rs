@@ -60,7 +60,7 @@ impl Validator for Gated {
         if body.len() > SHORT {
             self.0.wait();
         }
-        admission::review(stage, body, &Policy::new(&Settings::default(), Audited::Rejections))
+        admission::review(stage, body, &Policy::new(Settings::default(), Audited::Rejections))
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
@@ -68,7 +68,7 @@ impl Validator for Gated {
             stage,
             body,
             limit,
-            &Policy::new(&Settings::default(), Audited::Rejections),
+            &Policy::new(Settings::default(), Audited::Rejections),
         )
     }
 }
@@ -79,7 +79,7 @@ pub struct Panicking;
 impl Validator for Panicking {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
         assert!(!body.windows(5).any(|bytes| bytes == b"panic"), "asked to");
-        admission::review(stage, body, &Policy::new(&Settings::default(), Audited::Rejections))
+        admission::review(stage, body, &Policy::new(Settings::default(), Audited::Rejections))
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
@@ -87,7 +87,7 @@ impl Validator for Panicking {
             stage,
             body,
             limit,
-            &Policy::new(&Settings::default(), Audited::Rejections),
+            &Policy::new(Settings::default(), Audited::Rejections),
         )
     }
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::pod::TYPO;
 use super::world::World;
-use crate::admission::{Asked, Audited, Enforcement, Lookup, Outcome, Policy, Stored, review};
+use crate::admission::{Asked, Enforcement, Lookup, Outcome, Policy, Stored, review_with_stored};
 use crate::audit::{Decision, Stage};
 use crate::controller::Etcd;
 use crate::etcd::{BackupPlace, GROUP, KIND, RESOURCE, VERSION};
@@ -225,14 +225,20 @@ impl World {
 
         let policy = Policy {
             enforcement: self.admission.enforcement,
-            stored: Some(&self.admission.watched),
-            ..Policy::new(&settings, Audited::Nothing)
+            rules: settings,
+            ..Policy::default()
         };
         let body = json!({
             "apiVersion": "admission.k8s.io/v1",
             "kind": "AdmissionReview",
             "request": request
         });
-        review(stage, body.to_string().as_bytes(), &policy).unwrap()
+        review_with_stored(
+            stage,
+            body.to_string().as_bytes(),
+            &policy,
+            Some(&self.admission.watched),
+        )
+        .unwrap()
     }
 }

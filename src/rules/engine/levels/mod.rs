@@ -5,11 +5,13 @@ mod backstop;
 mod setting;
 
 use std::collections::BTreeMap;
+use std::str::FromStr;
 
 use crate::rules::catalogue::{RULES, WARNINGS};
 use crate::rules::finding::{EffectiveLevels, RuleLevel};
 pub(crate) use backstop::{list_enforcers, still_enforced};
-pub(crate) use setting::{Setting, SettingError};
+pub(crate) use setting::Setting;
+pub use setting::SettingError;
 
 /// Lists all rules and warnings with their default levels.
 fn default_levels() -> impl Iterator<Item = (&'static str, RuleLevel)> {
@@ -17,12 +19,21 @@ fn default_levels() -> impl Iterator<Item = (&'static str, RuleLevel)> {
     rules.chain(WARNINGS.iter().map(|warning| (warning.id, RuleLevel::Warn)))
 }
 
-/// The levels in all namespaces.
+/// The levels of the rules in all namespaces. Parse them from the text that `--rule-levels` takes,
+/// such as `ports=warn,prod/require-tls=reject`.
 #[derive(Clone, Debug, Default)]
 pub struct Levels {
     settings: Vec<Setting>,
     everywhere: EffectiveLevels,
     namespaces: BTreeMap<String, EffectiveLevels>,
+}
+
+impl FromStr for Levels {
+    type Err = SettingError;
+
+    fn from_str(text: &str) -> Result<Self, SettingError> {
+        Self::new(Setting::parse_all(text)?)
+    }
 }
 
 impl Levels {
@@ -114,7 +125,7 @@ mod tests {
     use super::*;
 
     fn levels(text: &str) -> Result<Levels, SettingError> {
-        Levels::new(Setting::parse_all(text)?)
+        text.parse()
     }
 
     #[test]

@@ -24,24 +24,34 @@ pub(crate) struct Setting {
 
 /// Why a text sets no levels.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum SettingError {
+#[non_exhaustive]
+pub enum SettingError {
+    /// An entry isn't `ID=LEVEL` or `NAMESPACE/ID=LEVEL`.
     #[error("{} sets no level: write ID=LEVEL or NAMESPACE/ID=LEVEL without spaces, such as \
              shop/ports=warn", quoted(.0))]
     Form(String),
+    /// An entry looks like the name of a file.
     #[error("{} sets no level: to give a file, write \"$(cat FILE)\"", quoted(.0))]
     File(String),
+    /// A level isn't `reject`, `warn` or `off`.
     #[error("{} is no level: write reject, warn or off", quoted(.0))]
     Level(String),
+    /// A namespace's name is invalid.
     #[error("{} is no name of a namespace: write one entry for each namespace, such as shop/ports=warn", quoted(.0))]
     Namespace(String),
+    /// No rule or warning has this id.
     #[error("no rule or warning is called {}", quoted(.0))]
     UnknownId(String),
+    /// This warning has no level.
     #[error("{0} only says what the server has done, and has no level: remove the entry")]
     NoCheck(&'static str),
+    /// `*` has another level than `warn`.
     #[error("* takes only the level warn: write *=warn, or name each rule")]
     WildcardNotWarn,
+    /// An id contains `*`.
     #[error("{} is a pattern, but * only stands alone: name each rule", quoted(.0))]
     Pattern(String),
+    /// Two entries give one rule different levels.
     #[error("{0} contradicts {1}: remove one of the two")]
     Contradiction(String, String),
 }
