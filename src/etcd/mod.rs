@@ -86,7 +86,7 @@ pub use resource::tuning::{
     OwnedComputeBounds, OwnedHealthCheck, OwnedStorageBounds, Recommendation, StorageBounds,
     Upgrade,
 };
-pub use resource::window::{MaintenanceWindow, OwnedMaintenanceWindow};
+pub use resource::window::{OwnedWindow, Window};
 
 /// API group of the resource.
 pub const GROUP: &str = "druid.gardener.cloud";

@@ -5,7 +5,7 @@ use super::config::{EtcdConfig, OwnedBootstrap};
 use super::security::Security;
 use super::status::Status;
 use super::tuning::{Autoscaling, HealthCheck};
-use super::window::MaintenanceWindow;
+use super::window::Window;
 use crate::etcd::checks;
 use crate::etcd::json::field::Field;
 use crate::etcd::json::fields::{Visit, Walk, read, resource};
@@ -127,7 +127,7 @@ resource! {
         /// When disruptions may begin that nobody has requested and that can wait. Default: at any
         /// time.
         #[effect(Nothing)]
-        "maintenanceWindow" => maintenance_window: MaintenanceWindow<'a>?,
+        "maintenanceWindow" => maintenance_window: Window<'a>?,
         /// Name of the volume claim template. The default is the name of the Etcd. A PVC is named
         /// <template>-<pod>. Immutable.
         #[effect(Immutable)]

@@ -20,9 +20,9 @@ pub(super) fn maintenance(view: &View<'_>, _: &Settings, report: &mut Report) {
         report.add(required(WINDOW).fix(advise_schedule()));
     }
 
-    if let Some((zone, schedule)) = window.zone_and_schedule() {
+    if let Some(schedule) = window.schedule.text() {
         report.add(check_schedule(schedule));
-        report.add(zone.and_then(check_time_zone));
+        report.add(window.time_zone.text().map(str::trim).and_then(check_time_zone));
     }
     report.add(window.duration.text().and_then(check_duration));
 }
@@ -91,4 +91,39 @@ fn check_duration(text: &str) -> Option<Finding> {
         value("30m"),
         value("31d")
     )))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use crate::etcd::Etcd;
+    use crate::rules::{Request, Settings, View, Violation, validate};
+
+    fn violations(window: &Value) -> Vec<Violation> {
+        let json = json!({"spec": {"maintenanceWindow": window}}).to_string();
+        let etcd = Etcd::parse(&json).unwrap();
+        let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
+
+        let verdict = validate(&Request::Create(&View::new(&etcd, "shop")), &settings, "alice");
+        let mut violations = verdict.violations;
+        violations.retain(|violation| violation.field.starts_with("spec.maintenanceWindow"));
+        violations
+    }
+
+    #[test]
+    fn time_zone_in_the_schedule_is_rejected() {
+        for schedule in ["CRON_TZ=Europe/Berlin\n0 2 * * 6", "CRON_TZ=Europe/Berlin 0 2 * * 6"] {
+            let found = violations(&json!({"schedule": schedule}));
+            let fixes: Vec<_> = found.iter().map(|violation| violation.fix.as_deref()).collect();
+            assert_eq!(fixes, [Some("write that in timeZone")], "{schedule:?}");
+        }
+    }
+
+    #[test]
+    fn time_zone_of_another_type_breaks_the_type_rule() {
+        let found = violations(&json!({"schedule": "0 2 * * 6", "timeZone": 2}));
+        let rules: Vec<_> = found.iter().map(|violation| violation.rule).collect();
+        assert_eq!(rules, ["type"]);
+    }
 }

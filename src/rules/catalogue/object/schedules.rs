@@ -52,8 +52,8 @@ pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn schedule_differs(view: &View<'_>, warnings: &mut WarningCollector) {
-    let window = view.spec().and_then(|spec| spec.maintenance_window.get()?.zone_and_schedule());
-    let window = window.map(|(_zone, text)| (WINDOW, text));
+    let window = view.spec().and_then(|spec| spec.maintenance_window.get()?.schedule.text());
+    let window = window.map(|text| (WINDOW, text));
     for (field, text) in schedules::schedules(view).chain(window) {
         if let Some(difference) = Schedule::find_difference(text) {
             warnings.add(field_warning(field, "").explain(difference));
