@@ -44,13 +44,15 @@ pub(crate) const WITHOUT_LEVEL: [&str; 5] =
 /// Ids of the warnings that only announce what an ordinary change is meant to do.
 pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];
 
+const RULE_TABLES: &[&[Rule]] = &[joining::RULES, life::RULES, object::RULES, status::RULES];
+const WARNING_TABLES: &[&[WarningRule]] = &[joining::WARNINGS, life::WARNINGS, object::WARNINGS];
+
 /// Every rule, in the order of the documentation.
-pub const RULES: &[Rule] =
-    row::join!(Rule: joining::RULES, life::RULES, object::RULES, status::RULES);
+pub const RULES: &[Rule] = &row::join::<_, { row::count_rows(RULE_TABLES) }>(RULE_TABLES);
 
 /// Every warning, in the order in which responses list warnings.
 pub const WARNINGS: &[WarningRule] =
-    row::join!(WarningRule: joining::WARNINGS, life::WARNINGS, object::WARNINGS);
+    &row::join::<_, { row::count_rows(WARNING_TABLES) }>(WARNING_TABLES);
 
 /// Returns the ids of all rules and warnings, for metric labels.
 pub fn ids() -> impl Iterator<Item = &'static str> {

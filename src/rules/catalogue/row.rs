@@ -112,7 +112,7 @@ impl Rule {
 }
 
 /// One kind of warning.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct WarningRule {
     /// Stable id: at the end of the warning, in metrics and in documentation.
     pub id: &'static str,
@@ -191,29 +191,26 @@ macro_rules! only_under {
     };
 }
 
-/// Joins tables at compile time. Each row is copied field by field, since a released type must not
-/// become `Copy`.
-macro_rules! join {
-    ($row:ident: $($table:path),+) => {{
-        #[allow(clippy::indexing_slicing, reason = "it runs when the program is compiled")]
-        const JOINED: &[$row] = &{
-            const TABLES: &[&[$row]] = &[$($table),+];
-            let mut joined = [const { $row { ..TABLES[0][0] } }; 0 $(+ $table.len())+];
-            let mut filled = 0;
-            let mut tables = TABLES;
-            while let [table, later @ ..] = tables {
-                let mut index = 0;
-                while index < table.len() {
-                    joined[filled + index] = $row { ..table[index] };
-                    index += 1;
-                }
-                filled += table.len();
-                tables = later;
-            }
-            joined
-        };
-        JOINED
-    }};
+pub(super) use {only_under, rule, warning};
+
+/// Counts the rows of all tables.
+pub(super) const fn count_rows<Row>(tables: &[&[Row]]) -> usize {
+    match tables {
+        [] => 0,
+        [table, later @ ..] => table.len() + count_rows(later),
+    }
 }
 
-pub(super) use {join, only_under, rule, warning};
+/// Joins tables that have `ROWS` rows together.
+#[allow(clippy::indexing_slicing, reason = "it runs when the program is compiled")]
+pub(super) const fn join<Row: Copy, const ROWS: usize>(mut tables: &[&[Row]]) -> [Row; ROWS] {
+    let mut joined = [tables[0][0]; ROWS];
+    let mut free = joined.as_mut_slice();
+    while let [table, later @ ..] = tables {
+        let (rows, rest) = free.split_at_mut(table.len());
+        rows.copy_from_slice(table);
+        free = rest;
+        tables = later;
+    }
+    joined
+}
