@@ -7,6 +7,7 @@ use super::context::ReviewContext;
 use super::manifest::{self, Manifests};
 use crate::audit::{
     self, Before, Decision, Manifest, Object, Record, RecordedLevels, Redacted, User,
+    WarningDetails,
 };
 use crate::etcd::json::audit::content::OBJECT_NAME;
 use crate::rules::{Finding, Levels, RuleLevel, Warning};
@@ -124,6 +125,11 @@ pub(super) fn record(
         violations_left_out: found - violations.len(),
         violations,
         warnings,
+        warning_details: as_warnings
+            .iter()
+            .take(RECORDED_WARNINGS_MAX)
+            .map(record_warning_details)
+            .collect(),
         manifest,
         manifest_bytes,
         before,
@@ -201,6 +207,10 @@ fn record_warnings(
     recorded
 }
 
+fn record_warning_details(PrefixedFinding { finding, .. }: &PrefixedFinding<'_>) -> WarningDetails {
+    WarningDetails { rule: finding.id.into(), repeats_violation: finding.is_violation() }
+}
+
 fn record_violations(
     violations: Vec<PrintedViolation<'_>>,
     objects: &Redacted<'_>,
@@ -244,6 +254,7 @@ fn record_violation(finding: &Finding, message: String) -> audit::Finding {
         message,
         problem: Some(finding.describe_problem()),
         fix: finding.describe_fix(),
+        value: Some(finding.describe_value()),
         at_key: finding.is_at_key,
     }
 }

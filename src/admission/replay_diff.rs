@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{Missing, Replayed, ValueRemoved, recorded_decision};
+use super::replay::{Missing, Replayed, ValueRemoved, recorded_decision};
 use crate::audit::query::{Entry, Recorded};
 
 /// How a verdict changed.

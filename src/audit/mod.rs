@@ -15,7 +15,6 @@ mod redaction;
 pub mod report;
 mod seen;
 mod sink;
-mod stored_messages;
 mod writer;
 
 pub use before::{Before, restored};
@@ -24,7 +23,7 @@ pub use file::{OpenError, Rotation, Target};
 pub use format::Format;
 pub use lines::Medium;
 pub(crate) use record::RecordedLevels;
-pub use record::{Decision, Finding, Manifest, Object, Record, Stage, User};
+pub use record::{Decision, Finding, Manifest, Object, Record, Stage, User, WarningDetails};
 pub(crate) use redaction::{Redacted, is_removed_within};
 pub use seen::{Key, Seen};
 pub use sink::{Bounds, Sink};

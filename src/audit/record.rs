@@ -1,5 +1,6 @@
 //! The record of one review: one JSON line of the audit log.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -54,6 +55,9 @@ pub struct Record {
     /// The warnings, at most a hundred.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The details of each warning, in the same order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warning_details: Vec<WarningDetails>,
     /// The validated manifest, without managed fields and the last-applied annotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub manifest: Option<Manifest>,
@@ -124,6 +128,9 @@ pub struct Finding {
     /// The part that says what to do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fix: Option<String>,
+    /// The value as `problem` shows it, with its quotation marks. Empty if `problem` shows none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
     /// Whether the mistake is in the key of the field, and not in its value.
     #[serde(rename = "atKey", skip_serializing_if = "std::ops::Not::not")]
     pub at_key: bool,
@@ -132,10 +139,22 @@ pub struct Finding {
 impl Finding {
     /// Returns the total length of the strings, before JSON escapes them.
     pub(crate) fn text_bytes(&self) -> usize {
-        let Self { rule, field, cause, message, problem, fix, at_key: _ } = self;
-        let parts: usize = problem.iter().chain(fix).map(String::len).sum();
+        let Self { rule, field, cause, message, problem, fix, value, at_key: _ } = self;
+        let parts: usize = problem.iter().chain(fix).chain(value).map(String::len).sum();
         rule.len() + field.len() + cause.len() + message.len() + parts
     }
+}
+
+/// What the text of a warning says, for programs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", expecting = "an object with a rule")]
+#[non_exhaustive]
+pub struct WarningDetails {
+    /// The id of the warning or the rule.
+    pub rule: Cow<'static, str>,
+    /// Whether the warning repeats one of the record's violations.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub repeats_violation: bool,
 }
 
 /// The object that a record is about.
@@ -195,6 +214,21 @@ pub enum Decision {
     Found,
 }
 
+impl Decision {
+    /// Every decision, the most severe first.
+    pub const ALL: [Self; 4] = [Self::Rejected, Self::Warned, Self::Found, Self::Allowed];
+
+    /// Returns the decision in the spelling of a record.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Allowed => "allowed",
+            Self::Rejected => "rejected",
+            Self::Warned => "warned",
+            Self::Found => "found",
+        }
+    }
+}
+
 // serde's `skip_serializing_if` passes a reference.
 #[allow(clippy::trivially_copy_pass_by_ref)]
 fn is_zero(count: &usize) -> bool {
@@ -224,6 +258,7 @@ pub(super) mod tests {
             violations: vec![],
             violations_left_out: 0,
             warnings: vec![],
+            warning_details: vec![],
             manifest: None,
             manifest_bytes: None,
             before: None,

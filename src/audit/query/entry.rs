@@ -4,7 +4,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use crate::audit::{Before, Decision, Object, Stage, User};
+use super::stored_messages::parse_warning;
+use crate::audit::{Before, Decision, Object, Stage, User, WarningDetails};
 use crate::text::quoted;
 
 /// A record without the manifest, which is the longest part and rarely needed: see [`Evidence`].
@@ -51,6 +52,9 @@ pub struct Entry {
     /// The warnings.
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// The details of each warning, in the same order.
+    #[serde(default)]
+    pub warning_details: Vec<WarningDetails>,
     /// How long the decision took.
     #[serde(default)]
     pub duration_micros: u64,
@@ -122,6 +126,17 @@ impl Time {
 }
 
 impl Entry {
+    /// Parses a record, and derives the details of its warnings if it lacks them.
+    pub(super) fn parse(json: &[u8]) -> serde_json::Result<Self> {
+        let mut entry: Self = serde_json::from_slice(json)?;
+        if entry.warning_details.len() != entry.warnings.len() {
+            let violations = entry.violations.iter().map(|found| (&*found.rule, &*found.field));
+            let details = entry.warnings.iter().map(|text| parse_warning(text, violations.clone()));
+            entry.warning_details = details.collect();
+        }
+        Ok(entry)
+    }
+
     /// Whether a query has inferred that the CRD rejected the request. A rejection that the server
     /// has recorded has a code.
     pub(crate) fn is_crd_rejection(&self) -> bool {
@@ -148,21 +163,6 @@ impl Entry {
     /// Returns the object as `namespace/name`.
     pub fn object(&self) -> String {
         format!("{}/{}", self.object.namespace, self.object.name)
-    }
-}
-
-impl Decision {
-    /// Every decision, the most severe first.
-    pub const ALL: [Self; 4] = [Self::Rejected, Self::Warned, Self::Found, Self::Allowed];
-
-    /// Returns the decision in the spelling of a record.
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Allowed => "allowed",
-            Self::Rejected => "rejected",
-            Self::Warned => "warned",
-            Self::Found => "found",
-        }
     }
 }
 
@@ -215,6 +215,7 @@ pub(in crate::audit) mod tests {
             violations: vec![finding("replicas-range")],
             violations_left_out: 2,
             warnings: vec!["w".into()],
+            warning_details: vec![WarningDetails { rule: "ports".into(), repeats_violation: true }],
             manifest: Manifest::from_serializable(&json!({"a": 1})),
             before: Some(vec![]),
             ..record()
@@ -240,7 +241,7 @@ pub(in crate::audit) mod tests {
     #[test]
     fn entry_reads_every_written_field() {
         let line = serde_json::to_string(&full()).unwrap();
-        let entry: Entry = serde_json::from_str(&line).unwrap();
+        let entry = Entry::parse(line.as_bytes()).unwrap();
         let evidence: Evidence = serde_json::from_str(&line).unwrap();
         let written = full();
         assert_eq!((entry.stage, entry.decision), (written.stage, written.decision));
@@ -259,6 +260,8 @@ pub(in crate::audit) mod tests {
             (written.warnings, written.duration_micros)
         );
 
+        assert_eq!(entry.warning_details, written.warning_details);
+
         let manifest = written.manifest.map(|manifest| manifest.value());
         assert_eq!((evidence.manifest, evidence.before), (manifest, written.before));
     }
@@ -273,6 +276,35 @@ pub(in crate::audit) mod tests {
         assert_eq!(
             (entry.rules(), entry.time.to_the_second().as_str()),
             (vec![], "2026-11-29T16:00:00Z")
+        );
+    }
+
+    #[test]
+    fn older_record_gets_the_details_of_its_warnings() {
+        let warnings = [
+            "would be rejected: spec.replicas: no [type]",
+            "only a warning here: spec.replicas: no [type]",
+            "spec.replicas.x: no [type]",
+            "odd [of] all [even-replicas]",
+            "no id",
+        ];
+        let older = Record {
+            violations: vec![finding("type")],
+            warnings: warnings.map(str::to_owned).into(),
+            ..record()
+        };
+
+        let entry = Entry::parse(&serde_json::to_vec(&older).unwrap()).unwrap();
+        let details = entry.warning_details.iter().map(|it| (&*it.rule, it.repeats_violation));
+        assert_eq!(
+            details.collect::<Vec<_>>(),
+            [
+                ("type", true),
+                ("type", true),
+                ("type", false),
+                ("even-replicas", false),
+                ("", false)
+            ]
         );
     }
 

@@ -4,13 +4,15 @@ use serde::Deserialize;
 
 use super::entry::Found;
 use super::item::Recorded;
-use crate::audit::stored_messages;
+use super::stored_messages::parse_value;
 use crate::diagnostics::{Sentence, is_about_its_key};
 
 /// A violation with the parts of its message.
 pub(crate) struct ExplainedViolation<'r> {
     pub(crate) found: &'r Found,
     pub(crate) sentence: Sentence,
+    /// The value as the problem shows it. Empty if the problem shows none.
+    pub(crate) value: String,
     /// Whether the mistake is in the key of the field, and not in the value.
     pub(crate) is_at_key: bool,
 }
@@ -21,12 +23,13 @@ struct StoredViolations {
 }
 
 /// The fields that a record has next to a violation's message. Records of 0.3.0 and earlier lack
-/// these fields.
+/// these fields, and records of 0.7.0 and earlier lack `value`.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct MessageParts {
     problem: Option<String>,
     fix: Option<String>,
+    value: Option<String>,
     at_key: bool,
 }
 
@@ -40,15 +43,15 @@ impl Recorded {
     }
 }
 
-fn explain(
-    found: &Found,
-    MessageParts { problem, fix, at_key }: MessageParts,
-) -> ExplainedViolation<'_> {
-    let Some(what) = problem else {
-        let sentence = stored_messages::split_message(&found.message, &found.rule);
+fn explain(found: &Found, parts: MessageParts) -> ExplainedViolation<'_> {
+    let Some(what) = parts.problem else {
+        let sentence = Sentence::read(&found.message, &found.rule);
+        let value = parse_value(&sentence.what);
         let is_at_key = is_about_its_key(&found.field, &sentence.what);
-        return ExplainedViolation { found, sentence, is_at_key };
+        return ExplainedViolation { found, sentence, value, is_at_key };
     };
 
-    ExplainedViolation { found, sentence: Sentence { what, help: fix }, is_at_key: at_key }
+    let value = parts.value.unwrap_or_else(|| parse_value(&what));
+    let sentence = Sentence { what, help: parts.fix };
+    ExplainedViolation { found, sentence, value, is_at_key: parts.at_key }
 }

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::audit::{Decision, stored_messages};
+use crate::audit::Decision;
 
 use super::entry::Entry;
 
@@ -23,7 +23,7 @@ pub struct Filter {
     pub users: Vec<Pattern>,
     /// Selects records with a violation of one of these rules, or with one of `warnings`.
     pub rules: Vec<Pattern>,
-    /// Ids of warnings. The text of each warning ends with its id in brackets.
+    /// Ids of warnings.
     pub warnings: Vec<&'static str>,
     /// Selects records whose review uid begins with one of these.
     pub uids: Vec<String>,
@@ -48,8 +48,7 @@ impl Filter {
         }
 
         let mut violated_rules = entry.violations.iter().map(|violation| &violation.rule);
-        let mut warning_ids =
-            entry.warnings.iter().filter_map(|text| stored_messages::warning_id(text));
+        let mut warning_ids = entry.warning_details.iter().map(|details| &*details.rule);
         violated_rules.any(|rule| self.rules.iter().any(|pattern| pattern.takes(rule)))
             || warning_ids.any(|id| self.warnings.contains(&id))
     }
@@ -91,6 +90,7 @@ impl Pattern {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::audit::WarningDetails;
     use crate::audit::query::entry::tests::entry;
 
     #[test]
@@ -118,6 +118,8 @@ mod tests {
     fn record_must_match_every_field() {
         let mut entry = entry("2026-11-29T16:00:00Z", "shop", "alice", &["ports", "type"]);
         entry.warnings = vec!["odd [of] all [even-replicas]".into()];
+        entry.warning_details =
+            vec![WarningDetails { rule: "even-replicas".into(), repeats_violation: false }];
         let at = |text: &str| Some(text.parse::<Timestamp>().unwrap());
         let cases: [(Change, bool); 18] = [
             (|_| {}, true),

@@ -128,7 +128,7 @@ impl Recorded {
 
         let line = redacted.to_string().into_bytes();
         // The filter only changes strings of the entry.
-        let Ok(entry) = serde_json::from_slice(&line) else { return Cow::Borrowed(self) };
+        let Ok(entry) = Entry::parse(&line) else { return Cow::Borrowed(self) };
         Cow::Owned(Self { entry, line, prefix: self.prefix.clone() })
     }
 
@@ -178,7 +178,7 @@ impl Recorded {
 
 /// Parses a text that is only JSON. Returns `None` for a line of the server's own log.
 fn parse_entry(text: &[u8]) -> Result<Option<Entry>, Why> {
-    match serde_json::from_slice(text) {
+    match Entry::parse(text) {
         Ok(entry) => Ok(Some(entry)),
         Err(error) if error.is_data() && LogLine::matches(text) => Ok(None),
         Err(error) => Err(classify_error(text, &error)),

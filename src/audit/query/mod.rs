@@ -18,6 +18,7 @@ mod parts;
 mod reflow;
 mod selector;
 mod series;
+mod stored_messages;
 mod summary;
 mod tally;
 mod timeline;

@@ -53,10 +53,18 @@ pub(in crate::audit) fn redact(former: &Value) -> Value {
     };
     for violation in items(&mut record, "violations") {
         let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let former_problem = violation.get("problem").cloned();
         for part in ["message", "problem", "fix"] {
             if let Some(Value::String(text)) = violation.get_mut(part) {
                 *text = filter.clean(text, &[&field]);
             }
+        }
+
+        // `value` is a part of the problem, and may be the part that was removed.
+        if violation.get("problem") != former_problem.as_ref()
+            && let Some(parts) = violation.as_object_mut()
+        {
+            parts.remove("value");
         }
     }
     for warning in items(&mut record, "warnings") {
@@ -252,6 +260,18 @@ mod tests {
                 message.replace("Old!1", REMOVED).replace("fast", new)
             );
         }
+    }
+
+    #[test]
+    fn violation_loses_its_value_with_the_quote_in_its_problem() {
+        let violation = json!({
+            "field": "spec.storageClass",
+            "problem": "Invalid value: \"Pw!hunter22\": is no name",
+            "value": "\"Pw!hunter22\"",
+        });
+        let manifest = json!({"spec": {"storageClass": "Pw!hunter22"}});
+        let record = redact(&json!({"manifest": manifest, "violations": [violation]}));
+        assert!(!record.to_string().contains("hunter22"), "{record}");
     }
 
     #[test]

@@ -12,7 +12,6 @@ mod html;
 mod page;
 mod records;
 mod repeats;
-mod stored_warnings;
 mod tables;
 mod violations;
 

@@ -226,6 +226,22 @@ mod tests {
     }
 
     #[test]
+    fn closed_record_shortens_the_value_and_keeps_the_reason() {
+        let value = format!("\"{}\"", "x".repeat(100));
+        let shown = format!("&quot;{}…{}&quot;: is long<", "x".repeat(24), "x".repeat(23));
+        for recorded_value in [Some(value.clone()), None] {
+            let html = written(|record| {
+                record.violations = vec![Finding {
+                    problem: Some(format!("Invalid value: {value}: is long")),
+                    value: recorded_value,
+                    ..finding("labels", "spec.a", "no")
+                }];
+            });
+            assert!(html.split_once("</summary>").unwrap().0.contains(&shown), "{html}");
+        }
+    }
+
+    #[test]
     fn only_other_decisions_than_rejected_get_a_badge() {
         let rejected = written(|record| record.decision = Decision::Rejected);
         assert!(rejected.contains("<span>rejected "), "{rejected}");

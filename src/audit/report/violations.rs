@@ -1,7 +1,6 @@
 //! Writes a record's violations and warnings. Each rule is named once, and each fix has its own
 //! line.
 
-use super::stored_warnings;
 use crate::audit::query::{Entry, ExplainedViolation};
 use crate::diagnostics::Sentence;
 use crate::text::shortened;
@@ -18,8 +17,8 @@ const ID_MAX: usize = 64;
 /// Maximum length of what is wrong in a closed record, in characters.
 const PROBLEM_MAX: usize = 400;
 
-/// Maximum length of the value in that text, in characters.
-const VALUE_MAX: usize = 48;
+/// Maximum length of the value in that text, in characters, with its quotation marks.
+const VALUE_MAX: usize = 50;
 
 /// Returns the ids of the violated rules.
 pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
@@ -39,10 +38,7 @@ pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[Explained
 
     html.markup("</span><span class=\"brief\">");
     if let Some(first) = explained.first() {
-        let what = shortened(
-            &stored_warnings::shorten_quoted_value(&first.sentence.what, VALUE_MAX),
-            PROBLEM_MAX,
-        );
+        let what = shortened(&shorten_value(first), PROBLEM_MAX);
         write_violation(
             html,
             &first.found.field,
@@ -59,6 +55,12 @@ pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[Explained
     }
 
     html.markup("</span> ");
+}
+
+/// Returns a violation's problem with a shortened value, and the whole explanation after it.
+fn shorten_value(violation: &ExplainedViolation<'_>) -> String {
+    let ExplainedViolation { sentence, value, .. } = violation;
+    sentence.what.replacen(value, &shortened(value, VALUE_MAX), 1)
 }
 
 /// Writes the violations by rule, each rule with its requirement.
@@ -96,7 +98,13 @@ pub(super) fn write_violations(
 
 /// Writes the warnings, except the warnings that repeat a violation.
 pub(super) fn write_warnings(html: &mut Html, entry: &Entry) {
-    let warnings = stored_warnings::warnings_without_violations(entry);
+    let mut warnings = Vec::new();
+    for (warning, details) in entry.warnings.iter().zip(&entry.warning_details) {
+        if !details.repeats_violation {
+            warnings.push(warning);
+        }
+    }
+
     html.list("warnings", &warnings, |html, warning| {
         html.short_text(warning);
     });

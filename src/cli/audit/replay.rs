@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 
 use clap::ValueEnum;
 
-use crate::admission::decide_again;
+use crate::admission::replay::decide_again;
 use crate::admission::replay_diff::{ChangeCounts, ChangedRecord, VALUE_REMOVED, VerdictChange};
 use crate::audit::Decision;
 use crate::cli::cluster::AllowanceArgs;

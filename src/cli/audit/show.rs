@@ -215,7 +215,7 @@ fn underline_violations(yaml: &str, recorded: &Recorded, color: ColorArgs) -> St
 
 fn locate_violation(
     root: manifest::Part<'_>,
-    ExplainedViolation { found, sentence, is_at_key }: ExplainedViolation<'_>,
+    ExplainedViolation { found, sentence, is_at_key, .. }: ExplainedViolation<'_>,
 ) -> Finding {
     let place = root.at_field(&found.field);
     let place = if is_at_key { place.at_key() } else { place };

@@ -27,6 +27,14 @@ impl Finding {
         (!self.fix.is_empty()).then(|| printable(self.fix.as_str().to_owned()))
     }
 
+    /// Returns the value as the problem of a violation shows it. Empty if the problem shows none.
+    pub(crate) fn describe_value(&self) -> String {
+        if self.origin == FindingOrigin::Warning {
+            return String::new();
+        }
+        printable(self.value.as_str().to_owned())
+    }
+
     /// Returns the message of a violation. Kubernetes shows the message after the field.
     pub(crate) fn message(&self) -> String {
         self.print(String::with_capacity(WARNING_MAX), MESSAGE_MAX)

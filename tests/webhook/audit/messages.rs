@@ -164,6 +164,22 @@ async fn response_record_report_and_lint_show_the_same_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn record_has_fields_for_the_parts_of_its_messages() {
+    let mut etcd = crate::support::reviews::etcd();
+    etcd["spec"]["replicas"] = json!(-1);
+    let body = crate::support::reviews::create(&etcd).to_string().into_bytes();
+    let log = Logged::new(&["--enforcement", "warn"], &[("/validate", body)]).await;
+
+    let record = log.records().remove(0);
+    assert_eq!(record["violations"][0]["value"], "-1");
+    assert_eq!(
+        record["warningDetails"][0],
+        json!({"rule": "replicas-range", "repeatsViolation": true})
+    );
+    assert_eq!(items(&record["warningDetails"]).len(), items(&record["warnings"]).len());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn raised_warning_is_recorded_and_shown_with_its_own_fix() {
     let mut etcd = crate::support::reviews::etcd();
     etcd["spec"]["replicas"] = json!(4);
