@@ -1,8 +1,31 @@
-//! Answers the AdmissionReview requests of the API server.
+//! Answers an AdmissionReview: body → old and new Etcd → mutation → rules → response and audit
+//! record.
 //!
-//! The functions here are pure. `reply` takes bytes and the `Policy`, has `validate` find
-//! the `Findings`, and prints the findings as the response and the audit record. The server handles
-//! sockets, clocks and files. [`review()`] does the same for users of the library.
+//! [`review()`] takes the body and your [`Policy`], and returns an [`Outcome`]:
+//!
+//! ```
+//! use etcd_warden::Stage;
+//! use etcd_warden::admission::{Audited, Decision, Policy, review};
+//!
+//! let body = br#"{
+//!     "apiVersion": "admission.k8s.io/v1",
+//!     "kind": "AdmissionReview",
+//!     "request": {"uid": "1", "operation": "CREATE", "object": {
+//!         "metadata": {"name": "main", "namespace": "shop"},
+//!         "spec": {"replicas": 4, "labels": {}, "etcd": {}, "backup": {}}
+//!     }}
+//! }"#;
+//! let mut policy = Policy::default();
+//! policy.levels = "shop/even-replicas=reject".parse()?;
+//! policy.audited = Audited::Rejections;
+//!
+//! let record = review(Stage::Validate, body, &policy)?.record.ok_or("not audited")?;
+//! assert_eq!(record.decision, Decision::Rejected);
+//! assert_eq!(record.violations[0].fix.as_deref(), Some("write 5, or 3 for a new cluster"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! The functions here are pure. The server handles sockets, clocks and files.
 //!
 //! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. A
 //! request that the CRD rejects never reaches `/validate`, so `/mutate` runs the catalogue too, and

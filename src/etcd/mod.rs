@@ -1,8 +1,20 @@
-//! The `Etcd` resource (`druid.gardener.cloud/v1alpha1`), which is parsed from JSON, and the names
-//! that are derived from an Etcd.
+//! Parses the `Etcd` resource (`druid.gardener.cloud/v1alpha1`): JSON → [`Etcd`] → the names and
+//! the effects that follow from it.
 //!
 //! The API is etcd-druid's. Objects are parsed leniently: a value of the wrong JSON type becomes
 //! [`Field::Wrong`], and all other fields are still read.
+//!
+//! ```
+//! use etcd_warden::etcd::Etcd;
+//!
+//! let json = r#"{"spec": {"replicas": "three", "storageClass": "fast"}}"#;
+//! let etcd = Etcd::parse(json).ok_or("no JSON object")?;
+//!
+//! let spec = etcd.spec.get().ok_or("no spec")?;
+//! assert!(spec.replicas.is_wrong());
+//! assert_eq!(spec.storage_class.text(), Some("fast"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod address;
 pub(crate) mod allowances;

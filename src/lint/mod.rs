@@ -1,11 +1,27 @@
-//! Validates manifests in a text by the rules, without a server.
+//! Validates manifests without a server: text → objects → rules → findings at their places in the
+//! text.
 //!
-//! Takes texts and stored objects, and returns findings. Only `discovery` and `batch` read files
-//! and Git.
+//! [`Lint::text`] takes a text and the [`Stored`] objects that its manifests replace:
+//!
+//! ```
+//! use etcd_warden::lint::{Lint, Source, Stored};
+//!
+//! let yaml = "
+//! apiVersion: druid.gardener.cloud/v1alpha1
+//! kind: Etcd
+//! metadata: {name: main, namespace: shop}
+//! spec: {replicas: -1, labels: {}, etcd: {}, backup: {}}
+//! ";
+//! let linted = Lint::default().text(Source::new("main.yaml", yaml), &Stored::default());
+//!
+//! let finding = &linted.report.findings[0];
+//! assert_eq!(finding.rule, "replicas-range");
+//! assert_eq!(finding.field.as_deref(), Some("spec.replicas"));
+//! ```
 //!
 //! An `Etcd` is processed as in a cluster: the status is dropped, defaults are filled in, URLs are
 //! rewritten as the mutating webhook does, and then the result is validated. An AdmissionReview is
-//! validated as in the server.
+//! validated as in the server. Only `discovery` and `batch` read files and Git.
 
 mod advice;
 mod allow;

@@ -1,4 +1,23 @@
-//! The catalogue of rules: pure functions from (old, new, settings) to findings.
+//! Validates an Etcd: [`Request`] and [`Settings`] → each rule of the catalogue → [`Verdict`].
+//!
+//! Each rule is a pure function. [`validate`] runs them all, without an AdmissionReview:
+//!
+//! ```
+//! use etcd_warden::etcd::Etcd;
+//! use etcd_warden::rules::{Request, Settings, View, validate};
+//!
+//! let json = r#"{
+//!     "metadata": {"name": "main"},
+//!     "spec": {"replicas": -1, "labels": {}, "etcd": {}, "backup": {}}
+//! }"#;
+//! let etcd = Etcd::parse(json).ok_or("no JSON object")?;
+//! let new = View::new(&etcd, "shop");
+//!
+//! let verdict = validate(&Request::Create(&new), &Settings::default(), "alice");
+//! assert_eq!(verdict.violations[0].rule, "replicas-range");
+//! assert_eq!(verdict.violations[0].field, "spec.replicas");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 //!
 //! Each part imports only the parts above it in this table, and no rule imports another.
 //! `tests/project/layers.rs` checks both.
