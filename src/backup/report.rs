@@ -100,7 +100,7 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
         until: text(state.until),
         verified: text(state.verified),
         fault: state.fault.as_ref().map(|fault| escaped(&shortened(fault, FAULT_MAX))),
-        fault_is_notice: state.fault.as_deref().is_some_and(BackupReport::is_notice),
+        fault_is_notice: state.fault_is_notice,
         requested: state.requested.clone(),
     };
     let annotations = json!({ BACKUP_REPORT: format::encode(&report) });

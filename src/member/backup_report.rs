@@ -50,11 +50,6 @@ impl BackupReport {
         )
     }
 
-    /// Whether a fault is the notice of [`Self::overshadows`], with which the backup goes on.
-    pub(crate) fn is_notice(fault: &str) -> bool {
-        stored_sentences::is_backup_notice(fault)
-    }
-
     /// Returns the fault, if the backup goes on despite the fault.
     pub(crate) fn notice(&self) -> Option<&str> {
         if self.fault_is_notice { self.fault.as_deref() } else { None }

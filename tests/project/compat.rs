@@ -4,7 +4,6 @@
 //! the format of the audit log.
 
 #[cfg(test)]
-#[allow(deprecated, reason = "earlier releases wrote these types")]
 mod tests {
     use std::collections::BTreeMap;
     use std::fs;
