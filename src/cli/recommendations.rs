@@ -9,7 +9,7 @@ use super::which::Selection;
 use super::{Failure, run_until_done};
 use crate::controller::Etcd;
 use crate::etcd::Recommendation;
-use crate::overview::{recommendations, sentence};
+use crate::overview::sentence;
 use crate::text::escaped;
 
 /// The flags of `recommendations`.
@@ -59,7 +59,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
                 }
             };
 
-            items.extend(recommendations(&etcd, &[]).into_iter().map(|recommendation| Item {
+            items.extend(etcd.status.recommendations.into_iter().map(|recommendation| Item {
                 namespace: etcd.namespace.clone(),
                 name: etcd.name.clone(),
                 recommendation,

@@ -51,7 +51,6 @@ pub(crate) use ops_task::{TASKS, ops_tasks};
 pub use plan::VersionedRef;
 pub use problem::{Problem, ProblemCode};
 pub use secret::Secret;
-pub(crate) use status::recommendations;
 pub use status::{EtcdEvent, conditions_written as conditions, time};
 
 /// The default name of the Lease that the active controller holds.

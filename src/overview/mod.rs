@@ -16,5 +16,5 @@ mod text;
 pub use line::{Line, Mark};
 pub use members::{Member, Of, Votes};
 pub use summary::Event;
-pub(crate) use summary::{Summary, recommendations, sentence};
+pub(crate) use summary::{Summary, sentence};
 pub use text::Ages;

@@ -8,8 +8,8 @@ use serde::Serialize;
 use super::members::{self, Member, Votes};
 use super::migration::Migration;
 use super::stored_messages::without_hint;
-use crate::controller::observe::Pod;
 use crate::controller::{self, Etcd};
+use crate::controller::observe::Pod;
 use crate::etcd::{
     Autoscaled, ConditionType, FormerCluster, LastError, Operation, OwnedCondition, Reason,
     Recommendation, Upgrade,
@@ -93,7 +93,7 @@ impl Summary {
     /// Summarizes an Etcd, its pods and its events.
     pub(crate) fn new(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
         let members = members::members(&etcd, pods);
-        let recommendations = recommendations(&etcd, pods);
+        let recommendations = etcd.status.recommendations.clone();
         let outage = find_outage(&etcd, pods).cloned();
         let votes = members::votes(pods, &members);
         let migration = Migration::find(&etcd, &members);
@@ -156,15 +156,6 @@ pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = Ow
         message: without_hint(&condition.message).to_owned(),
         ..condition.clone()
     })
-}
-
-/// Returns the recommendations in the status. A controller of an earlier release writes no
-/// recommendations, so the reports are the fallback.
-pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod]) -> Vec<Recommendation> {
-    if etcd.status.recommendations.is_empty() {
-        return controller::recommendations(etcd, pods, Timestamp::now());
-    }
-    etcd.status.recommendations.clone()
 }
 
 pub(crate) fn sentence(recommendation: &Recommendation) -> String {

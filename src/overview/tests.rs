@@ -7,8 +7,7 @@ use super::*;
 use crate::controller::Etcd;
 use crate::controller::observe::Pod;
 use crate::member::{
-    ClusterId, Expiring, Listed, MEMBER_REPORT, MemberId, Progress, Report, Role, WaitReason,
-    Waiting,
+    ClusterId, Listed, MEMBER_REPORT, MemberId, Progress, Report, Role, WaitReason, Waiting,
 };
 
 const STARTED: &str = "2026-11-29T20:00:00Z";
@@ -239,38 +238,14 @@ fn report_from_before_an_outage_proves_no_quorum() {
 }
 
 #[test]
-fn advice_names_what_will_do_harm() {
-    let mut report = report(0, Role::Leader);
-    report.quota_used = Some(85);
-    report.expiring =
-        Some(Expiring { file: "/tls.crt".to_owned(), at: "2027-01-01T00:00:00Z".to_owned() });
+fn advice_is_that_of_the_status() {
     let mut etcd = joining();
-    etcd.status.join = Some("joined".to_owned());
+    assert_eq!(Summary::new(etcd.clone(), &[], None).advice, [""; 0]);
 
-    let text = shown(&Summary::new(etcd.clone(), &[pod(0, &report, true)], None), Ages::Without);
-    for expected in
-        ["of c2-0 is valid until 2027-01-01T00:00:00Z (/tls.crt)", "c2-0 uses 85 % of its quota"]
-    {
-        assert!(text.contains(expected), "{expected}: {text}");
-    }
-
-    for only_later in ["there are no backups", "an odd number"] {
-        assert!(!text.contains(only_later), "{only_later}");
-    }
-
-    (etcd.spec.etcd.bootstrap_with_existing_cluster, etcd.spec.replicas) = (None, 3);
-    for (security, advice) in
-        [("{}", "set spec.security.tls"), (r#"{"tls": {}}"#, "set spec.security.authentication")]
-    {
-        etcd.spec.security = serde_json::from_str(security).unwrap();
-        assert!(Summary::new(etcd.clone(), &[], None).advice[1].starts_with(advice));
-    }
-
-    etcd.spec.security = serde_json::from_str(r#"{"tls": {}, "authentication": {}}"#).unwrap();
-    assert_eq!(
-        Summary::new(etcd, &[], None).advice,
-        ["name a store in spec.backup.store: there are no backups"]
-    );
+    let stored = json!({"type": "NoBackup", "action": "act", "evidence": "why", "command": "run"});
+    etcd.status.recommendations = vec![serde_json::from_value(stored).unwrap()];
+    let text = shown(&Summary::new(etcd, &[], None), Ages::Without);
+    assert!(text.contains("act: why"), "{text}");
 }
 
 #[test]

@@ -34,7 +34,6 @@ pub use events::EtcdEvent;
 pub(super) use events::events;
 pub(crate) use phase::Phase;
 pub(crate) use reasons::explanations;
-pub(crate) use recommendations::recommendations;
 pub(super) use takeover::{takeover_phase, takeover_status};
 #[cfg(test)]
 pub(super) use unsupported::is_named;
@@ -52,7 +51,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.former_clusters = former_clusters(observed, &plan.status);
     status.other_voters = other_voters(observed);
     record_authentication(observed, &mut status);
-    status.recommendations = recommendations::recommend_with_remedies(observed, &status);
+    status.recommendations = recommendations::recommend(observed, &status);
 
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == TlsLevel::Tls).then_some(true);

@@ -11,12 +11,12 @@ use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::quota::quantity;
-use crate::controller::observe::{Inputs, Observed, Pod, ReportState};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
 use crate::etcd::{ConditionType, Minor, OwnedStatus, Recommendation, Release};
-use crate::member::{TlsFiles, Usage, Volume, WaitReason, quorum};
+use crate::member::{TlsFiles, Volume, WaitReason, quorum};
 use crate::text::escaped;
 
 /// What is known of an Etcd.
@@ -25,8 +25,7 @@ struct AdviceInputs<'a> {
     etcd: &'a Etcd,
     pods: &'a [Pod],
     inputs: &'a Inputs,
-    /// Only the controller has these facts, which say whether an operation would be accepted.
-    observed: Option<&'a Observed>,
+    observed: &'a Observed,
     target: &'a Target,
     /// The status that is being written.
     status: &'a OwnedStatus,
@@ -75,50 +74,14 @@ const FIXED_RELEASES: [(Release, &str); 2] = [
 
 const PASSWORD_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
-/// Lists the recommendations that an Etcd and its pods show by themselves.
-pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod], now: Timestamp) -> Vec<Recommendation> {
-    // Advice about nodes and usage needs the PVCs and the target, which only the controller has.
-    let mut pods = pods.to_vec();
-    for pod in &mut pods {
-        pod.node = None;
-        if let ReportState::Current(report) = &mut pod.report_state {
-            report.usage = Usage::default();
-        }
-    }
-
-    recommend(
-        &Inputs { etcd: etcd.clone(), pods, now, ..Inputs::default() },
-        &Target::from_etcd(etcd),
-        &etcd.status,
-    )
-}
-
-pub(in crate::controller) fn recommend(
-    inputs: &Inputs,
-    target: &Target,
-    status: &OwnedStatus,
-) -> Vec<Recommendation> {
-    run_checks(AdviceInputs {
-        etcd: &inputs.etcd,
-        pods: &inputs.pods,
-        inputs,
-        observed: None,
-        target,
-        status,
-    })
-}
-
 /// Lists the recommendations for the status, including the operations that end an outage.
-pub(super) fn recommend_with_remedies(
-    observed: &Observed,
-    status: &OwnedStatus,
-) -> Vec<Recommendation> {
+pub(crate) fn recommend(observed: &Observed, status: &OwnedStatus) -> Vec<Recommendation> {
     let inputs: &Inputs = observed;
     run_checks(AdviceInputs {
         etcd: &inputs.etcd,
         pods: &inputs.pods,
         inputs,
-        observed: Some(observed),
+        observed,
         target: &observed.target,
         status,
     })
@@ -147,15 +110,13 @@ fn run_checks(facts: AdviceInputs<'_>) -> Vec<Recommendation> {
 impl AdviceInputs<'_> {
     /// Advises an operation only if the controller would accept the operation.
     fn advise(self, remedy: Remedy<'_>, action: String, evidence: String) -> Advice {
-        let manual = "etcd-warden explain docs/recover.md".to_owned();
-        match self.observed.map(|observed| remedy.command(observed)) {
-            Some(Ok(command)) => Advice { action, evidence, command },
-            Some(Err(fault)) => Advice {
+        match remedy.command(self.observed) {
+            Ok(command) => Advice { action, evidence, command },
+            Err(fault) => Advice {
                 action: format!("no operation can help yet: {}", fault.message),
                 evidence,
-                command: manual,
+                command: "etcd-warden explain docs/recover.md".to_owned(),
             },
-            None => Advice { action, evidence, command: manual },
         }
     }
 
@@ -210,8 +171,7 @@ fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
 
 fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     if !facts.status.holds(ConditionType::Ready)
-        && let Some(observed) = facts.observed
-        && let Some(SizeAdvice { action, evidence, command }) = advise_size(observed)
+        && let Some(SizeAdvice { action, evidence, command }) = advise_size(facts.observed)
     {
         return Some(Advice { action, evidence: evidence.to_owned(), command });
     }
@@ -420,7 +380,7 @@ fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn unnamed_voter(facts: AdviceInputs<'_>) -> Option<Advice> {
-    let UnnamedVoters { evidence, command, .. } = UnnamedVoters::find(facts.observed?)?;
+    let UnnamedVoters { evidence, command, .. } = UnnamedVoters::find(facts.observed)?;
     let action = format!("to complete the migration, {}", UnnamedVoters::ACTION);
     Some(Advice { action, evidence, command })
 }

@@ -3,6 +3,12 @@
 use super::*;
 use crate::controller::observe::node::Placement;
 use crate::controller::status::recommend;
+use crate::etcd::Recommendation;
+
+fn list_recommendations(world: &World) -> Vec<Recommendation> {
+    let observed = crate::controller::change::shape(Derived::new(world.clone()));
+    recommend(&observed, &world.etcd.status)
+}
 
 #[test]
 fn each_recommendation_needs_its_evidence() {
@@ -18,9 +24,7 @@ fn each_recommendation_needs_its_evidence() {
         pod.node = Some(pod.name.clone());
     }
 
-    let found =
-        |world: &World| recommend(world, &Target::from_etcd(&world.etcd), &world.etcd.status);
-    assert_eq!(found(&sound), []);
+    assert_eq!(list_recommendations(&sound), []);
     let cases: [(&str, &str, Change); 10] = [
         ("UsersNotIsolated", "etcd:v3.6.14", |world| {
             let users = json!({
@@ -57,12 +61,51 @@ fn each_recommendation_needs_its_evidence() {
     for (kind, command, change) in cases {
         let mut world = sound.clone();
         change(&mut world);
-        let found = found(&world);
+        let found = list_recommendations(&world);
         assert!(
             matches!(&found[..], [one] if one.kind == kind && one.command.contains(command)),
             "{kind}: {found:?}"
         );
     }
+}
+
+#[test]
+fn join_gets_only_the_urgent_recommendations() {
+    let mut world = World::running(&joining());
+    world.etcd.spec.replicas = 2;
+    let report = report_mut(&mut world.pods[0]);
+    report.quota_used = Some(85);
+    report.expiring = Some(crate::member::Expiring {
+        file: "/tls.crt".to_owned(),
+        at: "2027-01-01T00:00:00Z".to_owned(),
+    });
+
+    let text = format!("{:?}", list_recommendations(&world));
+    for expected in [
+        "of main-0 is valid until 2027-01-01T00:00:00Z (/tls.crt)",
+        "main-0 uses 85 % of its quota",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+    for only_later in ["there are no backups", "an odd number"] {
+        assert!(!text.contains(only_later), "{only_later}");
+    }
+}
+
+#[test]
+fn backups_are_advised_before_tls_and_authentication() {
+    let list_actions = |security: Value| -> Vec<String> {
+        let mut world = at_rest(&three());
+        world.etcd.spec.security = serde_json::from_value(security).unwrap();
+        list_recommendations(&world).into_iter().map(|found| found.action).collect()
+    };
+
+    assert!(list_actions(json!({}))[1].starts_with("set spec.security.tls"));
+    assert!(list_actions(json!({"tls": {}}))[1].starts_with("set spec.security.authentication"));
+    assert_eq!(
+        list_actions(json!({"tls": {}, "authentication": {}})),
+        ["name a store in spec.backup.store"]
+    );
 }
 
 #[test]
@@ -84,7 +127,7 @@ fn expiring_certificate_leads_to_its_own_secret() {
             file: format!("/var/etcd/{file}.crt"),
             at: String::new(),
         });
-        let found = recommend(&world, &Target::from_etcd(&world.etcd), &world.etcd.status);
+        let found = list_recommendations(&world);
         assert!(
             found.iter().any(|it| it.command.contains(&format!("patch secret {secret} "))),
             "{file}: {found:?}"
@@ -107,7 +150,7 @@ fn member_without_node_and_data_is_lost_only_once() {
 
         world.etcd.status.conditions.clear();
         world.etcd.status.members.truncate(members);
-        let found = recommend(&world, &Target::from_etcd(&world.etcd), &world.etcd.status);
+        let found = list_recommendations(&world);
         found.into_iter().find(|it| it.kind == "QuorumLost").map(|it| it.action)
     };
 
