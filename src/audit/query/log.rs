@@ -61,6 +61,10 @@ pub struct Log {
     file: String,
     /// Whether the log is a pipe or a device.
     is_stream: bool,
+    /// Number of records that were read.
+    records: u64,
+    /// Number of lines that were skipped.
+    skipped: u64,
 }
 
 /// The file or stream that is being read.
@@ -154,6 +158,8 @@ impl Log {
             extractor: RecordExtractor::default(),
             file: path.display().to_string(),
             is_stream: true,
+            records: 0,
+            skipped: 0,
         };
 
         if path.as_os_str() == STDIN {
@@ -226,6 +232,8 @@ impl Log {
     pub fn next_item(&mut self) -> Result<Option<Item>, LogError> {
         loop {
             if let Some(found) = self.extractor.take() {
+                self.records += u64::from(found.is_ok());
+                self.skipped += u64::from(found.is_err());
                 return Ok(Some(found.map_err(|(line, why)| Skipped {
                     file: self.file.clone(),
                     line,
@@ -260,6 +268,12 @@ impl Log {
     /// Whether a line was from the server's own log.
     pub(crate) fn has_server_log(&self) -> bool {
         self.extractor.has_server_log
+    }
+
+    /// Returns the log's path if it has lines, and none of them seems to be from a server.
+    pub(crate) fn path_if_foreign(&self) -> Option<&Path> {
+        let is_from_server = self.records > 0 || self.unreadable() > 0 || self.has_server_log();
+        (self.skipped > 0 && !is_from_server).then_some(&self.path)
     }
 
     /// Returns the number of skipped texts that seem to be records.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::audit::query::{Log, LogError, Merged, Recorded, Selector, Skipped, Window};
 use crate::cli::{Failure, usage};
 use crate::telemetry::warn;
-use crate::text::{counted, in_shell, quoted};
+use crate::text::{counted, escaped, in_shell, quoted};
 
 /// Maximum number of skipped lines that are named one by one. Further lines are only counted.
 const NAMED_MAX: u64 = 10;
@@ -176,14 +176,22 @@ impl LogReader {
     pub(super) fn check_is_log(&self) -> Result<(), Failure> {
         let is_empty_file = self.counts.skipped == 0 && !self.merged.logs().any(Log::is_stream);
         if is_empty_file || self.merged.logs().any(Log::has_server_log) {
-            self.check_empty_result(self.counts.selected)
+            self.check_result(self.counts.selected)
         } else {
             self.check_has_records()
         }
     }
 
-    /// Fails if a result is empty, although unreadable records might belong to the result.
-    pub(super) fn check_empty_result(&self, records: u64) -> Result<(), Failure> {
+    /// Fails if one of the logs is no audit log, or if a result is empty although unreadable
+    /// records might belong to it.
+    pub(super) fn check_result(&self, records: u64) -> Result<(), Failure> {
+        if let Some(path) = self.merged.logs().find_map(Log::path_if_foreign) {
+            return Err(Failure::Unreadable(format!(
+                "no line of {} is a record: leave it out. If it is compressed, unpack it first",
+                escaped(&path.to_string_lossy())
+            )));
+        }
+
         let unreadable: u64 = self.merged.logs().map(Log::unreadable).sum();
         if records > 0 || unreadable == 0 {
             return Ok(());
@@ -199,7 +207,7 @@ impl LogReader {
     /// Fails if no record was read.
     pub(super) fn check_has_records(&self) -> Result<(), Failure> {
         let why = match (self.counts.read, self.counts.skipped) {
-            (1.., _) => return self.check_empty_result(self.counts.selected),
+            (1.., _) => return self.check_result(self.counts.selected),
             (0, 0) => {
                 "the log has no record: check the command before the pipe, or the server's --audit \
                  and --audit-log"

@@ -65,7 +65,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let decisions = args.selection.decisions(&FINAL);
     let summary = summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
     reader.check_is_log()?;
-    reader.check_empty_result(summary.records)?;
+    reader.check_result(summary.records)?;
     reader.warn_of_nothing();
 
     let command = format!(

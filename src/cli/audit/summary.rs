@@ -63,7 +63,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let summary = summarize(&mut reader, &args.selection, drop)?;
     let object = summary.told(reader.finish());
     reader.check_is_log()?;
-    reader.check_empty_result(summary.records)?;
+    reader.check_result(summary.records)?;
     reader.warn_of_nothing();
 
     let text = match args.output {

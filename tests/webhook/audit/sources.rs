@@ -177,6 +177,10 @@ fn compressed_log_is_rejected_with_a_remedy() {
         assert!(run.err.contains(name), "{}", run.err);
         assert!(run.err.contains("unpack it first"), "{}", run.err);
 
+        let both = log.audit(&["summary", "audit.log", name]);
+        assert_eq!((both.status, both.out.as_str()), (2, ""), "{name}: {}", both.err);
+        assert!(both.err.contains(&format!("no line of {name} is")), "{}", both.err);
+
         let piped = log.audit_of(&["summary", "-"], magic);
         assert_eq!((piped.status, piped.out.as_str()), (2, ""), "{name}: {}", piped.err);
         assert!(piped.err.contains("unpack it first"), "{}", piped.err);
