@@ -11,8 +11,8 @@
     reason = "a benchmark"
 )]
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
 use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use std::borrow::Cow;

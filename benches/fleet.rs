@@ -27,8 +27,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::format::decode;
-use etcd_warden::member::{BOOTSTRAP_PERMIT, BootstrapPermit, MEMBER_REPORT, TASK_REQUEST};
+use etcd_warden::internal::member::{
+    BOOTSTRAP_PERMIT, BootstrapPermit, MEMBER_REPORT, TASK_REQUEST, decode,
+};
 use serde_json::{Value, json};
 
 #[path = "../tests/cluster/harness/mod.rs"]

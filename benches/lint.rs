@@ -5,8 +5,7 @@
 //! one core. For comparison, it also times the parser alone, and only counts the parser's events.
 #![allow(missing_docs, clippy::indexing_slicing, clippy::print_stdout, reason = "a benchmark")]
 
-use etcd_warden::diagnostics::Source;
-use etcd_warden::lint::{Lint, Stored};
+use etcd_warden::lint::{Lint, Source, Stored};
 use granit_parser::Parser;
 
 mod timing;

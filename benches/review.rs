@@ -25,9 +25,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{self, NoReview, Outcome, Policy};
-use etcd_warden::audit::Stage;
-use etcd_warden::server::Validator;
+use etcd_warden::internal::admission::timed_out;
+use etcd_warden::internal::server::Validator;
 
 mod bodies;
 #[path = "../tests/support/mod.rs"]
@@ -61,7 +62,7 @@ impl Validator for Constant {
             stage: Stage::Validate,
             operation: "CREATE",
             resource: "etcds",
-            decision: etcd_warden::audit::Decision::Allowed,
+            decision: admission::Decision::Allowed,
             code: 200,
             rules: Vec::new(),
             warnings: Vec::new(),
@@ -80,7 +81,7 @@ impl Validator for Constant {
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(stage, body, limit, &Policy::default())
+        timed_out(stage, body, limit, &Policy::default())
     }
 }
 
@@ -155,7 +156,7 @@ async fn serve_constant(parses: bool) {
 
         // The clients trust the CA of the other servers.
         let directory = std::env::current_dir().unwrap();
-        config.tls.source = etcd_warden::server::Source::Files {
+        config.tls.source = etcd_warden::internal::server::Source::Files {
             certificate: directory.join("certs/tls.crt"),
             key: directory.join("certs/tls.key"),
         };

@@ -2,8 +2,6 @@
 
 use std::process::ExitCode;
 
-use etcd_warden::cli;
-
 fn main() -> ExitCode {
-    cli::run(std::env::args_os())
+    etcd_warden::internal::run(std::env::args_os())
 }

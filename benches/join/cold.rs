@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::{ClusterRecord, EvictionRequest, MemberId};
+use etcd_warden::internal::member::{ClusterRecord, EvictionRequest, MemberId};
 
 use crate::lasting::{self, Lasting};
 use crate::shop::Shop;

@@ -10,17 +10,19 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{MemfdFlags, memfd_create};
 
-use self::data_dir::database::{self, Change};
-use self::data_dir::salvage::{Alarms, Salvage, Suspects};
+use self::backup::data_dir::database::{self, Change};
+use self::backup::data_dir::salvage::{Alarms, Salvage, Suspects};
 
 /// The reader is private to the library, and needs nothing else of it.
 #[allow(dead_code, unused_imports)]
-#[path = "../../src/data_dir"]
-mod data_dir {
-    pub mod database;
-    mod leaf;
-    mod page;
-    pub mod salvage;
+#[path = "../../src/backup"]
+mod backup {
+    pub mod data_dir {
+        pub mod database;
+        mod leaf;
+        mod page;
+        pub mod salvage;
+    }
 }
 
 type Changes = Vec<(i64, bool, Vec<u8>)>;

@@ -5,8 +5,8 @@
 #![no_main]
 
 use base64::Engine;
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
 use libfuzzer_sys::fuzz_target;
 use serde_json::Value;

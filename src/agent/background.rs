@@ -7,7 +7,7 @@ use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::member::{LastEntry, TaskRequest};
+use crate::base::member::{LastEntry, TaskRequest};
 
 /// Why a task has failed. Only the message is reported.
 pub(super) type TaskFailure = Box<dyn Error + Send + Sync>;

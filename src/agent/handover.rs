@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::agent::membership::leave;
 use crate::agent::report::api::ApiServer;
 use crate::agent::state::Agent;
-use crate::member::{Config, MemberId};
+use crate::base::member::{Config, MemberId};
 
 /// Time limit for the whole transfer.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(8);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::logins::LoginCheck;
-use crate::member::{TlsFiles, WaitReason};
+use crate::base::member::{TlsFiles, WaitReason};
 
 use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
@@ -25,7 +25,7 @@ use crate::agent::state::{AfterStep, Agent};
 use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
-use crate::data_dir::database::cluster_version;
+use crate::backup::data_dir::database::cluster_version;
 use crate::etcd::{Minor, Release};
 
 /// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before
@@ -63,7 +63,7 @@ impl Agent {
         self.note_member(&record);
         tracing::info!(release = %binary.release, starts = record.starts, ?begin, "starts etcd");
         let authorities = self.context.mounted.authorities(&facts.config);
-        let child = match Child::start_hiding(&binary, &file, hidden_levels(&self.settings)) {
+        let child = match Child::start(&binary, &file, hidden_levels(&self.settings)) {
             Ok(child) => child,
             Err(error) => {
                 let message = format!("can't start etcd: {error}");

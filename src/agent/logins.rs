@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::report::api::{ApiFault, ApiServer, PasswordError};
+use crate::base::member::security::Logins;
 use crate::etcd_client::{Endpoint, Fault, UNKNOWN_AUTH_REVISION};
-use crate::member::security::Logins;
 
 /// A rejected password is tried again after this time: the Secret may have been changed back before
 /// the controller noticed. So is every password of a cluster that has no auth revision.

@@ -1,24 +1,27 @@
-//! The agent: the first process of a member's container. The agent decides how the member may
-//! start, runs and supervises etcd as a child process, and reports to the controller.
+//! The first process of a member's container: volume, configuration and the other members → a
+//! decision → a started etcd or a change of membership → a report to the controller.
+//!
+//! `run` observes, `decide` chooses a step, and `membership` and `process` take it. While etcd
+//! runs, `supervise` does the same, and carries out the controller's `tasks`.
 
 mod background;
 mod copy;
-pub mod decide;
-pub mod etcd;
+pub(crate) mod decide;
+pub(crate) mod etcd;
 mod handover;
 pub(crate) mod install;
 mod launch;
 mod logins;
-pub mod membership;
-pub mod process;
-pub mod report;
+pub(crate) mod membership;
+pub(crate) mod process;
+pub(crate) mod report;
 mod restored;
-pub mod run;
+pub(crate) mod run;
 mod security;
 mod state;
-pub mod supervise;
+pub(crate) mod supervise;
 mod tasks;
-pub mod volume;
+pub(crate) mod volume;
 mod withdrawal;
 
 #[cfg(test)]

@@ -5,9 +5,9 @@ use crate::agent::decide::peer::PeerMember;
 use crate::agent::decide::restored::{Restored, StoredVoters};
 use crate::agent::decide::{Blocked, Step, was_rolled_back};
 use crate::agent::state::Agent;
-use crate::data_dir::{database, wal};
-use crate::member::stamp::RestoredVolume;
-use crate::member::{Config, WaitReason};
+use crate::backup::data_dir::{database, wal};
+use crate::base::member::stamp::RestoredVolume;
+use crate::base::member::{Config, WaitReason};
 
 impl Agent {
     /// Returns the step that replaces a decided start of etcd on a restored volume.

@@ -9,9 +9,9 @@ use crate::agent::etcd::checked::Adoption;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::state::Agent;
+use crate::base::member::{Authentication, Config, TlsFiles};
 use crate::etcd::MemberUrl;
 use crate::etcd_client::{Endpoint, Kind};
-use crate::member::{Authentication, Config, TlsFiles};
 
 /// What a running etcd needs after a check of the certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

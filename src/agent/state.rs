@@ -20,10 +20,10 @@ use crate::agent::report::api::ApiServer;
 use crate::agent::report::reporter::Reporter;
 use crate::agent::volume::Volume;
 use crate::agent::volume::record::Record;
-use crate::data_dir::wal;
+use crate::backup::data_dir::wal;
+use crate::base::kubernetes::Backoff;
+use crate::base::member::{MemberId, Scheme, WaitReason};
 use crate::etcd::settings::Settings;
-use crate::kubernetes::Backoff;
-use crate::member::{MemberId, Scheme, WaitReason};
 
 /// Shortest time between two observations.
 pub(super) const SHORTEST_INTERVAL: Duration = Duration::from_millis(250);
@@ -32,7 +32,7 @@ pub(super) const SHORTEST_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What an agent works with.
-pub struct Context {
+pub(crate) struct Context {
     /// Client of the API server.
     pub api: ApiServer,
     /// Name of this pod.
@@ -57,7 +57,7 @@ pub struct Context {
 }
 
 /// Runs one member.
-pub struct Agent {
+pub(crate) struct Agent {
     pub(super) context: Context,
     pub(super) observer: Observer,
     /// The member that etcd was last started as, once its ids are known.
@@ -89,7 +89,7 @@ pub struct Agent {
 }
 
 /// What the agent observed before a decision, with the endpoints for the next step.
-pub(super) struct Observation {
+pub(crate) struct Observation {
     pub(super) facts: Facts,
     pub(super) seen: Result<CheckedLists<Seen>, Unseen>,
 }
@@ -102,7 +102,7 @@ pub(super) struct Decision {
 }
 
 /// What the agent does after a step.
-pub(super) enum AfterStep {
+pub(crate) enum AfterStep {
     /// Observe again at once.
     Now,
     /// Report what the agent waits for, and observe again after a while.
@@ -136,7 +136,7 @@ pub(super) enum CheckOutcome {
 /// The first start of a member that was added. As long as etcd has written no WAL, etcd has
 /// acknowledged nothing to the cluster, and may be started in the same way again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FirstStart {
+pub(crate) struct FirstStart {
     /// The member's id.
     pub id: MemberId,
     /// How often the start was tried.
@@ -145,7 +145,7 @@ pub struct FirstStart {
 
 impl Agent {
     /// Creates an agent that has observed nothing yet.
-    pub fn new(context: Context) -> Self {
+    pub(crate) fn new(context: Context) -> Self {
         let mut observer = Observer::new(context.endpoints.clone(), context.mounted.clone());
         observer.set_asks_source(false);
         let backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));

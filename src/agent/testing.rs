@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-pub(crate) use crate::member::testing::config;
-use crate::member::{ClusterId, MemberId, WaitReason};
+pub(crate) use crate::base::member::testing::config;
+use crate::base::member::{ClusterId, MemberId, WaitReason};
 
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Unseen};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};

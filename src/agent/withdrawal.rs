@@ -6,8 +6,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::agent::decide::running::Withdrawal;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
-use crate::member::{Config, DRAIN_SECONDS, MemberId};
-use crate::pb::etcdserverpb::StatusResponse;
+use crate::base::member::{Config, DRAIN_SECONDS, MemberId};
+use crate::base::pb::etcdserverpb::StatusResponse;
 
 impl Agent {
     /// Prepares the restart that closes or opens the client port.

@@ -13,9 +13,9 @@ use super::part::PartContent;
 use super::replay::{ReplayError, parse_part};
 use super::request::Description;
 use super::store::Store;
-use crate::pb::backuppb::record::Content;
-use crate::pb::walpb::operation::Request as Operation;
-use crate::pb::walpb::{Entry, Request};
+use crate::base::pb::backuppb::record::Content;
+use crate::base::pb::walpb::operation::Request as Operation;
+use crate::base::pb::walpb::{Entry, Request};
 
 /// How much of the WAL one call reads, in stored bytes.
 const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;

@@ -14,8 +14,8 @@ use super::object::Full;
 use super::replay::{Progress, Recovered, Recovery, ReplayError, create_private};
 use super::snapshot::{Checked, Metadata};
 use super::store::{Store, StoreError};
-use crate::data_dir::database::{self, Position};
-use crate::member::ClusterId;
+use crate::backup::data_dir::database::{self, Position};
+use crate::base::member::ClusterId;
 
 /// How much is decompressed at once, in bytes. Free pages of a database grow a thousandfold.
 const PIECE_BYTES: usize = 16 * 1024;

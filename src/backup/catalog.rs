@@ -7,7 +7,7 @@ use super::label::Label;
 use super::object::{Full, OWN, Object, Part, SNAPSHOTS};
 use super::store::{Store, StoreError};
 use super::timeline::{Timeline, timelines};
-use crate::member::ClusterId;
+use crate::base::member::ClusterId;
 
 /// The backups in a store.
 #[derive(Clone, Debug, Default)]

@@ -16,10 +16,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use zeroize::Zeroizing;
 
-use crate::text::file::FileText;
+use crate::base::text::file::FileText;
 
 /// The first bytes of an encrypted object. The last byte is the version of the format.
-pub const MAGIC: &[u8; 8] = b"warden\0\x01";
+pub(crate) const MAGIC: &[u8; 8] = b"warden\0\x01";
 /// Length of the salt, in bytes.
 const SALT_BYTES: usize = 32;
 /// Length of a segment, without its tag.
@@ -145,7 +145,7 @@ fn take_complete_segments(rest: &mut Vec<u8>, segment: usize) -> Vec<u8> {
 
 /// Encrypts an object piece by piece.
 #[derive(Debug)]
-pub struct Sealer {
+pub(crate) struct Sealer {
     segments: Segments,
     /// The bytes that aren't encrypted yet.
     rest: Vec<u8>,
@@ -155,7 +155,7 @@ pub struct Sealer {
 
 impl Sealer {
     /// Begins an object with this name.
-    pub fn new(keys: &Keys, name: &str) -> Result<Self, CipherError> {
+    pub(crate) fn new(keys: &Keys, name: &str) -> Result<Self, CipherError> {
         let key = keys.0.first().ok_or(CipherError::Sealing)?;
         let mut salt = [0; SALT_BYTES];
         aws_lc_rs::rand::fill(&mut salt).map_err(|_| CipherError::Sealing)?;
@@ -164,7 +164,7 @@ impl Sealer {
     }
 
     /// Adds bytes. Returns what can be written.
-    pub fn update(&mut self, bytes: &[u8]) -> Result<Vec<u8>, CipherError> {
+    pub(crate) fn update(&mut self, bytes: &[u8]) -> Result<Vec<u8>, CipherError> {
         self.rest.extend_from_slice(bytes);
         let mut encrypted = std::mem::take(&mut self.header);
 
@@ -176,7 +176,7 @@ impl Sealer {
     }
 
     /// Returns the end of the object.
-    pub fn finish(mut self) -> Result<Vec<u8>, CipherError> {
+    pub(crate) fn finish(mut self) -> Result<Vec<u8>, CipherError> {
         let mut encrypted = self.header;
         encrypted.extend(self.segments.seal(self.rest, /* is_last */ true)?);
         Ok(encrypted)
@@ -277,7 +277,7 @@ impl Opener {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::testing::saved_by_powershell;
+    use crate::base::text::testing::saved_by_powershell;
 
     fn key(byte: u8) -> Keys {
         STANDARD.encode([byte; 32]).parse().unwrap()

@@ -62,7 +62,7 @@ impl Gzip {
 
 /// Decompresses an object piece by piece.
 #[derive(Debug)]
-pub enum Decoder {
+pub(crate) enum Decoder {
     /// `.gz`
     Gzip(GzDecoder<Vec<u8>>),
     /// `.zlib`
@@ -73,7 +73,7 @@ pub enum Decoder {
 
 impl Decoder {
     /// Creates the decoder for an object.
-    pub fn of(name: &str) -> Self {
+    pub(crate) fn of(name: &str) -> Self {
         // A snapshot that was taken for a move has the further suffix `.final`.
         match name.trim_end_matches(".final").rsplit_once('.') {
             Some((_, "gz")) => Self::Gzip(GzDecoder::new(Vec::new())),
@@ -83,7 +83,7 @@ impl Decoder {
     }
 
     /// Returns what a piece adds.
-    pub fn decode(&mut self, piece: &[u8]) -> io::Result<Vec<u8>> {
+    pub(crate) fn decode(&mut self, piece: &[u8]) -> io::Result<Vec<u8>> {
         match self {
             Self::Gzip(decoder) => {
                 decoder.write_all(piece)?;
@@ -98,7 +98,7 @@ impl Decoder {
     }
 
     /// Returns the rest. Fails if the end is missing.
-    pub fn finish(self) -> io::Result<Vec<u8>> {
+    pub(crate) fn finish(self) -> io::Result<Vec<u8>> {
         match self {
             Self::Gzip(decoder) => decoder.finish(),
             Self::Zlib(decoder) => decoder.finish(),

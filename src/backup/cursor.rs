@@ -17,11 +17,11 @@ use super::snapshot::Fingerprint;
 use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Target;
 use super::tools::Tools;
-use crate::data_dir::database;
+use crate::backup::data_dir::database;
+use crate::base::pb::backuppb::Mark;
+use crate::base::pb::backuppb::record::Content;
+use crate::base::pb::walpb::Entry;
 use crate::etcd_client::endpoint::KeyHash;
-use crate::pb::backuppb::Mark;
-use crate::pb::backuppb::record::Content;
-use crate::pb::walpb::Entry;
 
 /// A database in the scratch directory. etcd is started on the database with the first request.
 pub(super) struct ScratchDatabase<'r> {

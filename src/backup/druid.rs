@@ -18,7 +18,7 @@ use serde::{Deserialize, Deserializer};
 
 use super::compression::Decoder;
 use super::timeline::Target;
-use crate::pb::walpb::{
+use crate::base::pb::walpb::{
     Authentication, DeleteRange, LeaseGrant, Operation, Put, Request, Txn, UserHeader, operation,
 };
 
@@ -30,7 +30,7 @@ const CLOCK_SKEW_SECONDS: i64 = 60;
 
 /// A snapshot of etcd-backup-restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     /// Whether the snapshot contains everything. A delta has only the changes since the previous
     /// snapshot.
     pub is_full: bool,
@@ -44,7 +44,7 @@ pub struct Snapshot {
 
 /// A full snapshot, and the changes since then.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Chain {
+pub(crate) struct Chain {
     /// The full snapshot.
     pub full: Snapshot,
     /// The deltas, the oldest first.
@@ -60,7 +60,7 @@ impl Chain {
 
 /// Why changes can't be read.
 #[derive(Debug, thiserror::Error)]
-pub enum ChangesError {
+pub(crate) enum ChangesError {
     /// The delta isn't compressed as its name says, or is truncated.
     #[error("it is damaged: {0}")]
     Damaged(#[from] std::io::Error),
@@ -78,7 +78,7 @@ pub enum ChangesError {
 impl Snapshot {
     /// Parses a name, such as `v2/Incr-00000641-00000700-1766224000.gz`. Returns `None` for other
     /// objects.
-    pub fn parse(name: &str) -> Option<Self> {
+    pub(crate) fn parse(name: &str) -> Option<Self> {
         Self::parse_with_first_revision(name).map(|(snapshot, _)| snapshot)
     }
 
@@ -102,7 +102,7 @@ impl Snapshot {
 
 /// Returns the newest full snapshot until a time or a revision, and the changes since then. `None`
 /// if there is no full snapshot.
-pub fn chain(names: &[String], target: Target) -> Option<Chain> {
+pub(crate) fn chain(names: &[String], target: Target) -> Option<Chain> {
     let mut found: Vec<Snapshot> = names.iter().filter_map(|name| Snapshot::parse(name)).collect();
     found.sort_by_key(|snapshot| (snapshot.revision, snapshot.taken));
 
@@ -233,17 +233,6 @@ struct DruidKeyValue {
 fn base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
     let text = String::deserialize(deserializer)?;
     STANDARD.decode(text).map_err(serde::de::Error::custom)
-}
-
-/// Reads a delta, and returns the requests that repeat the changes after `revision`, up to a time
-/// or another revision.
-pub fn requests(
-    name: &str,
-    content: &[u8],
-    revision: i64,
-    target: Target,
-) -> Result<Vec<Vec<u8>>, ChangesError> {
-    read_delta(name, content, revision, target).map(|delta| delta.requests)
 }
 
 /// The wanted part of a delta snapshot.
@@ -430,7 +419,7 @@ mod tests {
 
         let content = changes(&json!(all));
         let read = |target| {
-            let requests = requests("v2/Incr-5-7-1", &content, 5, target).unwrap();
+            let requests = read_delta("v2/Incr-5-7-1", &content, 5, target).unwrap().requests;
             requests
                 .iter()
                 .map(|request| Request::decode(request.as_slice()).unwrap())
@@ -443,13 +432,14 @@ mod tests {
         assert_eq!(read(Target::Time(Timestamp::from_second(5).unwrap())).len(), 2);
         assert_eq!(read(Target::Revision(6)).len(), 2);
 
-        let error = requests("v2/Incr-5-7-1", &content, 3, Target::Latest).unwrap_err().to_string();
+        let error =
+            read_delta("v2/Incr-5-7-1", &content, 3, Target::Latest).err().unwrap().to_string();
         assert!(error.contains("revision 4 is missing"), "{error}");
         let mut damaged = content.clone();
         damaged[3] ^= 1;
 
         for content in [damaged.as_slice(), b"short"] {
-            let read = requests("v2/Incr-5-7-1", content, 5, Target::Latest);
+            let read = read_delta("v2/Incr-5-7-1", content, 5, Target::Latest);
             assert!(matches!(read, Err(ChangesError::Checksum)));
         }
     }

@@ -14,8 +14,8 @@ use super::marks::Unmarked;
 use super::object::{Full, Part};
 use super::snapshot::Check;
 use super::timeline::{Period, Reach, Runs, Timeline};
-use crate::member::ClusterId;
-pub(crate) use crate::util::moment::TimelineId;
+use crate::base::member::ClusterId;
+pub(crate) use crate::base::util::moment::TimelineId;
 
 /// The objects of a timeline.
 #[derive(Clone, Debug)]

@@ -14,9 +14,9 @@ use super::label::Label;
 use super::object::Full;
 use super::snapshot::{BLOCK, Metadata, SnapshotError, Taken, VERSION, copy, now_in_seconds};
 use super::store::{Store, StoreError};
-use crate::data_dir::database::{self, Position};
-use crate::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
-use crate::member::{ClusterId, MemberId};
+use crate::backup::data_dir::database::{self, Position};
+use crate::backup::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
+use crate::base::member::{ClusterId, MemberId};
 
 /// Why a snapshot isn't imported.
 #[derive(Debug, thiserror::Error)]

@@ -17,7 +17,7 @@ use super::replay::{Progress, Recovery, ReplayError};
 use super::store::Store;
 use super::timeline::{Period, Target};
 use super::tools::Tools;
-use crate::pb::backuppb::Mark;
+use crate::base::pb::backuppb::Mark;
 
 /// What was read from the database of a moment.
 #[derive(Debug)]

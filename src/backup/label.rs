@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use super::marks::Unmarked;
 use super::object::{Note, OWN, numbers};
 use super::snapshot::Check;
+use crate::base::member::ClusterId;
 use crate::etcd_client::endpoint::KeyHash;
-use crate::member::ClusterId;
 
 /// A fact about a timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::pb::backuppb::Mark;
+use crate::base::pb::backuppb::Mark;
 
 /// Longest time that etcd may take to answer. A slower answer makes no mark.
 pub(super) const LATENCY: Duration = Duration::from_secs(1);

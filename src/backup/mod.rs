@@ -1,4 +1,5 @@
-//! Backs etcd up to an object store, and provides point-in-time recovery.
+//! Backs etcd up and recovers a point in time: a member's snapshots and WAL → an object store → a
+//! plan → a data directory.
 //!
 //! A backup consists of full snapshots, and of the cluster's own write-ahead log (WAL) since then.
 //! To recover a moment, an unmodified etcd replays the WAL on top of a snapshot. So leases, users,
@@ -12,10 +13,11 @@
 pub(crate) mod activity;
 mod base;
 pub(crate) mod catalog;
-pub mod cipher;
-pub mod compression;
+pub(crate) mod cipher;
+pub(crate) mod compression;
 pub(crate) mod cursor;
-pub mod druid;
+pub(crate) mod data_dir;
+pub(crate) mod druid;
 pub(crate) mod error;
 pub(crate) mod history;
 pub(crate) mod import;
@@ -24,28 +26,28 @@ pub(crate) mod keys;
 mod label;
 pub(crate) mod marks;
 mod memory;
-pub mod object;
+pub(crate) mod object;
 pub(crate) mod on_demand;
-pub mod part;
-pub mod pending;
+pub(crate) mod part;
+pub(crate) mod pending;
 pub(crate) mod plan;
 pub(crate) mod prepared;
-pub mod replay;
+pub(crate) mod replay;
 mod replica;
-pub mod report;
-pub mod request;
+pub(crate) mod report;
+pub(crate) mod request;
 pub(crate) mod rescue;
 pub(crate) mod restore;
-pub mod retention;
+pub(crate) mod retention;
 pub(crate) mod salvage;
 pub(crate) mod scratch;
 pub(crate) mod search;
-pub mod ship;
-pub mod snapshot;
-pub mod store;
+pub(crate) mod ship;
+pub(crate) mod snapshot;
+pub(crate) mod store;
 pub(crate) mod supervisor;
 #[cfg(test)]
 mod testing;
-pub mod timeline;
-pub mod tools;
+pub(crate) mod timeline;
+pub(crate) mod tools;
 pub(crate) mod verified;

@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 
-use crate::member::ClusterId;
+use crate::base::member::ClusterId;
 
 /// A full snapshot.
 ///
@@ -64,18 +64,18 @@ pub enum Note {
 }
 
 /// Directory of the full snapshots, below the prefix.
-pub const SNAPSHOTS: &str = "v2";
+pub(crate) const SNAPSHOTS: &str = "v2";
 /// Directory of everything else.
-pub const OWN: &str = "warden";
+pub(crate) const OWN: &str = "warden";
 
 impl Full {
     /// Returns the name of the snapshot itself, in the form that etcd-backup-restore uses.
-    pub fn snapshot_name(&self) -> String {
+    pub(crate) fn snapshot_name(&self) -> String {
         format!("{SNAPSHOTS}/Full-00000000-{:08}-{}.gz", self.revision, self.taken.as_second())
     }
 
     /// Returns the name of the snapshot's description.
-    pub fn name(&self, cluster: ClusterId) -> String {
+    pub(crate) fn name(&self, cluster: ClusterId) -> String {
         let Self { at_least, at_most, revision, taken } = self;
         format!("{OWN}/{cluster}/full/{at_least}-{at_most}-{revision}-{}.json", taken.as_second())
     }
@@ -83,12 +83,12 @@ impl Full {
 
 impl Part {
     /// Returns the directory of a cluster's WAL.
-    pub fn directory(cluster: ClusterId) -> String {
+    pub(crate) fn directory(cluster: ClusterId) -> String {
         format!("{OWN}/{cluster}/log")
     }
 
     /// Returns the part's object name.
-    pub fn name(&self, cluster: ClusterId) -> String {
+    pub(crate) fn name(&self, cluster: ClusterId) -> String {
         let Self { first, last, until } = self;
         // With leading zeros, a list of names is in the order of the WAL.
         format!("{}/{first:016}-{last:016}-{}.gz", Self::directory(cluster), until.as_millisecond())
@@ -97,12 +97,12 @@ impl Part {
 
 impl Note {
     /// Returns the directory of a cluster's notes.
-    pub fn directory(cluster: ClusterId) -> String {
+    pub(crate) fn directory(cluster: ClusterId) -> String {
         format!("{OWN}/{cluster}/note")
     }
 
     /// Returns the note's object name.
-    pub fn name(&self, cluster: ClusterId) -> String {
+    pub(crate) fn name(&self, cluster: ClusterId) -> String {
         let directory = Self::directory(cluster);
         match self {
             Self::FullWanted(at) => format!("{directory}/full-wanted-{}", at.as_second()),
@@ -115,7 +115,7 @@ impl Note {
     }
 
     /// Returns the time of a [`Note::Ended`], and `None` for other notes.
-    pub const fn ended(&self) -> Option<Timestamp> {
+    pub(crate) const fn ended(&self) -> Option<Timestamp> {
         match self {
             Self::Ended(at) => Some(*at),
             Self::FullWanted(_) | Self::Leads(_) | Self::Verified { .. } => None,

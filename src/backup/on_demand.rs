@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::history::History;
 use super::object::{Full, Note, OWN, Object};
 use super::store::{Store, StoreError};
-use crate::util::time::next_second;
+use crate::base::util::time::next_second;
 
 /// Time between two listings of the store.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

@@ -14,8 +14,8 @@ use prost::Message;
 
 use super::compression::LEVEL;
 use super::object;
-use crate::pb::backuppb::record::Content;
-use crate::pb::backuppb::{Header, Mark, Record};
+use crate::base::pb::backuppb::record::Content;
+use crate::base::pb::backuppb::{Header, Mark, Record};
 
 /// The version of the format.
 const VERSION: u32 = 1;
@@ -53,7 +53,7 @@ pub enum PartError {
 
 /// Writes a part that begins with entry `first`. The WAL before that entry is complete until
 /// `since`. Returns the part's description and bytes.
-pub fn write<'r>(
+pub(crate) fn write<'r>(
     header: &Header,
     first: u64,
     since: Timestamp,
@@ -98,18 +98,13 @@ impl PartContent {
         Ok(Self { header, records })
     }
 
-    /// Returns the index of the last entry that was applied at a time, by the marks.
-    pub fn index_at(&self, time: Timestamp) -> Option<u64> {
-        self.marks().filter(|mark| mark.time <= time.as_millisecond()).map(|mark| mark.index).max()
-    }
-
     /// Returns the part's marks.
     pub(crate) fn marks(&self) -> impl DoubleEndedIterator<Item = Mark> {
         marks_of(self.records.iter())
     }
 
     /// Returns the revision of the last mark.
-    pub fn revision(&self) -> Option<i64> {
+    pub(crate) fn revision(&self) -> Option<i64> {
         self.marks().next_back().map(|mark| mark.revision)
     }
 }
@@ -127,7 +122,7 @@ pub(super) fn marks_of<'r>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pb::walpb::Entry;
+    use crate::base::pb::walpb::Entry;
 
     fn at_millisecond(millisecond: i64) -> Timestamp {
         Timestamp::from_millisecond(millisecond).unwrap()
@@ -164,9 +159,8 @@ mod tests {
         assert_eq!((content.header.version, content.header.etcd.as_str()), (1, "3.6.16"));
         assert_eq!(content.records.len(), 4);
 
-        for (time, index) in [(999, None), (1000, Some(5)), (1999, Some(5)), (9999, Some(6))] {
-            assert_eq!(content.index_at(at_millisecond(time)), index, "{time}");
-        }
+        let marks: Vec<_> = content.marks().map(|mark| (mark.time, mark.index)).collect();
+        assert_eq!(marks, [(1000, 5), (2000, 6)]);
     }
 
     #[test]

@@ -10,18 +10,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::object::Part;
-use crate::pb::backuppb::record::Content;
-use crate::pb::backuppb::{Mark, Record};
-use crate::pb::walpb::Entry;
+use crate::base::pb::backuppb::record::Content;
+use crate::base::pb::backuppb::{Mark, Record};
+use crate::base::pb::walpb::Entry;
 
 /// After this time without a change, a part without entries records that nothing has changed.
 const IDLE_PERIOD: Duration = Duration::from_mins(5);
 /// Size of a part that is uploaded at once, without compression, in bytes.
-pub const PART: usize = 8 * 1024 * 1024;
+pub(crate) const PART: usize = 8 * 1024 * 1024;
 
 /// Entries and marks that the store doesn't contain yet.
 #[derive(Debug)]
-pub struct Pending {
+pub(crate) struct Pending {
     records: VecDeque<Record>,
     /// Index of the first entry that the store doesn't contain.
     first: u64,
@@ -61,7 +61,7 @@ impl Pending {
     /// Begins after what the store contains.
     ///
     /// `is_working` says that this member has just taken a full snapshot.
-    pub fn new(first: u64, is_working: bool, now: Instant) -> Self {
+    pub(crate) fn new(first: u64, is_working: bool, now: Instant) -> Self {
         let turn = if is_working { UploadTurn::Working } else { UploadTurn::StandIn };
         Self {
             records: VecDeque::new(),
@@ -74,28 +74,28 @@ impl Pending {
     }
 
     /// Returns the index of the first pending entry.
-    pub fn first(&self) -> u64 {
+    pub(crate) fn first(&self) -> u64 {
         self.first
     }
 
     /// Returns the index after the last pending entry.
-    pub fn next(&self) -> u64 {
+    pub(crate) fn next(&self) -> u64 {
         self.added.back().map_or(self.first, |(_, last)| last + 1)
     }
 
     /// Whether this member was the last to upload.
-    pub fn is_working(&self) -> bool {
+    pub(crate) fn is_working(&self) -> bool {
         self.turn == UploadTurn::Working
     }
 
     /// Makes this member take over from the working member.
-    pub fn take_over(&mut self) {
+    pub(crate) fn take_over(&mut self) {
         self.turn = UploadTurn::TakesOver;
     }
 
     /// Adds the next entries, and the mark of what the member had applied when these entries were
     /// complete.
-    pub fn add(&mut self, mut entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
+    pub(crate) fn add(&mut self, mut entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
         // A member that lags reads entries that another member has uploaded.
         entries.retain(|entry| entry.index >= self.first);
         let mark = mark.filter(|mark| mark.index + 1 >= self.first);
@@ -119,7 +119,7 @@ impl Pending {
     }
 
     /// Drops the records of a part that another member has uploaded.
-    pub fn found(&mut self, part: &Part, now: Instant) {
+    pub(crate) fn found(&mut self, part: &Part, now: Instant) {
         if part.first > self.first || part.last + 1 < self.first {
             return;
         }
@@ -143,7 +143,7 @@ impl Pending {
 
     /// Returns the records to upload, or `None` if no upload is due. With `is_end`, all entries are
     /// due at once.
-    pub fn due(
+    pub(crate) fn due(
         &self,
         period: Duration,
         is_end: bool,
@@ -160,7 +160,7 @@ impl Pending {
     }
 
     /// Drops what this member has uploaded.
-    pub fn uploaded(&mut self, part: &Part, now: Instant) {
+    pub(crate) fn uploaded(&mut self, part: &Part, now: Instant) {
         self.turn = UploadTurn::Working;
         self.drop_until(part, now);
     }

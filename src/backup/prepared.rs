@@ -19,10 +19,10 @@ use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Reach;
 use super::timeline::{Period, Target, Unrecoverable};
 use super::tools::Tools;
+use crate::base::member::ClusterId;
+use crate::base::pb::backuppb::Mark;
+use crate::base::util::moment::Moment;
 use crate::etcd::Minor;
-use crate::member::ClusterId;
-use crate::pb::backuppb::Mark;
-use crate::util::moment::Moment;
 
 /// A plan, completed by the facts that only the content of a few parts shows.
 #[derive(Debug)]

@@ -13,16 +13,16 @@ use super::object::Part;
 use super::part::{PartContent, PartError};
 use super::store::{Store, StoreError};
 use super::tools::{Tools, ToolsError};
-use crate::data_dir::database::DatabaseError;
-use crate::data_dir::snapshot::hash;
-use crate::data_dir::wal::WalError;
+use crate::backup::data_dir::database::DatabaseError;
+use crate::backup::data_dir::snapshot::hash;
+use crate::backup::data_dir::wal::WalError;
+use crate::base::member::ClusterId;
+use crate::base::text::size;
 use crate::etcd::{Minor, Release};
-use crate::member::ClusterId;
-use crate::text::size;
 
 /// The progress of a recovery, for the person who waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub(crate) enum Progress {
     /// A full snapshot is being read. Has the bytes read, and the total.
     Snapshot(u64, u64),
     /// The WAL is being replayed. Has the current index, and the last index.
@@ -42,7 +42,7 @@ impl fmt::Display for Progress {
 
 /// A recovered database, in a directory of its own.
 #[derive(Clone, Debug)]
-pub struct Recovered {
+pub(crate) struct Recovered {
     /// The file.
     pub database: PathBuf,
     /// Index of the last entry of the original WAL that the database contains.
@@ -53,7 +53,7 @@ pub struct Recovered {
 
 /// Why a moment can't be recovered.
 #[derive(Debug, thiserror::Error)]
-pub enum ReplayError {
+pub(crate) enum ReplayError {
     /// The store can't be read.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -121,7 +121,7 @@ pub enum ReplayError {
 }
 
 /// A database that goes through a cluster's history, in a directory of its own.
-pub struct Recovery<'a> {
+pub(crate) struct Recovery<'a> {
     /// The store.
     pub store: &'a Store,
     /// The cluster that the backups belong to.
@@ -153,7 +153,7 @@ pub(crate) fn append_checksum(path: &Path) -> io::Result<()> {
 }
 
 /// Reads a part of a cluster's WAL from a store.
-pub async fn read_part(
+pub(crate) async fn read_part(
     store: &Store,
     cluster: ClusterId,
     part: &Part,

@@ -23,14 +23,14 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::request::{NO_SPACE, disarm, end_marks, track_alarms};
 use super::tools::{Etcd, Member, Tools, ToolsError, reserve_port};
-use crate::data_dir::{database, wal};
+use crate::backup::data_dir::{database, wal};
+use crate::base::member::{ClusterId, MemberId};
+use crate::base::pb::etcdserverpb::AlarmMember;
+use crate::base::pb::walpb::{Append, Entry};
+use crate::base::text::causes;
+use crate::base::text::tail;
 use crate::etcd::Release;
 use crate::etcd_client::endpoint::KeyHash;
-use crate::member::{ClusterId, MemberId};
-use crate::pb::etcdserverpb::AlarmMember;
-use crate::pb::walpb::{Append, Entry};
-use crate::text::causes;
-use crate::text::tail;
 
 /// raft's number for a message with entries.
 const APPEND_MESSAGE: i32 = 3;

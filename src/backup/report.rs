@@ -10,9 +10,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::ship::{FAULT_MAX, State};
-use crate::kubernetes::{Cluster, Target};
-use crate::member::{BACKUP_REPORT, BackupReport, format};
-use crate::text::{escaped, shortened};
+use crate::base::kubernetes::{Cluster, Target};
+use crate::base::member::{BACKUP_REPORT, BackupReport, format};
+use crate::base::text::{escaped, shortened};
 
 /// How much newer a backup must be for another report. A report makes the controller write the
 /// Etcd's status.
@@ -24,7 +24,7 @@ const FAULT_DELAY: Duration = Duration::from_secs(15);
 
 /// The pod that a backup runs in.
 #[derive(Clone, Debug)]
-pub struct OwnPod {
+pub(crate) struct OwnPod {
     /// The pod's namespace.
     pub namespace: String,
     /// The pod's name.

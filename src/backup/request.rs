@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use prost::Message as _;
 
-use crate::pb::walpb::operation;
-use crate::pb::walpb::{
+use crate::base::pb::walpb::operation;
+use crate::base::pb::walpb::{
     Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader,
 };
-use crate::text::{printable, quoted};
+use crate::base::text::{printable, quoted};
 
 /// A member with this id never exists. An alarm of this member marks the end of a replay.
 const ABSENT_MEMBER: u64 = u64::MAX;
@@ -23,7 +23,7 @@ const ALARM_BYTES_MAX: usize = 512;
 
 /// Returns whether an entry must be replayed. Other entries are about the members of the old
 /// cluster, or are requests of the v2 API, which etcd 3.7 can't read.
-pub fn is_replayed(entry: &Entry) -> bool {
+pub(crate) fn is_replayed(entry: &Entry) -> bool {
     decode_replayed(entry).is_some()
 }
 
@@ -102,7 +102,7 @@ fn is_login(entry: &Entry) -> bool {
 
 /// What a request does, for a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Description {
+pub(crate) struct Description {
     /// The action and the keys of the request.
     pub text: String,
     /// The keys that the request writes or deletes. A range has both ends.
@@ -112,7 +112,7 @@ pub struct Description {
 impl Description {
     /// Describes an entry of the WAL. Returns `None` if the entry changes nothing that people
     /// store, such as an entry that extends a lease or is about members.
-    pub fn of(entry: &Entry) -> Option<Self> {
+    pub(crate) fn of(entry: &Entry) -> Option<Self> {
         let request = decode_replayed(entry)?;
         let mut keys = Vec::new();
         let text = if let Some(put) = request.put {
@@ -151,7 +151,7 @@ impl Description {
 
     /// Whether the request writes or deletes a key that begins with `prefix`. Every request matches
     /// an empty prefix.
-    pub fn concerns(&self, prefix: &[u8]) -> bool {
+    pub(crate) fn concerns(&self, prefix: &[u8]) -> bool {
         prefix.is_empty()
             || self.keys.iter().any(|(from, to)| {
                 let ends_before = !to.is_empty() && to.as_slice() != [0] && to.as_slice() <= prefix;
@@ -220,7 +220,7 @@ fn format_key(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pb::walpb::{Compaction, Empty, LeaseGrant, Put, Txn};
+    use crate::base::pb::walpb::{Compaction, Empty, LeaseGrant, Put, Txn};
 
     fn entry(request: Request) -> Entry {
         let request = Request { header: Some(RequestHeader { id: 9 }), ..request };

@@ -14,11 +14,13 @@ use super::cursor::ScratchDatabase;
 use super::replay::{Progress, ReplayError, create_private};
 use super::salvage::replay;
 use super::tools::Tools;
-use crate::data_dir::database::DatabaseError;
-use crate::data_dir::doubt::Doubt;
-use crate::data_dir::salvage::{Alarms, Loss, Repairs, Suspects, mark_as_salvaged, write_empty};
-use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
-use crate::data_dir::witness::{Agreement, LogReach, Testimony, Witnesses};
+use crate::backup::data_dir::database::DatabaseError;
+use crate::backup::data_dir::doubt::Doubt;
+use crate::backup::data_dir::salvage::{
+    Alarms, Loss, Repairs, Suspects, mark_as_salvaged, write_empty,
+};
+use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
+use crate::backup::data_dir::witness::{Agreement, LogReach, Testimony, Witnesses};
 use crate::etcd::Minor;
 
 /// A state that the WAL can be replayed on.

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::prepared::Outcome;
 use super::replay::ReplayError;
 use super::tools::{BUMP, Member, Tools};
-use crate::data_dir::database;
+use crate::backup::data_dir::database;
 
 /// The revisions of recovered clusters count the microseconds since this time, 2026-01-01. For 285
 /// years, such revisions stay below 2^53, which JSON's readers keep exact.

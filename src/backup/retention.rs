@@ -12,7 +12,7 @@ use super::history::History;
 use super::label::Label;
 use super::object::{Full, Note, Object};
 use super::timeline::Timeline;
-use crate::member::ClusterId;
+use crate::base::member::ClusterId;
 
 /// For how long the last state of a replaced timeline stays. A cluster that was replaced by
 /// mistake, such as by an empty cluster, may have no other copy.
@@ -20,7 +20,7 @@ const REPLACED_RETENTION: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// Which full snapshots to keep. The policies are those of etcd-backup-restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fulls {
+pub(crate) enum Fulls {
     /// This number of the newest snapshots.
     Newest(usize),
     /// All snapshots of this hour, and the last snapshot of each earlier hour of today, of every
@@ -30,7 +30,7 @@ pub enum Fulls {
 
 /// What to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Retention {
+pub(crate) struct Retention {
     /// Which full snapshots.
     pub fulls: Fulls,
     /// For how long every moment stays recoverable.
@@ -86,7 +86,7 @@ fn period(taken: Timestamp, now: Timestamp) -> Option<RetentionPeriod> {
 impl Retention {
     /// Returns the objects that can be deleted, in an order in which the deletion may stop at any
     /// time.
-    pub fn expired(&self, timeline: &Timeline, now: Timestamp) -> Vec<Object> {
+    pub(crate) fn expired(&self, timeline: &Timeline, now: Timestamp) -> Vec<Object> {
         let begin = now.saturating_sub(self.log).unwrap_or(Timestamp::MIN);
         // This snapshot is needed to recover the beginning of the retention period.
         let needed =

@@ -17,10 +17,10 @@ use super::replay::{Recovered, ReplayError};
 use super::request::is_replayed;
 use super::timeline::Period;
 use super::tools::Tools;
-use crate::data_dir::database;
-use crate::data_dir::wal;
-use crate::data_dir::witness::LogReach;
-use crate::pb::etcdserverpb::{AlarmMember, AlarmType};
+use crate::backup::data_dir::database;
+use crate::backup::data_dir::wal;
+use crate::backup::data_dir::witness::LogReach;
+use crate::base::pb::etcdserverpb::{AlarmMember, AlarmType};
 
 /// Why a data directory can't be recovered.
 #[derive(Debug, thiserror::Error)]

@@ -6,7 +6,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::telemetry::warn;
+use crate::base::telemetry::warn;
 
 /// The prefix of a scratch directory's name.
 const PREFIX: &str = ".etcd-warden-scratch-";

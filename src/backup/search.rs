@@ -12,7 +12,7 @@ use super::replay::{ReplayError, parse_part};
 use super::request::{Description, revokes_lease};
 use super::store::Store;
 use super::timeline::Period;
-use crate::pb::backuppb::record::Content;
+use crate::base::pb::backuppb::record::Content;
 
 /// A request, and the period in which etcd applied the request.
 pub(crate) struct Applied {

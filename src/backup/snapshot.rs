@@ -18,12 +18,12 @@ use super::compression::{Block, Gzip};
 use super::object::Full;
 use super::request::V2_WARNING;
 use super::store::{Store, StoreError, Upload};
+use crate::base::member::{ClusterId, MemberId};
+use crate::base::pb::walpb::Entry;
+use crate::base::text::sha256;
+use crate::base::util::time::next_second;
 use crate::etcd_client::endpoint::{KeyHash, Snapshot};
 use crate::etcd_client::{Endpoint, Fault};
-use crate::member::{ClusterId, MemberId};
-use crate::pb::walpb::Entry;
-use crate::text::sha256;
-use crate::util::time::next_second;
 
 /// The version of a description.
 pub(super) const VERSION: u32 = 1;
@@ -72,7 +72,7 @@ pub struct Check {
 
 /// Why a full snapshot can't be taken.
 #[derive(Debug, thiserror::Error)]
-pub enum SnapshotError {
+pub(crate) enum SnapshotError {
     /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
     Etcd(#[from] Fault),
@@ -262,7 +262,7 @@ pub(super) async fn check(
 }
 
 /// Computes the checksum of a database that is followed by its checksum.
-pub struct Checked {
+pub(crate) struct Checked {
     context: Context,
     /// The last bytes so far. At the end of the input, these bytes are the checksum.
     last: Vec<u8>,
@@ -277,12 +277,12 @@ impl Default for Checked {
 
 impl Checked {
     /// Begins with nothing.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { context: Context::new(&SHA256), last: Vec::new(), size: 0 }
     }
 
     /// Adds the next bytes.
-    pub fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         self.last.extend(bytes);
         let length = self.last.len().saturating_sub(SHA256_OUTPUT_LEN);
         let database = self.last.drain(..length);
@@ -291,7 +291,7 @@ impl Checked {
     }
 
     /// Returns the size and the checksum of the database, or `None` if the checksum is wrong.
-    pub fn finish(self) -> Option<(u64, String)> {
+    pub(crate) fn finish(self) -> Option<(u64, String)> {
         let computed = self.context.finish();
         (computed.as_ref() == self.last).then(|| (self.size, HEXLOWER.encode(&self.last)))
     }

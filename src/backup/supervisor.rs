@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::backup::report::{self, OwnPod};
 use crate::backup::ship::State;
-use crate::kubernetes::Backoff;
-use crate::telemetry;
-use crate::util::signals::Signals;
+use crate::base::kubernetes::Backoff;
+use crate::base::telemetry;
+use crate::base::util::signals::Signals;
 
 /// The variable that marks a supervised backup process. Its value is why the previous process has
 /// exited, or is empty.

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 
 use super::object::{Full, Note, Object, Part};
-use crate::member::ClusterId;
-pub use crate::util::moment::Target;
+use crate::base::member::ClusterId;
+pub(crate) use crate::base::util::moment::Target;
 
 /// The backups of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Timeline {
+pub(crate) struct Timeline {
     /// The cluster.
     pub cluster: ClusterId,
     /// The cluster's full snapshots, the oldest first.
@@ -27,23 +27,16 @@ const SILENCE_MAX: SignedDuration = SignedDuration::from_mins(6);
 
 /// An unbroken period in which every moment can be recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Period {
+pub(crate) struct Period {
     /// The first moment.
     pub from: Timestamp,
     /// The last moment.
     pub until: Timestamp,
 }
 
-impl Period {
-    /// Whether a time is in the period.
-    pub fn contains(&self, time: Timestamp) -> bool {
-        self.from <= time && time <= self.until
-    }
-}
-
 /// Why a moment can't be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unrecoverable {
+pub(crate) enum Unrecoverable {
     /// There is no full snapshot.
     #[error("the store has no full snapshot of cluster {0}")]
     Empty(ClusterId),
@@ -66,7 +59,7 @@ fn format_periods(periods: &[Period]) -> String {
 }
 
 /// Sorts the objects of a store by cluster. The cluster with the newest backup comes last.
-pub fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
+pub(crate) fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
     let mut found: BTreeMap<ClusterId, Timeline> = BTreeMap::new();
     for object in objects {
         let (Object::Full(cluster, _) | Object::Part(cluster, _) | Object::Note(cluster, _)) =
@@ -91,12 +84,12 @@ pub fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
 
 impl Timeline {
     /// Returns the timeline of a cluster without backups.
-    pub const fn empty(cluster: ClusterId) -> Self {
+    pub(crate) const fn empty(cluster: ClusterId) -> Self {
         Self { cluster, fulls: Vec::new(), parts: Vec::new(), notes: Vec::new() }
     }
 
     /// Returns when the backups were last verified.
-    pub fn verified(&self) -> Option<Timestamp> {
+    pub(crate) fn verified(&self) -> Option<Timestamp> {
         let times = self.notes.iter().filter_map(|note| match note {
             Note::Verified { at, .. } => Some(*at),
             Note::FullWanted(_) | Note::Ended(_) | Note::Leads(_) => None,
@@ -105,14 +98,14 @@ impl Timeline {
     }
 
     /// Returns when the cluster's last backup process has exited, unless there are later backups.
-    pub fn ended(&self) -> Option<Timestamp> {
+    pub(crate) fn ended(&self) -> Option<Timestamp> {
         let times = self.notes.iter().filter_map(Note::ended);
         times.max().filter(|ended| self.newest().is_none_or(|newest| newest <= *ended))
     }
 
     /// Returns another cluster that is backed up to the same place, was there first, and is still
     /// being backed up. `others` are all clusters in the store.
-    pub fn rival<'t>(&self, others: &'t [Self], now: Timestamp) -> Option<&'t Self> {
+    pub(crate) fn rival<'t>(&self, others: &'t [Self], now: Timestamp) -> Option<&'t Self> {
         let first = |timeline: &Self| timeline.fulls.first().map(|full| full.taken);
         let was_first = |other: &&Self| {
             first(self).is_none_or(|own| first(other).is_some_and(|first| first < own))
@@ -131,7 +124,7 @@ impl Timeline {
     }
 
     /// Returns the WAL that follows a full snapshot without a gap, the oldest part first.
-    pub fn chain(&self, full: &Full) -> Vec<Part> {
+    pub(crate) fn chain(&self, full: &Full) -> Vec<Part> {
         let mut chain = Vec::new();
         let mut last = full.at_least;
         let mut until = full.taken;
@@ -149,12 +142,12 @@ impl Timeline {
     }
 
     /// Returns the newest moment that can be recovered, or `None` without a full snapshot.
-    pub fn newest(&self) -> Option<Timestamp> {
+    pub(crate) fn newest(&self) -> Option<Timestamp> {
         self.periods().last().map(|period| period.until)
     }
 
     /// Returns the periods that the snapshots and the WAL cover, the oldest first.
-    pub fn periods(&self) -> Vec<Period> {
+    pub(crate) fn periods(&self) -> Vec<Period> {
         Runs::from_parts(&self.parts).periods(&self.fulls)
     }
 }

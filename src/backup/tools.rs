@@ -13,8 +13,8 @@ use tokio::net::TcpSocket;
 use tokio::process::{Child, Command};
 
 use crate::backup::memory;
+use crate::base::text::tail;
 use crate::etcd::{Minor, Release};
-use crate::text::tail;
 
 /// The first minor that can replay a WAL without a cluster.
 const OLDEST_MINOR: Minor = Minor::new(3, 5);
@@ -24,7 +24,7 @@ const ALONE_NAME: &str = "alone";
 /// A URL at which nothing ever answers.
 const UNREACHABLE_URL: &str = "http://127.0.0.1:1";
 /// Lets the system choose a port.
-pub const ANY_PORT: &str = "http://127.0.0.1:0";
+pub(crate) const ANY_PORT: &str = "http://127.0.0.1:0";
 /// The subcommand of `backup` that runs a program which exits with its parent.
 pub(crate) const EXEC: &str = "exec";
 
@@ -84,14 +84,14 @@ pub enum ToolsError {
 
 /// An etcd that serves no clients of its own, and is killed on drop.
 #[derive(Debug)]
-pub struct Etcd {
+pub(crate) struct Etcd {
     process: Child,
     log: PathBuf,
 }
 
 impl Etcd {
     /// Returns an error if etcd has exited.
-    pub fn check(&mut self) -> Result<(), ToolsError> {
+    pub(crate) fn check(&mut self) -> Result<(), ToolsError> {
         match self.process.try_wait() {
             Ok(Some(status)) if status.signal() == Some(Signal::KILL.as_raw()) => Err(ToolsError::Etcd {
                 what: "it was killed, probably for lack of memory: raise the limit, for an Etcd in \
@@ -105,14 +105,14 @@ impl Etcd {
     }
 
     /// Returns an error that quotes the end of etcd's log.
-    pub fn failed(&self, what: &str) -> ToolsError {
+    pub(crate) fn failed(&self, what: &str) -> ToolsError {
         let said = std::fs::read_to_string(&self.log).unwrap_or_default();
         ToolsError::Etcd { what: what.to_owned(), said: failure_reason(&said) }
     }
 
     /// Kills etcd. No write is incomplete afterwards, since etcd's database can be read at any
     /// time.
-    pub async fn kill(mut self) -> Result<(), ToolsError> {
+    pub(crate) async fn kill(mut self) -> Result<(), ToolsError> {
         let killed = self.process.kill().await;
         killed.map_err(|error| self.failed(&error.to_string()))
     }
@@ -120,7 +120,7 @@ impl Etcd {
 
 /// A member to create from a database.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub(crate) struct Member {
     /// The member's name.
     pub name: String,
     /// All members with their peer URLs: `a=http://…,b=http://…`.
@@ -140,13 +140,18 @@ pub(super) const BUMP: u64 = 1_000_000_000;
 
 impl Member {
     /// Returns the first member of a recovered cluster.
-    pub fn restored(name: &str, initial_cluster: String, peer_urls: String, token: String) -> Self {
+    pub(crate) fn restored(
+        name: &str,
+        initial_cluster: String,
+        peer_urls: String,
+        token: String,
+    ) -> Self {
         Self { name: name.to_owned(), initial_cluster, peer_urls, token, revision_bump: Some(BUMP) }
     }
 
     /// Returns a member that no peer can reach, in a cluster with `others` further members that
     /// never exist.
-    pub fn alone(others: u16) -> Self {
+    pub(crate) fn alone(others: u16) -> Self {
         let others =
             (1..=others).map(|number| format!(",{number}=http://127.0.0.1:{}", number + 1));
         Self {
@@ -186,12 +191,6 @@ impl Tools {
         let mut command = command(launcher);
         command.args(["backup", EXEC, "--"]).arg(path);
         command
-    }
-
-    /// Starts etcd with a data directory that [`Tools::restore`] has created. No peer can reach
-    /// this etcd.
-    pub fn start(&self, data: &Path, client_url: &str, log: &Path) -> Result<Etcd, ToolsError> {
-        self.spawn(self.command(&self.etcd), data, [client_url, ANY_PORT], log)
     }
 
     /// Starts an etcd that receives entries at `peer_url`, and keeps few entries.
@@ -252,7 +251,7 @@ impl Tools {
     }
 
     /// Creates a data directory from a database.
-    pub async fn restore(
+    pub(crate) async fn restore(
         &self,
         database: &Path,
         directory: &Path,

@@ -19,8 +19,8 @@ use super::replay::{Recovered, Recovery, ReplayError, parse_part};
 use super::snapshot::Check;
 use super::store::Store;
 use super::timeline::Period;
-use crate::pb::backuppb::Mark;
-use crate::util::time::next_second;
+use crate::base::pb::backuppb::Mark;
+use crate::base::util::time::next_second;
 
 /// What was verified of a timeline.
 #[derive(Clone, Debug)]

@@ -18,12 +18,12 @@ use crate::agent::report::api::{ApiServer, Identity};
 use crate::agent::report::probes;
 use crate::agent::run::{Agent, Context};
 use crate::agent::volume::Volume;
+use crate::base::kubernetes::Cluster;
+use crate::base::member::security::{PASSWORD, ROOT};
+use crate::base::member::{PasswordRef, Scheme};
+use crate::base::telemetry::{self, Format};
+use crate::base::util::signals::Signals;
 use crate::etcd_client::EtcdUser;
-use crate::kubernetes::Cluster;
-use crate::member::security::{PASSWORD, ROOT};
-use crate::member::{PasswordRef, Scheme};
-use crate::telemetry::{self, Format};
-use crate::util::signals::Signals;
 
 use super::{Failure, failed, run_until_done};
 

@@ -5,9 +5,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 use super::agent::in_url;
+use crate::base::pki::{Done, Files};
 use crate::etcd::Operator;
-use crate::pki::{Done, Files};
-use crate::server::Addresses;
+use crate::webhook::server::Addresses;
 
 /// A review of an Etcd with several mistakes.
 const FAULTY_REVIEW: &str = r#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","request":{"uid":"try-it","kind":{"group":"druid.gardener.cloud","version":"v1alpha1","kind":"Etcd"},"resource":{"group":"druid.gardener.cloud","version":"v1alpha1","resource":"etcds"},"namespace":"default","name":"main","operation":"CREATE","userInfo":{"username":"me"},"object":{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd","metadata":{"name":"main","namespace":"default"},"spec":{"labels":{"app":"etcd"},"selector":{"matchLabels":{"app":"etcd"}},"etcd":{},"backup":{},"replicas":-1}}}}"#;

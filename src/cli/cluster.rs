@@ -12,19 +12,20 @@ use zeroize::Zeroizing;
 
 use super::readiness;
 use super::values::{duration, duration_up_to};
-use crate::admission::{Policy, Stored};
+use crate::base::kubernetes::{Cluster, ConnectError};
+use crate::base::lease::{Elector, KubernetesLease, Timing};
+use crate::base::pki::managed;
+use crate::base::pki::managed::{Access, Keeper, Leaf, Leaves, Status};
+use crate::base::{kubernetes, lease, telemetry};
+use crate::controller;
 use crate::controller::{Controller, render};
 use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
 use crate::etcd::checks::Quantity;
 use crate::etcd::is_rfc1123_label;
 use crate::etcd::namespaces::Namespaces;
-use crate::kubernetes::{Cluster, ConnectError};
-use crate::lease::{Elector, KubernetesLease, Timing};
-use crate::pki::managed;
-use crate::pki::managed::{Access, Keeper, Leaf, Leaves, Status};
-use crate::server::{Attached, CertificateHandle, Shutdown, Work};
-use crate::stored_etcds::{self, Etcds, StoredFindings, WatchedEtcd};
-use crate::{controller, kubernetes, lease, telemetry};
+use crate::webhook::admission::{Policy, Stored};
+use crate::webhook::server::{Attached, CertificateHandle, Shutdown, Work};
+use crate::webhook::stored_etcds::{self, Etcds, StoredFindings, WatchedEtcd};
 
 /// Help heading of the flags about the cluster.
 pub(super) const CLUSTER: &str = "Cluster";
@@ -315,7 +316,7 @@ impl ControllerArgs {
                 assigns_users: self.member_user == "assigned",
                 init_resources: self.init_resources.iter().cloned().collect(),
                 drain_seconds: Some(self.member_drain_time.as_secs())
-                    .filter(|seconds| *seconds != crate::member::DRAIN_SECONDS),
+                    .filter(|seconds| *seconds != crate::base::member::DRAIN_SECONDS),
                 reconnect_time: self.client_reconnect_time,
             },
             concurrent_upgrades: Some(self.concurrent_upgrades),

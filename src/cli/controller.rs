@@ -2,13 +2,13 @@
 
 use std::net::SocketAddr;
 
-use crate::server::ProbeServer;
+use crate::webhook::server::ProbeServer;
 
 use super::cluster::{BackgroundTasks, ClusterArgs, ControllerArgs};
 use super::logs::LogArgs;
 use super::values::address;
 use super::{Failure, NAME, environment, failed, run_until_done, usage};
-use crate::util::signals::Signals;
+use crate::base::util::signals::Signals;
 
 /// The flags of `controller`.
 #[derive(Debug, clap::Args)]

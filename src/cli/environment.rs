@@ -8,8 +8,8 @@ use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Command, Error};
 
-use crate::text::escaped;
-use crate::text::typos::rank_similar;
+use crate::base::text::escaped;
+use crate::base::text::typos::rank_similar;
 
 /// Prefix of every flag's variable.
 const PREFIX: &str = "ETCD_WARDEN_";

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use super::values::duration;
 use super::{Failure, usage};
+use crate::admin::import::{Dialler, discover_endpoints};
+use crate::base::text::file::FileText;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{ClientFactory, EtcdUser};
-use crate::import::{Dialler, discover_endpoints};
-use crate::text::file::FileText;
 
 const CONNECTION: &str = "Connection, as for etcdctl";
 
@@ -142,8 +142,8 @@ mod tests {
     use std::time::SystemTime;
 
     use super::*;
-    use crate::pki;
-    use crate::text::testing::saved_by_powershell;
+    use crate::base::pki;
+    use crate::base::text::testing::saved_by_powershell;
 
     #[test]
     fn certificates_that_powershell_saved_are_read() {

@@ -11,14 +11,14 @@ use super::which::EtcdArgs;
 use super::{Failure, failed, run_until_done, usage};
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::report::api::{ApiServer, Identity};
+use crate::base::kubernetes::Cluster;
+use crate::base::member::security::ROOT;
+use crate::base::member::{PasswordRef, TlsFiles};
+use crate::base::text::escaped;
 use crate::controller::Etcd;
 use crate::controller::render::{PROGRAM_DIRECTORY, root_password};
 use crate::etcd::desired::CONTAINER;
 use crate::etcd::{MemberReadiness, MemberUrl};
-use crate::kubernetes::Cluster;
-use crate::member::security::ROOT;
-use crate::member::{PasswordRef, TlsFiles};
-use crate::text::escaped;
 
 /// The flags of `etcdctl`.
 #[derive(Debug, clap::Args)]

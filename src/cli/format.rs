@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 
 use super::Failure;
-use crate::text::is_unsafe;
+use crate::base::text::is_unsafe;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Output {

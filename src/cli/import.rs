@@ -12,11 +12,12 @@ use super::format::yaml;
 use super::output::print_as_is;
 use super::progress::{end_progress, show_items};
 use super::{Failure, run_until_done};
+use crate::admin::import::{Import, Survey, Wish, has_automatic_tls, plan};
 use crate::agent::membership::comparison::ComparisonOptions;
-use crate::import::{Import, Survey, Wish, has_automatic_tls, plan};
-use crate::member::comparison::Verdict;
-use crate::text::{counted, escaped, size};
-use crate::{manifest, telemetry};
+use crate::base::member::comparison::Verdict;
+use crate::base::telemetry;
+use crate::base::text::{counted, escaped, size};
+use crate::lint::manifest;
 
 const NEW: &str = "The new Etcd";
 

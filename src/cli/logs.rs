@@ -1,6 +1,6 @@
 //! The flags for the log of a long-running process.
 
-use crate::telemetry::{self, Format};
+use crate::base::telemetry::{self, Format};
 
 use super::Failure;
 
@@ -42,7 +42,7 @@ impl LogArgs {
         started.map_err(|_| {
             Failure::Usage(format!(
                 "--log-level {:?} is no filter: write error, warn, info or debug, or such as \
-                 info,etcd_warden::server=debug",
+                 info,etcd_warden::webhook::server=debug",
                 self.log_level
             ))
         })

@@ -1,4 +1,5 @@
-//! The command line, with one file per command.
+//! The command line: arguments and variables → a call to another part → printed output and an exit
+//! status. Each command has a file or a folder.
 
 mod agent;
 mod arguments;
@@ -46,7 +47,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use futures_util::future::LocalBoxFuture;
 
-use crate::telemetry;
+use crate::base::telemetry;
 
 /// Width of the help, which fits a terminal of 100 columns and a page of the manual.
 const HELP_WIDTH: usize = 98;
@@ -179,7 +180,7 @@ fn usage(why: impl Display) -> Failure {
 /// Runs the command that the arguments name, and returns the exit status. The first argument is the
 /// program's name.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    crate::util::crypto::install();
+    crate::base::util::crypto::install();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let done = match backup::intercept(&arguments) {
         Some(done) => done,

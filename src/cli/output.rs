@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::{Failure, HELP_WIDTH, failed, usage};
-use crate::diagnostics::text::Style;
+use crate::lint::diagnostics::text::Style;
 
 /// The flag of every command that prints in colours.
 #[derive(Clone, Copy, Debug, clap::Args)]

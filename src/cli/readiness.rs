@@ -5,10 +5,10 @@ use std::time::SystemTime;
 
 use tokio::sync::watch;
 
+use crate::base::pki::managed::{self, Status};
 use crate::controller;
-use crate::pki::managed::{self, Status};
-use crate::server::{Condition, State};
-use crate::stored_etcds::{Etcds, Health};
+use crate::webhook::server::{Condition, State};
+use crate::webhook::stored_etcds::{Etcds, Health};
 
 /// A condition with a name, whose state a function returns.
 struct Check<F>(&'static str, F);

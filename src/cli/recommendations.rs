@@ -7,10 +7,10 @@ use super::format::Output;
 use super::output::print_as_is;
 use super::which::Selection;
 use super::{Failure, run_until_done};
+use crate::admin::overview::sentence;
+use crate::base::text::escaped;
 use crate::controller::Etcd;
 use crate::etcd::Recommendation;
-use crate::overview::sentence;
-use crate::text::escaped;
 
 /// The flags of `recommendations`.
 #[derive(Debug, clap::Args)]

@@ -13,16 +13,16 @@ use super::output::{ColorArgs, print_as_is};
 use super::review::read;
 use super::rules::LevelArgs;
 use super::{Failure, failed, run_until_done, usage};
+use crate::base::member::stamp::VALID;
+use crate::base::member::{MEMBER_REPORT, Report as MemberReport};
+use crate::base::telemetry;
+use crate::base::text::escaped;
 use crate::controller::preview;
-use crate::diagnostics::{Level, Report, Source, text};
 use crate::etcd::raw::at;
+use crate::lint::diagnostics::{Level, Report, Source, text};
 use crate::lint::discovery::files::STDIN;
 use crate::lint::objects::Objects;
 use crate::lint::{Filter, Lint};
-use crate::member::stamp::VALID;
-use crate::member::{MEMBER_REPORT, Report as MemberReport};
-use crate::telemetry;
-use crate::text::escaped;
 
 /// The images in `manifests/standalone`.
 const ETCD_IMAGE: &str = "gcr.io/etcd-development/etcd:v3.6.16";

@@ -9,9 +9,9 @@ use jiff::Timestamp;
 use super::output::print_as_is;
 use super::which::EtcdArgs;
 use super::{Failure, VERSION};
+use crate::admin::remote::report::Report;
 use crate::backup::replay::create_private;
-use crate::remote::report::Report;
-use crate::telemetry::warn;
+use crate::base::telemetry::warn;
 
 /// The flags of `report`.
 #[derive(Debug, clap::Args)]

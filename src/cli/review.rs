@@ -6,11 +6,11 @@ use super::format::pretty_json;
 use super::lint::namespace;
 use super::output::print_as_is;
 use super::{Failure, usage};
-use crate::diagnostics::Source;
+use crate::base::telemetry;
+use crate::base::text::escaped;
+use crate::lint::diagnostics::Source;
 use crate::lint::discovery::files::{Input, STDIN};
 use crate::lint::request::{ReviewRequest, ReviewedAction};
-use crate::telemetry;
-use crate::text::escaped;
 
 /// The flags of `review`.
 #[derive(Debug, clap::Args)]

@@ -4,9 +4,9 @@ use clap::builder::BoolishValueParser;
 
 use super::Failure;
 use super::cluster::AllowanceArgs;
-use crate::admission::Policy;
 use crate::lint::find;
 use crate::rules::{Levels, Setting, SettingError, Settings};
+use crate::webhook::admission::Policy;
 
 /// Help heading of these flags.
 pub(super) const RULES: &str = "Rules";

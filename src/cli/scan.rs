@@ -11,14 +11,14 @@ use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
 use super::which::{ClusterAccess, WHICH};
 use super::{Failure, run_until_done, usage};
-use crate::admission::{Policy, Scanned};
-use crate::kubernetes::CallError;
-use crate::remote::RemoteError;
+use crate::admin::remote::RemoteError;
+use crate::base::kubernetes::CallError;
+use crate::base::telemetry::warn;
+use crate::base::text::{counted, escaped, quoted};
 use crate::rules::{Levels, RuleLevel, Settings, list_enforcers};
-use crate::stored_etcds::scan::{Scan, ScanFinding};
-use crate::stored_etcds::{WatchedEtcd, has_own_crd, list};
-use crate::telemetry::warn;
-use crate::text::{counted, escaped, quoted};
+use crate::webhook::admission::{Policy, Scanned};
+use crate::webhook::stored_etcds::scan::{Scan, ScanFinding};
+use crate::webhook::stored_etcds::{WatchedEtcd, has_own_crd, list};
 
 /// The flags of `scan`.
 #[derive(Debug, clap::Args)]

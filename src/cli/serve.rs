@@ -12,11 +12,13 @@ use std::time::{Duration, SystemTime};
 use clap::ValueEnum;
 use clap::builder::BoolishValueParser;
 
-use crate::admission::{Audited, Enforcement, Policy};
-use crate::audit::{Format, Rotation, Target};
-use crate::pki::{self, Done, Files};
+use crate::base::pki::{self, Done, Files};
 use crate::rules::still_enforced;
-use crate::server::{self, Clients, Config, Limits, Rules, Server, Source, Tls, TlsVersion};
+use crate::webhook::admission::{Audited, Enforcement, Policy};
+use crate::webhook::audit::{Format, Rotation, Target};
+use crate::webhook::server::{
+    self, Clients, Config, Limits, Rules, Server, Source, Tls, TlsVersion,
+};
 
 use super::cluster::{
     self, BackgroundTasks, CLUSTER, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs,
@@ -25,8 +27,8 @@ use super::logs::LogArgs;
 use super::rules::{NamesNothing, RULES, RulesArgs, given, names_nothing};
 use super::values::{address, at_least_one, bytes, duration, website};
 use super::{Failure, NAME, banner, environment, failed, run_until_done, stored, usage};
-use crate::telemetry;
-use crate::util::signals::Signals;
+use crate::base::telemetry;
+use crate::base::util::signals::Signals;
 
 /// The flags of `serve`.
 #[derive(Debug, clap::Args)]
@@ -341,7 +343,7 @@ impl StdoutUse {
 pub(super) fn run(mut args: Args) -> Result<(), Failure> {
     check_flags(&args).map_err(usage)?;
     if args.prints_audit_log() && StdoutUse::from_args(&args) == StdoutUse::Terminal {
-        args.logs.omit("etcd_warden::server::log");
+        args.logs.omit("etcd_warden::webhook::server::log");
     }
 
     args.logs.start()?;

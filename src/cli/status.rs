@@ -12,9 +12,9 @@ use super::output::{ColorArgs, print_as_is, reader_is_gone};
 use super::values::duration;
 use super::which::Selection;
 use super::{Failure, run_until_done};
-use crate::overview::row::{Row, ranked, table};
-use crate::overview::{Ages, Line, Mark};
-use crate::remote::{ControllerLease, Named};
+use crate::admin::overview::row::{Row, ranked, table};
+use crate::admin::overview::{Ages, Line, Mark};
+use crate::admin::remote::{ControllerLease, Named};
 
 const WATCHING: &str = "Watching";
 const OUTPUT: &str = "Output";

@@ -8,8 +8,8 @@ use super::Failure;
 use crate::etcd::KIND;
 use crate::etcd::raw::{at, items_of};
 use crate::lint::discovery::files::Input;
-use crate::manifest;
-use crate::stored_etcds::WatchedEtcd;
+use crate::lint::manifest;
+use crate::webhook::stored_etcds::WatchedEtcd;
 
 /// Reads Etcds that are YAML documents, items of a `List`, or items of an array.
 pub(super) fn read(file: &Path) -> Result<Vec<WatchedEtcd>, Failure> {

@@ -11,9 +11,9 @@ use super::backup::{StoreAccess, StoreName};
 use super::output::print_as_is;
 use super::which::ClusterAccess;
 use super::{Failure, failed, run_until_done, usage};
-use crate::telemetry::warn;
-use crate::ui::{Backups, Fleet, FollowError, Rejected, Sources, serve};
-use crate::util::signals::Signals;
+use crate::admin::ui::{Backups, Fleet, FollowError, Rejected, Sources, serve};
+use crate::base::telemetry::warn;
+use crate::base::util::signals::Signals;
 
 const SHOWN: &str = "What to show";
 

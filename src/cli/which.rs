@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::{Failure, failed};
-use crate::kubernetes::{CallError, Cluster};
-use crate::remote::{Named, RemoteError};
-use crate::text::escaped;
+use crate::admin::remote::{Named, RemoteError};
+use crate::base::kubernetes::{CallError, Cluster};
+use crate::base::text::escaped;
 use kube::core::DynamicObject;
 
 pub(super) const WHICH: &str = "Which Etcd";

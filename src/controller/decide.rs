@@ -42,16 +42,16 @@ const REQUEUE_IDLE: Duration = Duration::from_mins(10);
 
 /// What the controller does about an Etcd.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Reconciled {
+pub(crate) struct Reconciled {
     /// The Etcd from which the decision was made.
     pub(super) etcd: Etcd,
     /// The status is written first, since it records stages and attempts to bootstrap.
-    pub(super) status: OwnedStatus,
+    pub(crate) status: OwnedStatus,
     /// Copies the status into the status record, before the other writes.
     pub(super) record: Option<Write>,
     pub(super) writes: Vec<Write>,
     pub(super) events: Vec<EtcdEvent>,
-    pub(super) progress: Vec<(Mechanism, Progress)>,
+    pub(crate) progress: Vec<(Mechanism, Progress)>,
     /// The highest risk of the status and the writes.
     pub(super) risk: Risk,
     /// The templates that the decision counts on without a trial. The decision isn't carried out
@@ -70,7 +70,7 @@ pub(super) struct Untried {
 }
 
 /// Decides what is to be done about an Etcd.
-pub(super) fn decide(inputs: Inputs) -> Reconciled {
+pub(crate) fn decide(inputs: Inputs) -> Reconciled {
     // What is collected depends on the status, so the next reconciliation goes on from here.
     if let Some(status) = inputs.recall_status() {
         return Reconciled::new(

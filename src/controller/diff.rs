@@ -61,7 +61,7 @@ impl Difference {
 /// How the API server has changed the objects that were applied last, by kind and name. The
 /// controller accepts these changes: a webhook or a platform would make the same change again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Adjustments(BTreeMap<String, Vec<Difference>>);
+pub(crate) struct Adjustments(BTreeMap<String, Vec<Difference>>);
 
 /// A mutating webhook has changed an essential field of an applied object.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

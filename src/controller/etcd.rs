@@ -85,7 +85,7 @@ impl Etcd {
     }
 
     /// Returns namespace and name.
-    pub(super) fn key(&self) -> (String, String) {
+    pub(crate) fn key(&self) -> (String, String) {
         (self.namespace.clone(), self.name.clone())
     }
 
@@ -95,7 +95,7 @@ impl Etcd {
     }
 
     /// Returns a member's name in etcd's member list.
-    pub fn member(&self, ordinal: u32) -> String {
+    pub(crate) fn member(&self, ordinal: u32) -> String {
         match &self.spec.member_name_prefix {
             Some(prefix) => format!("{prefix}-{}-{ordinal}", self.name),
             None => format!("{}-{ordinal}", self.name),
@@ -108,7 +108,7 @@ impl Etcd {
     }
 
     /// Returns the ordinal of a member, or `None` if no member of this Etcd can have the name.
-    pub fn ordinal(&self, member: &str) -> Option<u32> {
+    pub(crate) fn ordinal(&self, member: &str) -> Option<u32> {
         let names =
             MemberNames { prefix: self.spec.member_name_prefix.as_deref(), name: &self.name };
         names.ordinal(member).and_then(|ordinal| u32::try_from(ordinal).ok())
@@ -136,12 +136,12 @@ impl Etcd {
     }
 
     /// Whether the Etcd has the controller's finalizer.
-    pub fn has_finalizer(&self) -> bool {
+    pub(crate) fn has_finalizer(&self) -> bool {
         self.finalizers.iter().any(|finalizer| finalizer == LEAVE_FINALIZER)
     }
 
     /// Whether the administrator allows the shared cluster to lose its quorum.
-    pub fn allows_quorum_loss(&self) -> bool {
+    pub(crate) fn allows_quorum_loss(&self) -> bool {
         self.annotations.get(ALLOW_QUORUM_LOSS).is_some_and(|value| value == "true")
     }
 }

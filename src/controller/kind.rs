@@ -51,7 +51,7 @@ impl Kind {
     }
 
     /// Returns the value of the field `kind`.
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::ServiceAccount => "ServiceAccount",
             Self::Role => "Role",
@@ -90,7 +90,7 @@ impl Kind {
 /// Any resource that the controller reads or writes by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(test, derive(strum::EnumIter))]
-pub(super) enum Resource {
+pub(crate) enum Resource {
     #[cfg_attr(test, strum(disabled))]
     Object(Kind),
     Pod,
@@ -105,7 +105,7 @@ pub(super) enum Resource {
 
 #[cfg(test)]
 impl Resource {
-    pub(super) fn all() -> impl Iterator<Item = Self> {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
         <Self as strum::IntoEnumIterator>::iter().chain(Kind::ALL.map(Self::Object))
     }
 }

@@ -1,5 +1,5 @@
-//! The controller: runs the cluster of each admitted `Etcd`, and reports the cluster's state in the
-//! Etcd's status.
+//! Runs the cluster of each Etcd: watched objects → `observe` → `change` → the gate in `plan` →
+//! `status` → requests to the API server.
 //!
 //! A module imports only those above it. All but `reconcile` and `apply` are free of I/O.
 //!
@@ -18,40 +18,38 @@
 //! | `apply` | watches, and requests to the API server |
 
 mod apply;
-mod change;
-mod decide;
+pub(crate) mod change;
+pub(crate) mod decide;
 mod diff;
 mod etcd;
-mod kind;
+pub(crate) mod kind;
 pub(crate) mod observe;
-mod ops_task;
-mod plan;
-mod problem;
-mod reconcile;
-pub mod render;
-mod safeguard;
+pub(crate) mod ops_task;
+pub(crate) mod plan;
+pub(crate) mod problem;
+pub(crate) mod reconcile;
+pub(crate) mod render;
+pub(crate) mod safeguard;
 #[cfg(test)]
 mod sample;
-mod secret;
-pub mod status;
+pub(crate) mod secret;
+pub(crate) mod status;
 mod stored_results;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
-pub use apply::{Controller, Health, Metrics, etcds};
+pub use apply::Metrics;
+pub(crate) use apply::{Controller, Health, etcds};
 pub(crate) use apply::{find_refusal, preview, preview_takeover};
-pub use change::operation::operation_kinds;
 pub(crate) use change::{operation, takeover};
-pub use etcd::{Etcd, Unreadable};
+pub use etcd::Etcd;
+pub(crate) use etcd::Unreadable;
 pub use kind::Kind;
 pub(crate) use observe::node::{how_to_fence, lost_node};
-pub use observe::{HeldPermit, LiveObject, ReportState, SEE_STATUS, clusters};
-pub use ops_task::OpsTask;
-pub(crate) use ops_task::{TASKS, ops_tasks};
-pub use plan::VersionedRef;
-pub use problem::{Problem, ProblemCode};
-pub use secret::Secret;
-pub use status::{EtcdEvent, conditions_written as conditions, time};
+pub(crate) use observe::{ReportState, SEE_STATUS, clusters};
+pub(crate) use ops_task::{OpsTask, TASKS, ops_tasks};
+pub use status::conditions_written as conditions;
+pub(crate) use status::time;
 
 /// The default name of the Lease that the active controller holds.
 pub(crate) const LEASE: &str = "etcd-warden-loop";

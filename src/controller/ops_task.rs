@@ -45,7 +45,7 @@ pub(super) fn snapshot_time(etcd: &Etcd) -> u64 {
 }
 
 /// Returns a task about a full snapshot of an Etcd.
-pub(super) fn full_snapshot(etcd: &Etcd, name: &str) -> DynamicObject {
+pub(crate) fn full_snapshot(etcd: &Etcd, name: &str) -> DynamicObject {
     // The CRD accepts no shorter time.
     let time = snapshot_time(etcd).max(120);
     let snapshot = json!({"type": "full", "timeoutSecondsFull": time});
@@ -55,7 +55,7 @@ pub(super) fn full_snapshot(etcd: &Etcd, name: &str) -> DynamicObject {
 
 /// An `EtcdOpsTask`.
 #[derive(Clone, Debug, PartialEq)]
-pub struct OpsTask {
+pub(crate) struct OpsTask {
     pub(crate) name: String,
     pub(super) namespace: String,
     pub(crate) uid: String,
@@ -109,7 +109,7 @@ impl TaskStatus {
 
 impl OpsTask {
     /// Reads an object of the API server. What can't be read counts as absent.
-    pub fn read(object: &DynamicObject) -> Self {
+    pub(crate) fn read(object: &DynamicObject) -> Self {
         let metadata = object.metadata.clone();
         let part = |name| object.data.get(name).unwrap_or(&Value::Null);
         Self {

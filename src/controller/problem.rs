@@ -7,7 +7,7 @@ use super::kind::Kind;
 
 /// Something that failed, or can't be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub(crate) struct Problem {
     /// What failed.
     pub code: ProblemCode,
     /// How it failed, with the remedy.
@@ -16,14 +16,14 @@ pub struct Problem {
 
 impl Problem {
     /// Creates a problem.
-    pub fn new(code: ProblemCode, message: impl Into<String>) -> Self {
+    pub(crate) fn new(code: ProblemCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
 }
 
 /// What failed. `Display` gives the code in the status, such as `ERR_SYNC_STATEFULSET`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProblemCode {
+pub(crate) enum ProblemCode {
     /// The Etcd can't be read.
     Unreadable,
     /// The members' present configuration can't be read.

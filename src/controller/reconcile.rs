@@ -22,7 +22,7 @@ use super::status::EtcdEvent;
 use crate::etcd::OwnedStatus;
 
 /// The API server, from the view of one Etcd's reconciliation.
-pub(super) trait Environment {
+pub(crate) trait Environment {
     type Error;
     /// Held while a voter is taken away.
     type Lock;
@@ -53,7 +53,7 @@ pub(super) trait Environment {
 }
 
 /// Why a write has failed.
-pub(super) enum WriteError {
+pub(crate) enum WriteError {
     /// The object has changed since it was read. The next reconciliation sees how.
     Conflict,
     Failed(String),
@@ -64,7 +64,7 @@ pub(super) enum WriteError {
 /// What became of an Etcd's last writes. A restarted controller learns the same again by repeating
 /// the writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Memory {
+pub(crate) struct Memory {
     failures: Vec<Problem>,
     setback: Option<Setback>,
     secrets_fault: Option<String>,
@@ -75,7 +75,7 @@ pub(super) struct Memory {
 
 /// When an Etcd is reconciled again.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Again {
+pub(crate) enum Again {
     After(Duration),
     /// Writes have failed in the same way as before.
     WithBackoff(String),
@@ -83,7 +83,7 @@ pub(super) enum Again {
     Never,
 }
 
-pub(super) async fn reconcile<E: Environment>(
+pub(crate) async fn reconcile<E: Environment>(
     environment: &mut E,
     memory: &mut Memory,
 ) -> Result<Again, E::Error> {

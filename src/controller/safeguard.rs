@@ -4,7 +4,7 @@
 /// A check that is always on in the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(strum::EnumIter, strum::IntoStaticStr))]
-pub(super) enum Safeguard {
+pub(crate) enum Safeguard {
     /// A member is stopped for good only if the other voters are a quorum.
     CountVoters,
     /// All members of an Etcd stop only if the voters of others are a quorum.
@@ -62,7 +62,7 @@ pub(super) enum Safeguard {
 }
 
 #[cfg(test)]
-thread_local!(pub(super) static OFF: std::cell::Cell<Option<Safeguard>> = const {
+thread_local!(pub(crate) static OFF: std::cell::Cell<Option<Safeguard>> = const {
     std::cell::Cell::new(None)
 });
 

@@ -37,7 +37,7 @@ const FORMATTED_STRINGS: &[(&str, &str)] = &[
 
 /// Returns the sample's `spec` and `status`. The sample has no metadata, which the CRD doesn't
 /// describe.
-pub(in crate::controller) fn etcd() -> Value {
+pub(crate) fn etcd() -> Value {
     let schema = schema(Strength::Full, /* with_cel */ false).unwrap();
     ["spec", "status"]
         .into_iter()
@@ -72,13 +72,13 @@ fn sample_string(path: &str) -> &'static str {
 }
 
 /// A field of the sample: its path in the CRD, and its JSON pointer in the sample.
-pub(in crate::controller) struct Place {
-    pub(in crate::controller) path: String,
-    pub(in crate::controller) pointer: String,
+pub(crate) struct Place {
+    pub(crate) path: String,
+    pub(crate) pointer: String,
 }
 
 /// Lists every leaf of a part of the sample. Each of Kubernetes' own types counts as one leaf.
-pub(in crate::controller) fn places(value: &Value, part: &str) -> Vec<Place> {
+pub(crate) fn places(value: &Value, part: &str) -> Vec<Place> {
     let mut found = Vec::new();
     collect_leaves(value, part, "", &mut found);
     found

@@ -11,7 +11,7 @@ pub(super) type SecretData = BTreeMap<String, Zeroizing<Vec<u8>>>;
 /// A Secret, whose `Debug` output has no values.
 #[derive(Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Secret {
+pub(crate) struct Secret {
     /// The Secret's name.
     pub name: String,
     /// The resource version. `None` if the Secret is yet to be created.
@@ -37,7 +37,7 @@ impl Secret {
     }
 
     /// Returns a value as text, which is empty if the key is missing or the value isn't UTF-8.
-    pub(super) fn text(&self, key: &str) -> &str {
+    pub(crate) fn text(&self, key: &str) -> &str {
         self.get(key).and_then(|value| str::from_utf8(value).ok()).unwrap_or_default()
     }
 }

@@ -3,9 +3,9 @@
 
 use serde_json::{Map, Value};
 
+use crate::base::member::LastEntry;
 use crate::etcd::operation::OpStage;
 use crate::etcd::{Minor, Operation, OwnedStatus};
-use crate::member::LastEntry;
 
 /// Fills in the missing fields of the operations that haven't ended.
 pub(super) fn complete_operations(status: &mut OwnedStatus) {

@@ -26,7 +26,7 @@ use url::Host;
 /// A URL that has a scheme, a host and optionally a port, and nothing else. Two addresses are equal
 /// if they have the same scheme and the same [`Place`].
 #[derive(Clone, Debug)]
-pub struct Address {
+pub(crate) struct Address {
     /// Whether the scheme is `https`; otherwise the scheme is `http`.
     pub https: bool,
     /// DNS name in lower case, or IP address.
@@ -37,7 +37,7 @@ pub struct Address {
 
 impl Address {
     /// Parses a URL. The port is optional here; [`Self::with_port`] requires a port.
-    pub fn read(text: &str) -> Result<Self, Fault> {
+    pub(crate) fn read(text: &str) -> Result<Self, Fault> {
         match Self::read_usual(text) {
             Some(address) => Ok(address),
             None => Self::read_any(text),
@@ -76,10 +76,13 @@ impl Address {
     }
 
     /// Parses a URL that must have a port.
-    pub fn with_port(text: &str) -> Result<Self, Fault> {
+    pub(crate) fn with_port(text: &str) -> Result<Self, Fault> {
         let address = Self::read(text)?;
         if address.port.is_none() {
-            return Err(Fault::NoPort(crate::text::shortened(text, crate::text::VALUE_MAX)));
+            return Err(Fault::NoPort(crate::base::text::shortened(
+                text,
+                crate::base::text::VALUE_MAX,
+            )));
         }
         Ok(address)
     }
@@ -100,7 +103,7 @@ impl Address {
     }
 
     /// Returns where the URL leads.
-    pub fn place(&self) -> Place<'_> {
+    pub(crate) fn place(&self) -> Place<'_> {
         Place { host: self.comparable_host(), port: self.port }
     }
 
@@ -115,7 +118,7 @@ impl Address {
     }
 
     /// Returns why other pods can't reach this host, or `None` for a reachable host.
-    pub fn unreachable(&self) -> Option<&'static str> {
+    pub(crate) fn unreachable(&self) -> Option<&'static str> {
         match self.comparable_host() {
             ComparableHost::V4(ip) => unreachable_v4(ip),
             ComparableHost::V6(ip) => unreachable_v6(ip),
@@ -126,7 +129,7 @@ impl Address {
     }
 
     /// Returns the host's DNS name without a trailing dot, or `None` for an IP address.
-    pub fn name(&self) -> Option<&str> {
+    pub(crate) fn name(&self) -> Option<&str> {
         match self.comparable_host() {
             ComparableHost::Name(name) => Some(name),
             ComparableHost::V4(_) | ComparableHost::V6(_) => None,
@@ -153,7 +156,7 @@ impl fmt::Display for Address {
 
 /// Returns the canonical spelling of a URL: no surrounding white space, scheme and host in lower
 /// case, no lone `/` after the authority. Returns `None` if the text is invalid in any other way.
-pub fn canonical(text: &str) -> Option<String> {
+pub(crate) fn canonical(text: &str) -> Option<String> {
     let trimmed = text.trim();
     let bare = trimmed.strip_suffix('/').unwrap_or(trimmed);
     Address::read(bare).ok().map(|address| address.to_string())
@@ -194,7 +197,7 @@ impl PartialOrd for Address {
 /// Where a URL leads: a host and a port. The scheme, upper case, a trailing dot and the spelling of
 /// an IPv6 address make no difference. A missing port differs from every port, as in the CRD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Place<'a> {
+pub(crate) struct Place<'a> {
     host: ComparableHost<'a>,
     /// The port, if the URL has one.
     pub port: Option<u16>,
@@ -223,7 +226,7 @@ impl fmt::Display for ComparableHost<'_> {
 
 /// A peer URL or client URL from etcd or from a stored Etcd. The rules may reject such a URL.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum MemberUrl {
+pub(crate) enum MemberUrl {
     /// A URL that the rules accept.
     Address(Address),
     /// Any other text, in lower case.
@@ -232,7 +235,7 @@ pub enum MemberUrl {
 
 impl MemberUrl {
     /// Reads a URL.
-    pub fn read(text: &str) -> Self {
+    pub(crate) fn read(text: &str) -> Self {
         match Address::read(text) {
             Ok(address) => Self::Address(address),
             Err(_) => Self::Other(text.to_ascii_lowercase()),
@@ -240,7 +243,7 @@ impl MemberUrl {
     }
 
     /// Returns where the URL leads, or `None` for an invalid URL.
-    pub fn place(&self) -> Option<Place<'_>> {
+    pub(crate) fn place(&self) -> Option<Place<'_>> {
         match self {
             Self::Address(address) => Some(address.place()),
             Self::Other(_) => None,
@@ -248,12 +251,12 @@ impl MemberUrl {
     }
 
     /// Whether both URLs lead to the same host and port, or are the same text.
-    pub fn same_place(&self, other: &Self) -> bool {
+    pub(crate) fn same_place(&self, other: &Self) -> bool {
         self == other || self.place().is_some_and(|place| other.place() == Some(place))
     }
 
     /// Returns the host in the spelling of a certificate, or the whole text of an invalid URL.
-    pub fn host(&self) -> String {
+    pub(crate) fn host(&self) -> String {
         match self {
             Self::Address(address) => address.comparable_host().to_string(),
             Self::Other(text) => text.clone(),
@@ -316,7 +319,7 @@ fn read_scheme(scheme: &str) -> Result<bool, Fault> {
     } else if scheme.eq_ignore_ascii_case("http") {
         Ok(false)
     } else {
-        Err(Fault::Scheme(crate::text::shortened(scheme, 32)))
+        Err(Fault::Scheme(crate::base::text::shortened(scheme, 32)))
     }
 }
 
@@ -325,7 +328,7 @@ fn check_tail(tail: &str) -> Result<(), Fault> {
         None => Ok(()),
         Some('?') => Err(Fault::Query),
         Some('#') => Err(Fault::Fragment),
-        Some(_) => Err(Fault::Path(crate::text::shortened(tail, 64))),
+        Some(_) => Err(Fault::Path(crate::base::text::shortened(tail, 64))),
     }
 }
 
@@ -359,21 +362,21 @@ fn is_bare_ipv6(authority: &str) -> bool {
 }
 
 fn not_ipv6(host: &str) -> Fault {
-    Fault::NotIpv6(crate::text::shortened(host, 64))
+    Fault::NotIpv6(crate::base::text::shortened(host, 64))
 }
 
 fn read_port(text: &str) -> Result<u16, Fault> {
     let is_canonical = !text.starts_with('0') && text.bytes().all(|b| b.is_ascii_digit());
     match text.parse() {
         Ok(port) if is_canonical => Ok(port),
-        _ => Err(Fault::Port(crate::text::shortened(text, 32))),
+        _ => Err(Fault::Port(crate::base::text::shortened(text, 32))),
     }
 }
 
 /// Parses a host: an IPv6 address in brackets, an IPv4 address of four numbers, or a DNS name,
 /// which is converted to lower case.
 fn read_host(text: &str) -> Result<Host<String>, Fault> {
-    let shown = || crate::text::shortened(text, 64);
+    let shown = || crate::base::text::shortened(text, 64);
     if text.is_empty() {
         return Err(Fault::NoHost);
     }

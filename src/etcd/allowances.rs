@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::json::raw::at;
 use super::namespaces::Namespaces;
-use crate::text::phrase::{Phrase, bare, phrase, quote};
+use crate::base::text::phrase::{Phrase, bare, phrase, quote};
 
 /// The types of volumes that give a pod nothing but objects of its own namespace.
 pub(crate) const VOLUME_TYPES: [&str; 5] =

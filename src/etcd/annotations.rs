@@ -8,8 +8,8 @@ use super::{
     ALLOW_QUORUM_LOSS, DEFRAGMENT, DELETION_PROTECTION, LEAD, RESTART, RESTORE, RESTORE_PREFIX,
     is_key,
 };
-use crate::text::typos::is_similar;
-use crate::util::moment::Moment;
+use crate::base::text::typos::is_similar;
+use crate::base::util::moment::Moment;
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";

@@ -1,7 +1,7 @@
 //! The cipher suites that etcd knows: the suites of Go's `crypto/tls`.
 
-use crate::text::phrase::{Mistake, phrase, quote};
-use crate::text::typos::count_typos;
+use crate::base::text::phrase::{Mistake, phrase, quote};
+use crate::base::text::typos::count_typos;
 
 /// HTTP/2 requires one of these suites. Without one, etcd serves no client over TLS.
 pub(crate) const OF_HTTP2: [&str; 2] =
@@ -39,7 +39,8 @@ pub(crate) const SUITES: &[&str] = &[
 
 /// Names the first unknown suite in a list with commas, and the suite that was probably meant.
 pub(super) fn explain_unknown(list: &str) -> Option<Mistake> {
-    let unknown = crate::text::shortened(list.split(',').find(|name| !SUITES.contains(name))?, 80);
+    let unknown =
+        crate::base::text::shortened(list.split(',').find(|name| !SUITES.contains(name))?, 80);
     // OpenSSL has other names for the same suites.
     let spelt = unknown.to_uppercase().replace('-', "_");
     let nearest = SUITES.iter().min_by_key(|known| {

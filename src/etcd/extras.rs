@@ -9,8 +9,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::json::raw::{at, items_of};
-use crate::text::phrase::{Phrase, phrase, quote};
-use crate::text::{VALUE_MAX, escaped, quoted, shortened};
+use crate::base::text::phrase::{Phrase, phrase, quote};
+use crate::base::text::{VALUE_MAX, escaped, quoted, shortened};
 
 const RESERVED_VARIABLES: [&str; 7] =
     ["BASH_ENV", "ENV", "KUBECONFIG", "PATH", "POD_NAME", "POD_NAMESPACE", "POD_UID"];

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::resource::config::PEER_PORT;
-use crate::text::phrase::{Mistake, phrase, quote, value};
+use crate::base::text::phrase::{Mistake, phrase, quote, value};
 
 /// Maximum length of a URL in characters, as in the CRD.
 pub(super) const URL_MAX: usize = 2048;
@@ -11,7 +11,7 @@ pub(super) const URL_MAX: usize = 2048;
 /// Why a text isn't a valid peer URL or client URL. Displays as the second half of a message: the
 /// problem and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub(crate) enum Fault {
     /// More than 2,048 characters.
     Long(usize),
     /// White space or a control character.

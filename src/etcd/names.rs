@@ -4,13 +4,13 @@ use std::fmt;
 use std::net::IpAddr;
 
 /// Maximum length of an RFC 1123 label and of a label's value.
-pub const LABEL_MAX: usize = 63;
+pub(crate) const LABEL_MAX: usize = 63;
 /// Maximum length of an RFC 1123 subdomain.
 const SUBDOMAIN_MAX: usize = 253;
 
 /// Whether a name is an RFC 1123 label: 1 to 63 characters of `a-z 0-9 -`, alphanumeric at both
 /// ends.
-pub fn is_rfc1123_label(name: &str) -> bool {
+pub(crate) fn is_rfc1123_label(name: &str) -> bool {
     name.len() <= LABEL_MAX && is_label_text(name.as_bytes())
 }
 
@@ -25,13 +25,13 @@ fn is_lowercase_alphanumeric(byte: u8) -> bool {
 }
 
 /// Whether a name is a DNS-1035 label: an RFC 1123 label that begins with a letter.
-pub fn is_dns1035_label(name: &str) -> bool {
+pub(crate) fn is_dns1035_label(name: &str) -> bool {
     is_rfc1123_label(name) && name.starts_with(|first: char| first.is_ascii_lowercase())
 }
 
 /// Whether a name is an RFC 1123 subdomain: labels joined with dots, 253 characters at most. A
 /// label may be longer than 63 characters, as in Kubernetes' own check.
-pub fn is_rfc1123_subdomain(name: &str) -> bool {
+pub(crate) fn is_rfc1123_subdomain(name: &str) -> bool {
     // One pass, since each URL of a review is checked.
     let mut previous = b'.';
     for byte in name.bytes() {
@@ -51,7 +51,7 @@ pub fn is_rfc1123_subdomain(name: &str) -> bool {
 
 /// Whether a text is a valid key of a label or an annotation: a name of at most 63 characters of
 /// `A-Z a-z 0-9 - _ .`, alphanumeric at both ends, after an optional subdomain and `/`.
-pub fn is_qualified_name(key: &str) -> bool {
+pub(crate) fn is_qualified_name(key: &str) -> bool {
     match key.split_once('/') {
         Some((prefix, name)) => is_rfc1123_subdomain(prefix) && is_qualified_part(name),
         None => is_qualified_part(key),
@@ -59,7 +59,7 @@ pub fn is_qualified_name(key: &str) -> bool {
 }
 
 /// Whether a text is a valid value of a label: empty, or like the name in a key.
-pub fn is_label_value(value: &str) -> bool {
+pub(crate) fn is_label_value(value: &str) -> bool {
     value.is_empty() || is_qualified_part(value)
 }
 
@@ -90,7 +90,7 @@ fn is_qualified_part(text: &str) -> bool {
 
 /// The names of an Etcd's members: `<name>-<ordinal>`, or `<prefix>-<name>-<ordinal>`.
 #[derive(Clone, Copy, Debug)]
-pub struct MemberNames<'a> {
+pub(crate) struct MemberNames<'a> {
     /// `spec.memberNamePrefix`.
     pub prefix: Option<&'a str>,
     /// `metadata.name`.
@@ -100,7 +100,7 @@ pub struct MemberNames<'a> {
 impl MemberNames<'_> {
     /// Returns the ordinal in a member's name. Returns `None` if the name isn't one of this Etcd's.
     /// An ordinal is decimal, without leading zeros.
-    pub fn ordinal(&self, member: &str) -> Option<u64> {
+    pub(crate) fn ordinal(&self, member: &str) -> Option<u64> {
         let rest = match self.prefix {
             Some(prefix) => member.strip_prefix(prefix)?.strip_prefix('-')?,
             None => member,

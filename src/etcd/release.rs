@@ -15,17 +15,17 @@ pub struct Minor {
 
 impl Minor {
     /// The first minor that can't read requests of the v2 API in a write-ahead log.
-    pub const WITHOUT_V2: Self = Self::new(3, 7);
+    pub(crate) const WITHOUT_V2: Self = Self::new(3, 7);
 
     /// Creates a minor version.
-    pub const fn new(major: u64, minor: u64) -> Self {
+    pub(crate) const fn new(major: u64, minor: u64) -> Self {
         Self { major, minor }
     }
 
     /// Returns the version in an image's tag, such as `registry/etcd:v3.5.21` or `etcd:3.6.1-0`.
     /// Returns `None` if the image has no tag, or if the tag isn't an etcd version, such as
     /// etcd-wrapper's `v0.6.2`.
-    pub fn of_image(image: &str) -> Option<Self> {
+    pub(crate) fn of_image(image: &str) -> Option<Self> {
         let name = image.split_once('@').map_or(image, |(name, _)| name);
         let (_, tag) = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))?;
         Self::of_version(tag)
@@ -50,7 +50,7 @@ impl Minor {
     /// `next` must be the same minor or the following minor. A member with a lower minor than its
     /// cluster exits at once. A member that is two minors higher writes what the other members
     /// can't read, and none of those members ever starts again.
-    pub fn may_become(self, next: Self) -> bool {
+    pub(crate) fn may_become(self, next: Self) -> bool {
         next == self || (next.major == self.major && Some(next.minor) == self.minor.checked_add(1))
     }
 
@@ -60,29 +60,29 @@ impl Minor {
     }
 
     /// Returns the following minor.
-    pub fn next(self) -> Self {
+    pub(crate) fn next(self) -> Self {
         Self { minor: self.minor.saturating_add(1), ..self }
     }
 
     /// Returns the preceding minor.
-    pub fn previous(self) -> Self {
+    pub(crate) fn previous(self) -> Self {
         Self { minor: self.minor.saturating_sub(1), ..self }
     }
 
     /// Whether a linearizable member list is up to date. Before 3.5, the list is only up to date
     /// after another linearizable read on the same connection.
-    pub fn lists_members_linearizably(self) -> bool {
+    pub(crate) fn lists_members_linearizably(self) -> bool {
         self >= Self::new(3, 5)
     }
 
     /// Whether etcd has the setting `skip-client-san-verification` for peers in its configuration
     /// file.
-    pub fn can_skip_client_san_verification(self) -> bool {
+    pub(crate) fn can_skip_client_san_verification(self) -> bool {
         self >= Self::new(3, 6)
     }
 
     /// Whether etcd can read requests of the v2 API in a write-ahead log, which 3.5 writes.
-    pub fn reads_v2(self) -> bool {
+    pub(crate) fn reads_v2(self) -> bool {
         self < Self::WITHOUT_V2
     }
 }
@@ -110,10 +110,10 @@ pub struct NoRelease(String);
 impl Release {
     /// What members report as the version of their cluster until the members have agreed on a
     /// version.
-    pub const UNDECIDED: Self = Self::new(3, 0, 0);
+    pub(crate) const UNDECIDED: Self = Self::new(3, 0, 0);
 
     /// Creates a release.
-    pub const fn new(major: u64, minor: u64, patch: u64) -> Self {
+    pub(crate) const fn new(major: u64, minor: u64, patch: u64) -> Self {
         Self { minor: Minor::new(major, minor), patch }
     }
 
@@ -131,13 +131,13 @@ impl Release {
     }
 
     /// Whether a member of this release may be in a cluster of version `cluster`.
-    pub fn fits(self, cluster: Self) -> bool {
+    pub(crate) fn fits(self, cluster: Self) -> bool {
         cluster.minor.may_become(self.minor)
     }
 
     /// Whether 3.6 loses promotions that this release has applied: since 3.5.20, etcd stores
     /// promotions where 3.6 reads them (etcd issue 19557).
-    pub fn loses_promotions(self) -> bool {
+    pub(crate) fn loses_promotions(self) -> bool {
         self.minor == Minor::new(3, 5) && self.patch < 20
     }
 
@@ -151,7 +151,7 @@ impl Release {
 
     /// Whether adding a member needs only a quorum of connected voters. Older releases need all
     /// voters.
-    pub fn adds_with_quorum(self) -> bool {
+    pub(crate) fn adds_with_quorum(self) -> bool {
         let since = [Self::new(3, 5, 30), Self::new(3, 6, 11)];
         self >= Self::new(3, 7, 0)
             || since.iter().any(|first| self.minor == first.minor && self >= *first)

@@ -11,8 +11,8 @@ use super::json::audit::content::is_word;
 use super::json::audit::{Content, Layout};
 use super::json::schema::Schema;
 use super::release::Minor;
-use crate::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
-use crate::text::typos::count_typos;
+use crate::base::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
+use crate::base::text::typos::count_typos;
 
 pub(crate) const HEARTBEAT: &str = "heartbeat-interval";
 pub(crate) const ELECTION: &str = "election-timeout";

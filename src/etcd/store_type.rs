@@ -2,7 +2,7 @@
 
 /// Types of object stores, by protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum StoreType {
+pub(crate) enum StoreType {
     /// Amazon S3, and everything with the same protocol.
     S3,
     /// Azure Blob Storage.
@@ -32,7 +32,7 @@ const PROVIDERS: [(StoreType, &[&str]); 8] = [
 
 impl StoreType {
     /// Returns the type of a provider's stores, or `None` if there is no such provider.
-    pub fn of(provider: &str) -> Option<Self> {
+    pub(crate) fn of(provider: &str) -> Option<Self> {
         PROVIDERS.iter().find(|(_, spellings)| spellings.contains(&provider)).map(|(kind, _)| *kind)
     }
 

@@ -7,7 +7,7 @@ use super::checks::Duration;
 use super::json::raw::items_of;
 use super::names::is_rfc1123_label;
 pub(crate) use super::resource::security::OwnedUser;
-use crate::text::phrase::{Mistake, phrase, value};
+use crate::base::text::phrase::{Mistake, phrase, value};
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
 /// The default lifetime of a token. The lifetime is short, since only a change of a user revokes a

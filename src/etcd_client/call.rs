@@ -15,7 +15,7 @@ use tonic_prost::ProstCodec;
 use super::endpoint::{CHANGE_TIMEOUT, Client, request_with_timeout};
 use super::method::{Method, RequiredVersion};
 use super::{Endpoint, Fault, Kind};
-use crate::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
+use crate::base::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 impl Endpoint {
     /// Sends one message, and returns the answer. The type `()` ignores the answer's content.

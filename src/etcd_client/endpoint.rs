@@ -12,14 +12,9 @@ use tonic::transport::{Channel, ClientTlsConfig, Endpoint as Dialled, Identity};
 use tonic::{Request, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::member::{Alarm, ClusterId, MemberId};
+use crate::base::member::{Alarm, ClusterId, MemberId};
 
-use crate::etcd::Release;
-use crate::etcd_client::login::{Login, TokenKey};
-use crate::etcd_client::method::Method;
-use crate::etcd_client::tls::{Files, Trusted};
-use crate::etcd_client::{Fault, Kind, ServerTrust};
-use crate::pb::etcdserverpb::{
+use crate::base::pb::etcdserverpb::{
     AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType, CompactionRequest,
     DefragmentRequest, DeleteRangeRequest, DowngradeAction, DowngradeRequest, HashKvRequest,
     HashKvResponse, Member, MemberAddRequest, MemberAddResponse, MemberListRequest,
@@ -27,7 +22,12 @@ use crate::pb::etcdserverpb::{
     MoveLeaderRequest, RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse,
     StatusRequest, StatusResponse,
 };
-use crate::util::crypto::with_any_version;
+use crate::base::util::crypto::with_any_version;
+use crate::etcd::Release;
+use crate::etcd_client::login::{Login, TokenKey};
+use crate::etcd_client::method::Method;
+use crate::etcd_client::tls::{Files, Trusted};
+use crate::etcd_client::{Fault, Kind, ServerTrust};
 
 /// Timeout for a connection and its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -102,7 +102,7 @@ impl Hashed {
 
 /// A member's database as a stream: the file, then 32 bytes with the file's SHA-256.
 #[derive(Debug)]
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     url: String,
     pieces: Streaming<SnapshotResponse>,
 }
@@ -174,7 +174,7 @@ impl Endpoint {
     }
 
     /// Returns the endpoint's URL.
-    pub fn url(&self) -> &str {
+    pub(crate) fn url(&self) -> &str {
         &self.url
     }
 
@@ -197,7 +197,7 @@ impl Endpoint {
     }
 
     /// Does a linearizable read, which succeeds only with a quorum.
-    pub async fn read(&self) -> Result<(), Fault> {
+    pub(crate) async fn read(&self) -> Result<(), Fault> {
         let time = self.patience.max(READ_TIMEOUT);
         let request = || {
             request_with_timeout(
@@ -247,7 +247,7 @@ impl Endpoint {
     }
 
     /// Returns the alarms that are raised in the cluster.
-    pub async fn alarms(&self) -> Result<Vec<Alarm>, Fault> {
+    pub(crate) async fn alarms(&self) -> Result<Vec<Alarm>, Fault> {
         let answer: AlarmResponse =
             self.unary(Method::Alarm, READ_TIMEOUT, AlarmRequest::default()).await?;
         let raised = answer.alarms.iter().filter(|alarm| alarm.alarm() != AlarmType::None);
@@ -257,7 +257,7 @@ impl Endpoint {
     }
 
     /// Clears a member's alarm `NOSPACE`.
-    pub async fn disarm_no_space(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn disarm_no_space(&self, member: MemberId) -> Result<(), Fault> {
         self.disarm(AlarmType::Nospace, member).await
     }
 
@@ -271,7 +271,7 @@ impl Endpoint {
 
     /// Rewrites the member's database without free pages. The member answers nothing else
     /// meanwhile.
-    pub async fn defragment(&self, time: Duration) -> Result<(), Fault> {
+    pub(crate) async fn defragment(&self, time: Duration) -> Result<(), Fault> {
         self.unary(Method::Defragment, time, DefragmentRequest {}).await
     }
 
@@ -282,7 +282,10 @@ impl Endpoint {
     }
 
     /// Adds a learner. Returns the learner's id and the new member list.
-    pub async fn add_learner(&self, peer_urls: Vec<String>) -> Result<(MemberId, List), Fault> {
+    pub(crate) async fn add_learner(
+        &self,
+        peer_urls: Vec<String>,
+    ) -> Result<(MemberId, List), Fault> {
         let request = MemberAddRequest { peer_urls, is_learner: true };
         let answer: MemberAddResponse =
             self.unary(Method::MemberAdd, CHANGE_TIMEOUT, request).await?;
@@ -293,7 +296,7 @@ impl Endpoint {
     }
 
     /// Promotes a learner to a voter.
-    pub async fn promote(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn promote(&self, member: MemberId) -> Result<(), Fault> {
         self.unary(Method::MemberPromote, CHANGE_TIMEOUT, MemberPromoteRequest { id: member.0 })
             .await
     }
@@ -309,7 +312,7 @@ impl Endpoint {
     }
 
     /// Removes a member.
-    pub async fn remove(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn remove(&self, member: MemberId) -> Result<(), Fault> {
         self.unary(Method::MemberRemove, CHANGE_TIMEOUT, MemberRemoveRequest { id: member.0 }).await
     }
 
@@ -330,7 +333,7 @@ impl Endpoint {
 
     /// Begins to read the member's database. If the cluster has authentication enabled, only root
     /// may do that.
-    pub async fn snapshot(&self) -> Result<Snapshot, Fault> {
+    pub(crate) async fn snapshot(&self) -> Result<Snapshot, Fault> {
         // A snapshot may take long, so only the time between two pieces is limited.
         let send = |mut client: Client, path, request| async move {
             client.server_streaming(request, path, ProstCodec::default()).await
@@ -356,7 +359,7 @@ impl Endpoint {
 
 impl Snapshot {
     /// Returns the next piece, or `None` after the last one.
-    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         match timeout(PIECE_TIMEOUT, self.pieces.message()).await {
             Ok(Ok(piece)) => Ok(piece.map(|piece| piece.blob)),
             Ok(Err(status)) => Err(Fault::of_status(&self.url, &status)),

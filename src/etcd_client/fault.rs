@@ -7,9 +7,9 @@ use std::time::Duration;
 use tonic::{Code, Status};
 
 use super::method::Method;
+use crate::base::member::WaitReason;
+use crate::base::text::{causes, tail};
 use crate::etcd::Minor;
-use crate::member::WaitReason;
-use crate::text::{causes, tail};
 
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,7 +24,7 @@ pub struct Fault {
 /// Kinds of faults. The kinds up to [`Kind::Unknown`] are classes, and each later kind is a special
 /// case of one class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// The endpoint doesn't answer.
     Unreachable,
     /// One side rejects the other's certificate.
@@ -158,7 +158,7 @@ impl Fault {
     }
 
     /// Creates the fault for an error status, which comes from etcd or from the connection.
-    pub fn of_status(url: &str, status: &Status) -> Self {
+    pub(crate) fn of_status(url: &str, status: &Status) -> Self {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
         let unanswered = status.source().is_some() || status.code() == Code::Unavailable;
         let otherwise = if unanswered { Kind::Unreachable } else { Kind::Unknown };
@@ -166,7 +166,7 @@ impl Fault {
     }
 
     /// Creates the fault for an error at a peer URL.
-    pub fn of_peer(url: &str, error: &(dyn Error + 'static)) -> Self {
+    pub(crate) fn of_peer(url: &str, error: &(dyn Error + 'static)) -> Self {
         Self::classify(url, &innermost(error), Kind::Unreachable, "peer certificate")
     }
 
@@ -200,7 +200,7 @@ impl Fault {
 
     /// Creates the fault for an endpoint that can't even be connected to, because the URL or the
     /// certificates are unusable.
-    pub fn of_setup(url: &str, error: &dyn Error) -> Self {
+    pub(crate) fn of_setup(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
         if text.contains("UnsupportedCertVersion")
             || text.contains("ertificate")
@@ -245,12 +245,12 @@ impl Fault {
 
     /// Creates the fault for a request without an answer in time. The request may have taken
     /// effect.
-    pub fn late(url: &str, time: Duration) -> Self {
+    pub(crate) fn late(url: &str, time: Duration) -> Self {
         Self::new(Kind::Unknown, format!("{url}: no answer within {} s", time.as_secs()))
     }
 
     /// Creates the fault for an answer that makes no sense.
-    pub fn odd(url: &str, what: &str) -> Self {
+    pub(crate) fn odd(url: &str, what: &str) -> Self {
         Self::new(Kind::Unknown, format!("{url} answers what makes no sense: {what}"))
     }
 
@@ -276,17 +276,17 @@ impl Fault {
     }
 
     /// Whether the fault is of this kind, or is a special case of it.
-    pub fn is(&self, kind: Kind) -> bool {
+    pub(crate) fn is(&self, kind: Kind) -> bool {
         self.kind == kind || self.class() == kind
     }
 
     /// Returns the fault's class, which is never a special case.
-    pub const fn class(&self) -> Kind {
+    pub(crate) const fn class(&self) -> Kind {
         self.kind.class()
     }
 
     /// Whether etcd rejected the request, so that the request had no effect.
-    pub const fn is_rejection(&self) -> bool {
+    pub(crate) const fn is_rejection(&self) -> bool {
         matches!(
             self.class(),
             Kind::Authentication
@@ -298,7 +298,7 @@ impl Fault {
     }
 
     /// Returns the reason to wait that a member reports for this fault.
-    pub const fn why(&self) -> WaitReason {
+    pub(crate) const fn why(&self) -> WaitReason {
         match self.class() {
             Kind::Certificate => WaitReason::Certificate,
             Kind::Authentication => WaitReason::Authentication,

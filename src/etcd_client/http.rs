@@ -14,8 +14,8 @@ use tonic::body::Body;
 use tonic::codegen::Service as _;
 
 use super::endpoint::{Endpoint, READ_TIMEOUT};
+use crate::base::member::MemberId;
 use crate::etcd::{Minor, Release};
-use crate::member::MemberId;
 
 /// Longest answer, in bytes.
 const ANSWER_BYTES_MAX: usize = 8 << 20;

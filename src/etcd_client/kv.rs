@@ -7,9 +7,9 @@ use prost::Message;
 
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
-use crate::member::ClusterId;
-use crate::pb::etcdserverpb::ResponseHeader;
-use crate::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
+use crate::base::member::ClusterId;
+use crate::base::pb::etcdserverpb::ResponseHeader;
+use crate::base::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
 
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
 const PAGE_KEYS: i64 = 128;

@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use crate::member::security::ROOT;
+use crate::base::member::security::ROOT;
 
 /// Reads the current password.
 pub(crate) type ReadPassword =

@@ -1,22 +1,24 @@
-//! A client of etcd's API, for agents and backups.
+//! A client of etcd's API: a member's URL, certificates and a login → an [`Endpoint`] → an answer,
+//! or a [`Fault`] that says what is known of the result.
 
 mod call;
 mod clients;
-pub mod endpoint;
-pub mod fault;
+pub(crate) mod endpoint;
+pub(crate) mod fault;
 mod http;
 pub(crate) mod kv;
 mod login;
 mod method;
 pub(crate) mod scan;
 mod settings;
-pub mod tls;
+pub(crate) mod tls;
 mod users;
 pub(crate) mod watch;
 
 pub(crate) use clients::ClientFactory;
-pub use endpoint::{Endpoint, List};
-pub use fault::{Fault, Kind};
+pub use endpoint::Endpoint;
+pub(crate) use endpoint::List;
+pub(crate) use fault::{Fault, Kind};
 pub(crate) use http::{V2Keys, Versions};
 pub(crate) use login::EtcdUser;
 pub(crate) use settings::DEFAULT_TXN_OPS;

@@ -10,8 +10,8 @@ use super::endpoint::{Client, request_with_timeout};
 use super::kv::{KV_TIMEOUT, KeyValue, RangeRequest};
 use super::method::Method;
 use super::{Endpoint, Fault};
-use crate::member::MemberId;
-use crate::pb::etcdserverpb::ResponseHeader;
+use crate::base::member::MemberId;
+use crate::base::pb::etcdserverpb::ResponseHeader;
 
 /// A longer page of several keys fails with `Cause::ResponseTooLarge`.
 const PAGE_BYTES_MAX: usize = 16 << 20;

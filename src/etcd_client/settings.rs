@@ -6,8 +6,8 @@ use super::endpoint::READ_TIMEOUT;
 use super::kv::RangeRequest;
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
+use crate::base::pb::etcdserverpb::{DowngradeAction, StatusRequest};
 use crate::etcd::settings::TXN_OPS_MAX;
-use crate::pb::etcdserverpb::{DowngradeAction, StatusRequest};
 
 /// The default of `--max-txn-ops`.
 pub(crate) const DEFAULT_TXN_OPS: usize = 128;

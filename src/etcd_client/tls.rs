@@ -34,12 +34,12 @@ impl fmt::Debug for Files {
 /// Files without usable certificates and keys.
 #[derive(Debug, thiserror::Error)]
 #[error("the certificates can't be used: {0}")]
-pub struct Unusable(String);
+pub(crate) struct Unusable(String);
 
 impl Files {
     /// Returns the TLS configuration of a client that presents this certificate and trusts these
     /// CAs.
-    pub fn client_config(&self) -> Result<ClientConfig, Unusable> {
+    pub(crate) fn client_config(&self) -> Result<ClientConfig, Unusable> {
         let key = PrivateKeyDer::from_pem_slice(&self.key)
             .map_err(|error| Unusable(format!("the key: {error}")))?;
         let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
@@ -53,7 +53,7 @@ impl Files {
 
     /// Returns why other members would reject the certificate for a server at these hosts, or
     /// `None` if the certificate is valid for at least one host.
-    pub fn rejected_as_server(&self, hosts: &[String]) -> Option<String> {
+    pub(crate) fn rejected_as_server(&self, hosts: &[String]) -> Option<String> {
         let faults: Result<Vec<String>, Unusable> =
             hosts.iter().filter_map(|host| self.checked_for(host).transpose()).collect();
         match faults {

@@ -8,7 +8,7 @@ use super::endpoint::{CHANGE_TIMEOUT, READ_TIMEOUT};
 use super::kv::prefix_range;
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
-use crate::pb::etcdserverpb::{
+use crate::base::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
     AuthenticateRequest, Permission, PermissionType,
 };

@@ -2,9 +2,9 @@
 
 use super::fields::UnknownField;
 use super::own;
-use crate::diagnostics::{Finding, Level};
+use crate::base::text::quoted;
+use crate::lint::diagnostics::{Finding, Level};
 use crate::rules::{Findings, Settings, list_enforcers};
-use crate::text::quoted;
 use std::collections::{HashMap, HashSet};
 
 /// Reports a mistyped required field once, at the typo. Otherwise there would be an error about the

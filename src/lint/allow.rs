@@ -3,10 +3,10 @@
 
 use super::entries::{find, without_brackets};
 use super::own::{self, ALLOW, ALWAYS, FOREIGN_ETCD, UNKNOWN_FIELD};
-use crate::diagnostics::{Finding, Level, Source};
-use crate::manifest::{Comment, Span};
+use crate::base::text::quoted;
+use crate::lint::diagnostics::{Finding, Level, Source};
+use crate::lint::manifest::{Comment, Span};
 use crate::rules::{self, Entry, Kind, Levels};
-use crate::text::quoted;
 use std::collections::HashSet;
 
 const PROGRAM_NAME: &str = "etcd-warden";

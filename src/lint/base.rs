@@ -3,7 +3,7 @@
 
 use super::Linted;
 use super::own::OWN;
-use crate::diagnostics::{Finding, Level};
+use crate::lint::diagnostics::{Finding, Level};
 
 const OVERLAY_ADVICE: &str = "if an overlay sets it, lint the result of kustomize build";
 

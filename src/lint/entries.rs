@@ -1,9 +1,9 @@
 //! Finds rules and warnings by id, in the catalogue and among the rules that only `lint` has.
 
 use super::own::OWN;
+use crate::base::text::quoted;
+use crate::base::text::typos::rank_similar;
 use crate::rules::{self, Entry};
-use crate::text::quoted;
-use crate::text::typos::rank_similar;
 
 /// Maximum number of ids that are suggested for an unknown one. More would be a list, which
 /// `etcd-warden explain` prints.
@@ -32,7 +32,7 @@ pub fn find(asked: &str) -> Result<Entry, UnknownId> {
 
 /// Finds the rules and warnings that contain all words: in the id, otherwise in the summary,
 /// otherwise on the page.
-pub fn search(words: &str) -> Vec<Entry> {
+pub(crate) fn search(words: &str) -> Vec<Entry> {
     let words: Vec<String> = words.split_whitespace().map(str::to_lowercase).collect();
     if words.is_empty() {
         return Vec::new();
@@ -58,7 +58,7 @@ fn contains_all(text: &str, words: &[String]) -> bool {
 }
 
 /// Removes the brackets that messages have around an id.
-pub fn without_brackets(asked: &str) -> &str {
+pub(crate) fn without_brackets(asked: &str) -> &str {
     asked.trim().trim_start_matches('[').trim_end_matches(']')
 }
 

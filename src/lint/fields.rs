@@ -2,14 +2,14 @@
 //! calling a webhook, so no webhook can report an unknown field.
 
 use super::own::{self, UNKNOWN_FIELD};
-use crate::diagnostics::{Finding, Level};
+use crate::base::text::known_fields::KnownFields;
+use crate::base::text::placeholder;
+use crate::base::text::quoted;
+use crate::base::text::typos::nearest;
 use crate::etcd::crd::{self, METADATA, Strength};
 use crate::etcd::switches;
-use crate::manifest::Part;
-use crate::text::known_fields::KnownFields;
-use crate::text::placeholder;
-use crate::text::quoted;
-use crate::text::typos::nearest;
+use crate::lint::diagnostics::{Finding, Level};
+use crate::lint::manifest::Part;
 use std::sync::LazyLock;
 
 /// Fields of earlier releases of etcd-druid, which older charts still write: the parent's path, the

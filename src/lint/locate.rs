@@ -1,7 +1,7 @@
 //! Locates a finding of the rules in a text.
 
-use crate::diagnostics::{Finding, Level, Sentence};
-use crate::manifest::Part;
+use crate::lint::diagnostics::{Finding, Level, Sentence};
+use crate::lint::manifest::Part;
 use crate::rules;
 
 /// Converts a rule's finding about the object `part` to a diagnostic with a position.

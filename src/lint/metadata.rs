@@ -3,7 +3,7 @@
 
 use crate::etcd::Path;
 use crate::etcd::shape::{Misfit, Shape};
-use crate::manifest::Part;
+use crate::lint::manifest::Part;
 use crate::rules::{Finding, TYPE, wrong_type};
 
 /// Returns what the rule `type` would find in `metadata.ownerReferences`.

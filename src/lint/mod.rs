@@ -28,16 +28,17 @@ mod allow;
 mod apply;
 mod base;
 pub(crate) mod batch;
+pub(crate) mod diagnostics;
 pub(crate) mod discovery;
-mod entries;
+pub(crate) mod entries;
 mod fields;
 mod filter;
 mod locate;
-mod manifest;
+pub(crate) mod manifest;
 mod metadata;
 mod moves;
 pub(crate) mod objects;
-mod own;
+pub(crate) mod own;
 mod removed;
 pub(crate) mod request;
 mod review;
@@ -46,22 +47,26 @@ mod stored;
 #[cfg(test)]
 mod tests;
 mod unknown;
+mod validate;
 mod wrapped;
 
-pub use crate::diagnostics::{Finding, Level, Report, Source};
-pub use entries::{UnknownId, entries, find, search, without_brackets};
+pub use diagnostics::{Finding, Level, Position, Region, Report, Source};
+pub use entries::{UnknownId, find};
 pub use filter::Filter;
-pub(crate) use moves::{Move, Moved, Moves};
-pub use own::{OWN, OwnRule};
-pub(crate) use removed::Removed;
-pub(crate) use stored::EtcdKey;
+pub use manifest::{Location, Span};
 pub use stored::Stored;
 
-use crate::admission::{Policy, VALUES_MAX};
+pub(crate) use entries::{entries, search, without_brackets};
+pub(crate) use moves::{Move, Moved, Moves};
+pub(crate) use own::OWN;
+pub(crate) use removed::Removed;
+pub(crate) use stored::EtcdKey;
+
 use crate::etcd::BackupPlaces;
 use crate::etcd::json::path::is_within;
-use crate::manifest as reader;
+use crate::lint::manifest as reader;
 use crate::rules::ANNOUNCEMENTS;
+use crate::webhook::admission::{Policy, VALUES_MAX};
 use select::{Manifest, Subject};
 use std::collections::{BTreeMap, HashSet};
 
@@ -134,6 +139,20 @@ pub struct Counts {
     pub passed_over: BTreeMap<String, usize>,
 }
 
+impl Linted {
+    /// Returns the result for a Helm template, which isn't YAML yet and so isn't validated.
+    pub(crate) fn template(source: Source) -> Self {
+        let report = Report { source, findings: Vec::new() };
+        Self { report, counts: Counts { templates: 1, ..Counts::default() }, unreadable: false }
+    }
+
+    /// Returns the result for an input that can't be read at all.
+    pub(crate) fn unreadable(name: &str, why: &str) -> Self {
+        let report = Report { source: Source::new(name, ""), findings: vec![own::unreadable(why)] };
+        Self { report, counts: Counts::default(), unreadable: true }
+    }
+}
+
 impl Lint {
     /// Returns a linter that validates as a server with this policy does, and reports the rules
     /// that `filter` selects.
@@ -170,7 +189,7 @@ impl Lint {
 
     /// Validates only the syntax of a text with patches, since patches contain only parts of
     /// objects.
-    pub fn patch(&self, source: Source) -> Linted {
+    pub(crate) fn patch(&self, source: Source) -> Linted {
         let mut linted = self.text(source, &Stored::default());
         linted.report.findings.retain(|finding| finding.rule == own::SYNTAX);
         let counts = std::mem::take(&mut linted.counts);
@@ -179,18 +198,6 @@ impl Lint {
             counts: Counts { patches, passed_over: counts.passed_over, ..Counts::default() },
             ..linted
         }
-    }
-
-    /// Returns the result for a Helm template, which isn't YAML yet and so isn't validated.
-    pub fn template(&self, source: Source) -> Linted {
-        let report = Report { source, findings: Vec::new() };
-        Linted { report, counts: Counts { templates: 1, ..Counts::default() }, unreadable: false }
-    }
-
-    /// Returns the result for an input that can't be read at all.
-    pub fn unreadable(&self, name: &str, why: &str) -> Linted {
-        let report = Report { source: Source::new(name, ""), findings: vec![own::unreadable(why)] };
-        Linted { report, counts: Counts::default(), unreadable: true }
     }
 
     /// Returns the result for a text: the given findings and the parser's, filtered and sorted.

@@ -14,12 +14,12 @@ use super::request::{NoEtcd, unreadable};
 use super::select::{self, Subject};
 use super::stored::{EtcdKey, format_key, own_key};
 use super::{Lint, Stored, own};
-use crate::admission::{VALUES_MAX, find_mistyped_status, rewrite};
-use crate::diagnostics::{Level, Report, Source};
+use crate::base::text::{escaped, shortened};
 use crate::etcd::raw::at;
 use crate::etcd::{Etcd, GROUP, KIND, VERSION, crd};
-use crate::manifest::{self, Part, Span};
-use crate::text::{escaped, shortened};
+use crate::lint::diagnostics::{Level, Report, Source};
+use crate::lint::manifest::{self, Part, Span};
+use crate::webhook::admission::{VALUES_MAX, find_mistyped_status, rewrite};
 
 /// The objects of some files, one of which is the chosen Etcd.
 pub(crate) struct Objects {

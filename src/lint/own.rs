@@ -1,14 +1,14 @@
 //! Findings that only `lint` has, about problems that never reach a server.
 
 use super::select::{Foreign, describe_etcd, to_half_width};
-use crate::diagnostics::{Finding, Level, Source};
+use crate::base::text::phrase::{Mistake, phrase, plain};
+use crate::base::text::placeholder;
+use crate::base::text::typos::similarity;
+use crate::base::text::{counted, escaped, quoted, shortened};
 use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
-use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
+use crate::lint::diagnostics::{Finding, Level, Source};
+use crate::lint::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
 use crate::rules::{self, Entry, Kind, NOT_VALIDATED};
-use crate::text::phrase::{Mistake, phrase, plain};
-use crate::text::placeholder;
-use crate::text::typos::similarity;
-use crate::text::{counted, escaped, quoted, shortened};
 use serde_json::Value;
 
 /// A rule that only `lint` has.

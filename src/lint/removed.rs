@@ -7,10 +7,10 @@ use super::locate::locate;
 use super::select::{self, Subject, describe_etcd};
 use super::stored::{EtcdKey, Stored, format_key, hiding_placeholder, key};
 use super::{Counts, Lint, Linted, own};
-use crate::diagnostics::Source;
-use crate::manifest as reader;
+use crate::base::text::phrase::{Mistake, phrase, plain, quote};
+use crate::lint::diagnostics::Source;
+use crate::lint::manifest as reader;
 use crate::rules::warning;
-use crate::text::phrase::{Mistake, phrase, plain, quote};
 
 const RULE_ID: &str = "etcd-removed";
 const NAME_FIELD: &str = "metadata.name";

@@ -7,12 +7,12 @@ use super::apply::as_sent;
 use super::own;
 use super::select::{self, Subject};
 use super::stored::{EtcdKey, format_key, own_key};
-use crate::admission::{EtcdRequest, VALUES_MAX};
-use crate::diagnostics::{Finding, Source};
+use crate::base::text::{escaped, shortened};
 use crate::etcd::raw::at;
 use crate::etcd::{GROUP, KIND, VERSION, crd};
-use crate::manifest;
-use crate::text::{escaped, shortened};
+use crate::lint::diagnostics::{Finding, Source};
+use crate::lint::manifest;
+use crate::webhook::admission::{EtcdRequest, VALUES_MAX};
 
 /// Maximum length of a list of Etcds in a message, in characters.
 const LIST_LENGTH_MAX: usize = 300;

@@ -5,11 +5,11 @@ use serde::de::IgnoredAny;
 use super::Validated;
 use super::locate::locate;
 use super::select::describe_etcd;
-use crate::admission::{Policy, Unchecked, check_review};
-use crate::diagnostics::{Finding, Level};
-use crate::manifest::Part;
+use crate::base::text::phrase::Mistake;
+use crate::lint::diagnostics::{Finding, Level};
+use crate::lint::manifest::Part;
 use crate::rules::{NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO};
-use crate::text::phrase::Mistake;
+use crate::webhook::admission::{Policy, Unchecked, check_review};
 
 /// Returns what the server would find in a review.
 pub(super) fn validate_review(policy: &Policy, part: Part<'_>) -> Validated {

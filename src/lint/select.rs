@@ -1,10 +1,10 @@
 //! Selects the objects of a document that are validated.
 
 use super::wrapped;
+use crate::base::text::placeholder;
+use crate::base::text::typos::is_similar;
 use crate::etcd::{GROUP, KIND, VERSION};
-use crate::manifest::Part;
-use crate::text::placeholder;
-use crate::text::typos::is_similar;
+use crate::lint::manifest::Part;
 
 /// Kind of the reviews that are validated as the server does.
 const REVIEW_KIND: &str = "AdmissionReview";

@@ -3,10 +3,10 @@
 use super::own::Ambiguous;
 use super::select::{self, Manifest, Subject};
 use super::{Counts, Lint, Linted, own};
-use crate::diagnostics::Source;
+use crate::base::text::placeholder::{self, may_equal};
 use crate::etcd::BOOTSTRAPPED;
-use crate::manifest::{self as reader, Part};
-use crate::text::placeholder::{self, may_equal};
+use crate::lint::diagnostics::Source;
+use crate::lint::manifest::{self as reader, Part};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -31,12 +31,12 @@ pub struct Stored {
 
 impl Stored {
     /// Whether nothing is stored.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.objects.is_empty()
     }
 
     /// Adds the objects of `others` whose names aren't known here.
-    pub fn or(mut self, others: &Self) -> Self {
+    pub(crate) fn or(mut self, others: &Self) -> Self {
         for (key, object) in &others.objects {
             self.objects.entry(key.clone()).or_insert_with(|| object.clone());
         }

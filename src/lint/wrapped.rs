@@ -1,7 +1,7 @@
 //! Finds Etcds within other objects.
 
 use crate::etcd::{GROUP, KIND, VERSION};
-use crate::manifest::Part;
+use crate::lint::manifest::Part;
 
 /// A kind of object that contains whole manifests.
 struct Wrapper {

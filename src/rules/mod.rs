@@ -31,28 +31,27 @@
 //! | `engine` | runs the catalogue on a request, at the administrator's levels |
 //! | `verdict` | the printed findings that users of the library get |
 
-mod catalogue;
+pub(crate) mod catalogue;
 mod common;
 mod engine;
 mod finding;
 mod input;
 mod verdict;
 
-pub(crate) use catalogue::{
-    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, REVIEW_INCOMPLETE, REVIEW_TYPO,
-    TYPE, WITHOUT_LEVEL, bare_keys, no_controller, not_allowed, overlapping_prefix,
-};
-pub use catalogue::{Block, Entry, Kind, Page, Section, entries};
-pub use catalogue::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED};
-pub use catalogue::{Check, Group, RULES, Rule, WARNINGS, WarningCheck, WarningRule, ids};
-pub(crate) use common::types::wrong_type;
+pub use catalogue::{Entry, Group, Kind};
 pub use engine::{Levels, Request, SettingError};
-pub(crate) use engine::{Setting, find, list_enforcers, still_enforced};
-pub use finding::{Cause, Report, WarningCollector};
-pub(crate) use finding::{Finding, Findings, RuleLevel, warning};
-pub(crate) use input::NAMESPACE;
-pub(crate) use input::replicas::{REPLICAS, hibernated_size};
-pub use input::{
-    ADVERTISED, BOOTSTRAP, CLIENT_TLS, Change, PEER_TLS, Settings, UrlAt, UrlPlace, View,
-};
+pub use finding::Cause;
+pub use input::{Settings, View};
 pub use verdict::{Verdict, Violation, Warning, validate};
+
+pub(crate) use catalogue::{
+    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, Block, CANONICAL_URL, Check, DRUID_PREFIX,
+    MORE_WARNINGS, NOT_VALIDATED, Page, REVIEW_INCOMPLETE, REVIEW_TYPO, RULES, Section, TYPE,
+    WARNINGS, WITHOUT_LEVEL, WarningCheck, bare_keys, entries, ids, no_controller, not_allowed,
+    overlapping_prefix,
+};
+pub(crate) use common::types::wrong_type;
+pub(crate) use engine::{Setting, find, list_enforcers, still_enforced};
+pub(crate) use finding::{Finding, Findings, RuleLevel, warning};
+pub(crate) use input::replicas::{REPLICAS, hibernated_size};
+pub(crate) use input::{BOOTSTRAP, NAMESPACE};

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use super::engine::{Request, find};
 use super::finding::{Cause, EffectiveLevels, Finding, FindingOrigin, Findings, warning};
 use super::input::Settings;
-use crate::text::phrase::plain;
+use crate::base::text::phrase::plain;
 
 /// The result of validation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -83,7 +83,7 @@ pub struct Warning {
 
 impl Warning {
     /// Creates a warning of one line.
-    pub fn new(id: &'static str, sentence: impl Display) -> Self {
+    pub(crate) fn new(id: &'static str, sentence: impl Display) -> Self {
         Self::from_finding(&warning("", plain(sentence)).without_fix().with_id(id), "")
     }
 

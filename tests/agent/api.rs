@@ -10,7 +10,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::get;
-use etcd_warden::member::{MEMBER_REPORT, Report};
+use etcd_warden::internal::member::{MEMBER_REPORT, Report};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 

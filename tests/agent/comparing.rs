@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use etcd_warden::member::WaitReason;
+use etcd_warden::internal::member::WaitReason;
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -81,7 +81,7 @@ async fn repeated_request_gets_a_new_comparison() {
     shop.start(0);
     shop.until_voter(0).await;
     let first = shop.compare(0, "the same").await;
-    shop.api.annotate("main-0", etcd_warden::member::TASK_REQUEST, "");
+    shop.api.annotate("main-0", etcd_warden::internal::member::TASK_REQUEST, "");
     shop.until(0, "dropped the result", |_| shop.comparison(0).is_null()).await;
     shop.etcdctl(&shop.source_url(1), &["put", "later", "key"]);
 

@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::format::decode;
-use etcd_warden::member::{BOOTSTRAP_PERMIT, BootstrapPermit, Volume, WaitReason};
+use etcd_warden::internal::member::{
+    BOOTSTRAP_PERMIT, BootstrapPermit, Volume, WaitReason, decode,
+};
 use rustix::process::Signal;
 
 use super::shop::{Shop, etcd};
@@ -98,7 +99,7 @@ async fn agent_without_bootstrap_permit_waits() {
     let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.start(0);
-    let waits = |report: &etcd_warden::member::Report| {
+    let waits = |report: &etcd_warden::internal::member::Report| {
         report.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::AwaitingBootstrap)
     };
     shop.until(0, "waited for the word", waits).await;

@@ -1,6 +1,6 @@
 //! What a member reports while etcd runs: whether it serves, and what is wrong.
 
-use etcd_warden::member::{Role, WaitReason};
+use etcd_warden::internal::member::{Role, WaitReason};
 use rustix::process::Signal;
 
 use super::shop::{Shop, etcd};

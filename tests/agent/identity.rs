@@ -4,8 +4,9 @@
 use std::fs;
 use std::time::Duration;
 
-use etcd_warden::member::format::encode;
-use etcd_warden::member::{ClusterRecord, REMOVAL_REQUEST, RemovalRequest, Report, WaitReason};
+use etcd_warden::internal::member::{
+    ClusterRecord, REMOVAL_REQUEST, RemovalRequest, Report, WaitReason, encode,
+};
 use rustix::process::Signal;
 
 use super::network::Node;

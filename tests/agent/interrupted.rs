@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use etcd_warden::member::{Report, Volume, WaitReason};
+use etcd_warden::internal::member::{Report, Volume, WaitReason};
 use rustix::process::Signal;
 
 use super::shop::{Shop, etcd};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use etcd_warden::member::WaitReason;
+use etcd_warden::internal::member::WaitReason;
 
 use super::shop::{Shop, etcd};
 use super::source::Traits;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::MEMBER_REPORT;
+use etcd_warden::internal::member::MEMBER_REPORT;
 
 use super::importing::import;
 use super::shop::{SOON, Shop, etcd};

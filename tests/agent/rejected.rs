@@ -1,7 +1,7 @@
 //! Problems that block a join. The agent names them with the remedy, nothing changes at the source,
 //! and the join continues by itself once the cause is fixed.
 
-use etcd_warden::member::{Report, Volume, WaitReason};
+use etcd_warden::internal::member::{Report, Volume, WaitReason};
 
 use super::shop::{Shop, etcd};
 use super::source::Traits;

@@ -1,7 +1,8 @@
 //! A restart is never a membership change. After the loss of its disk, a member joins as a new one.
 
-use etcd_warden::member::format::encode;
-use etcd_warden::member::{REMOVAL_REQUEST, RemovalRequest, Role, Volume, WaitReason};
+use etcd_warden::internal::member::{
+    REMOVAL_REQUEST, RemovalRequest, Role, Volume, WaitReason, encode,
+};
 use rustix::process::Signal;
 
 use super::shop::{Shop, etcd};
@@ -171,7 +172,7 @@ async fn a_voter_that_is_down_is_listed_as_unhealthy_by_the_others() {
     shop.source(3, &binary).await;
     shop.start(0);
 
-    let unhealthy = |report: &etcd_warden::member::Report| {
+    let unhealthy = |report: &etcd_warden::internal::member::Report| {
         let unhealthy = report.members.iter().filter(|member| member.unhealthy);
         unhealthy.map(|member| member.name.clone()).collect::<Vec<_>>()
     };

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::{ClusterRecord, Volume, WaitReason};
+use etcd_warden::internal::member::{ClusterRecord, Volume, WaitReason};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::shop::{SOON, Shop, etcd};

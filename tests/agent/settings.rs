@@ -3,8 +3,8 @@
 use std::net::TcpListener;
 use std::process::Stdio;
 
-use etcd_warden::etcd::Minor;
-use etcd_warden::etcd::settings::{Settings, entries, known};
+use etcd_warden::internal::etcd::Minor;
+use etcd_warden::internal::settings::{Settings, entries, known};
 use serde_json::{Map, Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 

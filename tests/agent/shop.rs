@@ -10,11 +10,10 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::format::encode;
-use etcd_warden::member::{
+use etcd_warden::internal::member::{
     BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST,
     Endpoints, EtcdSettings, EvictionRequest, MEMBER_REPORT, Owner, Report, RestoreRequest, Role,
-    Scheme, Starts, TlsFiles, Volume, WaitReason, Waiting,
+    Scheme, Starts, TlsFiles, Volume, WaitReason, Waiting, encode,
 };
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -439,7 +438,7 @@ impl Shop {
         let request = serde_json::json!({"occasion": occasion, "task": task});
         self.api.annotate(
             &self.config.pod(ordinal),
-            etcd_warden::member::TASK_REQUEST,
+            etcd_warden::internal::member::TASK_REQUEST,
             &encode(&request),
         );
         let is_decided = |result: serde_json::Value| {
@@ -461,7 +460,7 @@ impl Shop {
         self.until(0, "removed a source member", is_gone).await;
     }
 
-    pub fn usage(&self, ordinal: u32) -> etcd_warden::member::Usage {
+    pub fn usage(&self, ordinal: u32) -> etcd_warden::internal::member::Usage {
         let text = self.api.annotation(&self.config.pod(ordinal), MEMBER_REPORT).unwrap();
         let report: serde_json::Value = serde_json::from_str(&text).unwrap();
         serde_json::from_value(report["usage"].clone()).unwrap_or_default()
@@ -670,7 +669,7 @@ impl Shop {
     /// Returns the metrics of a member's etcd.
     pub async fn metrics(&self, ordinal: u32) -> String {
         // In HTTP/1.0, nothing stands between the pieces of a long answer.
-        let port = etcd_warden::agent::process::settings::METRICS_PORT;
+        let port = etcd_warden::internal::agent::METRICS_PORT;
         self.get(ordinal, port, "/metrics HTTP/1.0").await.unwrap()
     }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::{Scheme, Source, TlsFiles};
+use etcd_warden::internal::member::{Scheme, Source, TlsFiles};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 

@@ -5,12 +5,11 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::format::encode;
-use etcd_warden::member::{
+use etcd_warden::internal::member::{
     EVICTION_REQUEST, EvictionRequest, REMOVAL_REQUEST, RemovalRequest, Report, Role, TASK_REQUEST,
-    Task, TaskResult, WaitReason,
+    Task, TaskResult, WaitReason, encode,
 };
-use etcd_warden::pb::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType};
+use etcd_warden::internal::pb::{AlarmRequest, AlarmResponse, AlarmType};
 use http::uri::PathAndQuery;
 use rustix::process::Signal;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use etcd_warden::member::{Scheme, TlsFiles, WaitReason};
+use etcd_warden::internal::member::{Scheme, TlsFiles, WaitReason};
 use rustix::process::Signal;
 
 use super::certificates::{Authority, mount, trust};

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use etcd_warden::member::{ClusterRecord, Volume, WaitReason};
+use etcd_warden::internal::member::{ClusterRecord, Volume, WaitReason};
 use rustix::process::Signal;
 
 use super::files::copy;

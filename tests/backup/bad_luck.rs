@@ -6,9 +6,8 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use etcd_warden::backup::object::{Note, Object};
-use etcd_warden::backup::part::PartContent;
-use etcd_warden::member::MemberId;
+use etcd_warden::internal::backup::{Note, Object, PartContent};
+use etcd_warden::internal::member::MemberId;
 use rustix::process::Signal;
 use serde_json::json;
 

@@ -7,8 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::{Mutex, PoisonError};
 
-use etcd_warden::etcd_client::Endpoint;
-use etcd_warden::etcd_client::endpoint::KeyHash;
+use etcd_warden::internal::etcd_client::{Endpoint, KeyHash};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use etcd_warden::backup::tools::Tools;
+use etcd_warden::internal::backup::Tools;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;

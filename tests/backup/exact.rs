@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use etcd_warden::backup::object::{Object, Part};
+use etcd_warden::internal::backup::{Object, Part};
 use jiff::Timestamp;
 use serde_json::json;
 

@@ -6,7 +6,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use etcd_warden::backup::tools::Tools;
+use etcd_warden::internal::backup::Tools;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Sample};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use etcd_warden::backup::object::Object;
+use etcd_warden::internal::backup::Object;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::cluster::Cluster;

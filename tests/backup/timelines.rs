@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use etcd_warden::backup::object::Object;
+use etcd_warden::internal::backup::Object;
 use jiff::Timestamp;
 use rustix::process::{Signal, kill_process};
 use serde_json::{Value, json};

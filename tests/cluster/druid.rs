@@ -1,8 +1,8 @@
 //! Tests compatibility with etcd-druid's own definition and example manifests.
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
-use etcd_warden::etcd::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Strength};
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 use std::fs;

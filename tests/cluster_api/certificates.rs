@@ -5,8 +5,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use etcd_warden::kubernetes::Cluster;
-use etcd_warden::pki::managed::{Access, Keeper, Leaf, Leaves, Metrics, Settings, State, Status};
+use etcd_warden::internal::kubernetes::Cluster;
+use etcd_warden::internal::managed::{
+    Access, Keeper, Leaf, Leaves, Metrics, Settings, State, Status,
+};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use rustls::RootCertStore;
 use rustls::client::WebPkiServerVerifier;

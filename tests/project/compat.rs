@@ -11,23 +11,19 @@ mod tests {
 
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
-    use etcd_warden::agent::volume::record::RecordState;
-    use etcd_warden::agent::volume::record::{MembershipState, Record as VolumeRecord, RecordFile};
-    use etcd_warden::backup::cipher::{NoKey, Opener};
-    use etcd_warden::backup::part::PartContent;
-    use etcd_warden::backup::snapshot::{Check, Metadata};
-    use etcd_warden::etcd_client::endpoint::KeyHash;
-    use etcd_warden::member::format::{decode, encode};
-    use etcd_warden::member::{
+    use etcd_warden::internal::agent::{
+        MembershipState, Record as VolumeRecord, RecordFile, RecordState,
+    };
+    use etcd_warden::internal::backup::{Check, Metadata, NoKey, Opener, PartContent};
+    use etcd_warden::internal::etcd_client::KeyHash;
+    use etcd_warden::internal::member::{
         Alarm, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, Config, Endpoints,
         EtcdSettings, Eviction, EvictionRequest, Listed, MemberId, Owner, Progress, RemovalRequest,
         Report, RestoreRequest, Role, Scheme, SeenStarts, SnapshotRequest, Source, Starts, Task,
-        TaskRequest, TaskResult, Volume, WaitReason, Waiting,
+        TaskRequest, TaskResult, Volume, WaitReason, Waiting, decode, encode,
     };
 
-    use etcd_warden::pb::backuppb::record::Content;
-    use etcd_warden::pb::backuppb::{Header, Mark, Record};
-    use etcd_warden::pb::walpb::Entry;
+    use etcd_warden::internal::pb::{Content, Entry, Header, Mark, Record};
 
     const MEMBER: MemberId = MemberId(0x8e9e_05c5_2164_694d);
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);

@@ -1,5 +1,5 @@
-//! Tests that the parts and their modules depend on each other as `src/lib.rs` says, and that no
-//! files import each other in a cycle.
+//! Tests that the folders of `src` import each other as `ARCHITECTURE.md` says, that their modules
+//! do as each `mod.rs` says, and that no files import each other in a cycle.
 
 #[cfg(test)]
 mod tests {
@@ -11,17 +11,8 @@ mod tests {
     use walkdir::WalkDir;
 
     /// Modules that only tests use.
-    const FOR_TESTS: &[&str] = &["tests", "testing", "fuzz", "invariants", "sample", "simulation"];
-
-    /// Each part of the program, with the other parts that it may use.
-    const MAY_USE: &[(&str, &[&str])] = &[
-        ("Base", &[]),
-        ("Webhook", &["Base"]),
-        ("Backups", &["Base"]),
-        ("Controller", &["Base"]),
-        ("Agent", &["Base", "Backups"]),
-        ("Commands", &["Base", "Webhook", "Backups", "Controller", "Agent"]),
-    ];
+    const FOR_TESTS: &[&str] =
+        &["tests", "testing", "fuzz", "invariants", "sample", "simulation", "model", "internal"];
 
     /// The segments of a path, such as `["super", "plan", "Write"]`. That of a module begins below
     /// the crate.
@@ -145,68 +136,56 @@ mod tests {
         cell.split('`').skip(1).step_by(2)
     }
 
-    /// A module in the tables of `src/lib.rs`.
-    struct Row {
-        /// The heading above its table.
-        part: &'static str,
-        module: &'static str,
-        /// The modules that it depends on.
-        named: BTreeSet<&'static str>,
-    }
+    /// Returns the rows of the table in `ARCHITECTURE.md`: each folder, with those that it imports.
+    fn read_documented_folders() -> Vec<(&'static str, BTreeSet<&'static str>)> {
+        let lines = include_str!("../../ARCHITECTURE.md").lines();
+        let table = lines.skip_while(|line| !line.starts_with("| folder in `src` |")).skip(2);
 
-    fn documented() -> Vec<Row> {
         let mut rows = Vec::new();
-        let mut part = "";
-        for line in include_str!("../../src/lib.rs").lines() {
-            if let Some(heading) = line.strip_prefix("//! ## ") {
-                part = heading;
-            }
-
-            let Some(row) = line.strip_prefix("//! |") else { continue };
+        for row in table.take_while(|line| line.starts_with('|')) {
             let cells: Vec<&str> = row.split('|').collect();
-            let Some(module) = names(cells[0]).next() else { continue };
-            rows.push(Row { part, module, named: names(cells[2]).collect() });
+            let folder = names(cells[1]).next().unwrap();
+            let imported = match cells[3].trim() {
+                "all above" => rows.iter().map(|(above, _)| *above).collect(),
+                cell => names(cell).collect(),
+            };
+            rows.push((folder, imported));
         }
-
         rows
     }
 
     #[test]
-    fn parts_import_only_the_parts_that_they_may_use() {
-        let part_of: BTreeMap<_, _> =
-            documented().iter().map(|row| (row.module, row.part)).collect();
-        let may_use: BTreeMap<_, _> = MAY_USE.iter().copied().collect();
-        for (from, to) in SOURCE.imports(false) {
-            let Some(imported) = to.first() else { continue };
-            let part = part_of[from[0].as_str()];
-            let used = part_of[imported.as_str()];
-            let is_allowed = part == used || may_use[part].contains(&used);
-            assert!(is_allowed, "{} ({part}) imports {} ({used})", from.join("::"), to.join("::"));
+    fn table_names_each_folder() {
+        let entries = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap();
+        let folders = entries.map(Result::unwrap).filter(|entry| entry.path().is_dir());
+        let found: BTreeSet<String> =
+            folders.map(|folder| folder.file_name().into_string().unwrap()).collect();
+
+        let documented = read_documented_folders().into_iter();
+        assert_eq!(found, documented.map(|(folder, _)| folder.to_owned()).collect());
+    }
+
+    #[test]
+    fn folders_import_those_that_the_table_names() {
+        let imports = SOURCE.imports(false);
+        for (folder, named) in read_documented_folders() {
+            if FOR_TESTS.contains(&folder) {
+                continue;
+            }
+
+            let own = imports.iter().filter(|(from, _)| from[0] == folder);
+            let imported = own.filter_map(|(_, to)| to.first()).map(String::as_str);
+            let found: BTreeSet<&str> = imported.filter(|other| *other != folder).collect();
+            assert_eq!(found, named, "{folder}");
         }
     }
 
     #[test]
-    fn modules_depend_on_those_that_the_table_names() {
-        let (rows, source) = (documented(), &*SOURCE);
-        assert_eq!(rows.len(), source.0.keys().filter(|module| module.len() == 1).count());
-        let imports = source.imports(false);
-        for Row { module, named, .. } in rows.iter().filter(|row| row.module != "cli") {
-            let used = imports
-                .iter()
-                .filter(|(from, _)| from[0] == *module)
-                .filter_map(|(_, to)| to.first());
-            let found =
-                used.map(String::as_str).filter(|other| other != module && *other != "text");
-            assert_eq!(&found.collect::<BTreeSet<_>>(), named, "{module}");
-        }
-    }
-
-    #[test]
-    fn modules_depend_only_on_those_above_them() {
+    fn folders_import_only_those_above_them() {
         let mut above = BTreeSet::new();
-        for Row { module, named, .. } in documented() {
-            assert!(named.is_subset(&above), "{module} depends on {:?}", named.difference(&above));
-            above.insert(module);
+        for (folder, named) in read_documented_folders() {
+            assert!(named.is_subset(&above), "{folder} imports {:?}", named.difference(&above));
+            above.insert(folder);
         }
     }
 
@@ -230,16 +209,11 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_the_controller_import_only_those_above_them() {
-        assert_parts_import_only_those_above_them(
-            "controller",
-            include_str!("../../src/controller/mod.rs"),
-        );
-    }
-
-    #[test]
-    fn parts_of_the_rules_import_only_those_above_them() {
-        assert_parts_import_only_those_above_them("rules", include_str!("../../src/rules/mod.rs"));
+    fn modules_import_only_those_above_them() {
+        for folder in ["base", "rules", "webhook", "controller", "admin"] {
+            let file = format!("{}/src/{folder}/mod.rs", env!("CARGO_MANIFEST_DIR"));
+            assert_parts_import_only_those_above_them(folder, &fs::read_to_string(file).unwrap());
+        }
     }
 
     /// What two rules share belongs in `rules::input` or `rules::common`.

@@ -111,7 +111,7 @@ tier_scripts() {
   go -C tests/cluster/trials test .
   actionlint .github/workflows/*.yml
   tests/browser/packages
-  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui src/audit/report tests/browser/{eslint.config,joining,picture,rejected.test,ui,ui.test}.mjs
+  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/admin/ui src/admin/audit/report tests/browser/{eslint.config,joining,picture,rejected.test,ui,ui.test}.mjs
 }
 
 # Scenarios use the optimised image if this run needs it anyway.

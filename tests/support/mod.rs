@@ -22,13 +22,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use etcd_warden::admission::{Audited, Policy};
-use etcd_warden::audit::{Format, Rotation, Target};
-use etcd_warden::pki;
-use etcd_warden::rules::Settings;
-use etcd_warden::server::{
+use etcd_warden::internal::audit::{Format, Rotation, Target};
+use etcd_warden::internal::pki;
+use etcd_warden::internal::server::{
     Addresses, Attached, Audit, Config, Limits, Rules, RunError, Server, Shutdown, Source, Tls,
     TlsVersion,
 };
+use etcd_warden::rules::Settings;
 use tokio::task::JoinHandle;
 
 /// A time-out that is longer than any successful operation takes on a busy machine.

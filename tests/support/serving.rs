@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use etcd_warden::server::Addresses;
+use etcd_warden::internal::server::Addresses;
 use tempfile::TempDir;
 
 use super::process::{Process, spawn};

@@ -1,7 +1,8 @@
 //! Etcds that a server knows, for fixtures and examples about more than one.
 
-use etcd_warden::admission::{Asked, Lookup, Stored};
-use etcd_warden::etcd::{BackupPlace, Etcd, Field};
+use etcd_warden::etcd::{Etcd, Field};
+use etcd_warden::internal::admission::{Asked, Lookup, Stored};
+use etcd_warden::internal::etcd::BackupPlace;
 use serde_json::Value;
 
 /// A list of stored Etcds.

@@ -9,7 +9,7 @@ mod tests {
     use std::path::{Path, PathBuf};
 
     use etcd_warden::Stage;
-    use etcd_warden::rules::{RULES, WARNINGS};
+    use etcd_warden::internal::rules::{RULES, WARNINGS};
     use serde_json::Value;
 
     use crate::support::client::{self, Answer};
@@ -217,7 +217,8 @@ mod tests {
             assert!(folder.count("accepted-") >= 1, "no accepted fixture of {}", warning.id);
         }
 
-        let known: BTreeSet<&str> = etcd_warden::rules::ids().chain(FOLDERS_OF_NO_RULE).collect();
+        let known: BTreeSet<&str> =
+            etcd_warden::internal::rules::ids().chain(FOLDERS_OF_NO_RULE).collect();
         let unknown: Vec<&str> = folders
             .iter()
             .map(|folder| folder.name.as_str())

@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 

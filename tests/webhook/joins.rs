@@ -1,7 +1,7 @@
 //! Builds Etcds that join a cluster, and asks `/validate` about them.
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Tests how rules work together: one mistake causes one violation, existing violations don't
 //! count, and immutable fields stay protected when other rules don't apply.
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 

@@ -6,8 +6,8 @@
 )]
 
 use base64::Engine;
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, NoReview, Outcome, Policy, review};
-use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
 use proptest::prelude::*;
 use serde_json::{Value, json};

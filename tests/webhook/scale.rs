@@ -4,11 +4,10 @@
 mod tests {
     use std::sync::Arc;
 
-    use etcd_warden::admission::{
-        Asked, Audited, Enforcement, Lookup, Outcome, Policy, Stored, review_with_stored,
-    };
-    use etcd_warden::audit::{Decision, Stage};
-    use etcd_warden::etcd::BackupPlace;
+    use etcd_warden::Stage;
+    use etcd_warden::admission::{Audited, Decision, Enforcement, Outcome, Policy};
+    use etcd_warden::internal::admission::{Asked, Lookup, Stored, review_with_stored};
+    use etcd_warden::internal::etcd::BackupPlace;
     use etcd_warden::rules::Settings;
     use serde_json::{Value, json};
 

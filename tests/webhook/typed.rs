@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review as ask};
-use etcd_warden::audit::Stage;
-use etcd_warden::diagnostics::Source;
-use etcd_warden::lint::{Lint, Stored};
+use etcd_warden::lint::{Lint, Source, Stored};
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 
@@ -307,7 +306,7 @@ fn review_without_a_user_is_not_the_controllers() {
     let mut new = joining();
     new["status"] = json!({"members": [{"name": "main-0"}]});
     let mut old = new.clone();
-    old["metadata"]["finalizers"] = json!([etcd_warden::etcd::LEAVE_FINALIZER]);
+    old["metadata"]["finalizers"] = json!(["etcd-warden.dev/leave"]);
 
     let with_controller = Settings { controller_user: Some(String::new()), ..Settings::default() };
     let response = respond(&without(&update(&old, &new), &["/userInfo"]), &with_controller);

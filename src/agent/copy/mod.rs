@@ -14,10 +14,10 @@ use crate::agent::decide::Blocked;
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::volume::Volume;
+use crate::base::member::stamp::Shortage;
+use crate::base::member::{MemberId, WaitReason};
+use crate::base::text::size;
 use crate::etcd_client::Endpoint;
-use crate::member::stamp::Shortage;
-use crate::member::{MemberId, WaitReason};
-use crate::text::size;
 use transfer::{SenderState, Transfer, has_shortage_ended};
 
 const READING_INTERVAL: Duration = Duration::from_millis(500);
@@ -26,17 +26,17 @@ const WRITE_COUNT_DURATION: Duration = Duration::from_secs(10);
 
 /// Watches a learner's snapshot from a separate task, since a check of an etcd that doesn't answer
 /// takes seconds.
-pub(in crate::agent) struct CopyWatch {
+pub(crate) struct CopyWatch {
     _task: AbortOnDropHandle<()>,
     state: watch::Receiver<Option<Transfer>>,
     /// Is cancelled once the learner has to withdraw.
-    pub(in crate::agent) alarm: CancellationToken,
+    pub(crate) alarm: CancellationToken,
 }
 
 impl CopyWatch {
     /// Starts the watch. Without `spares_sender`, the watch only follows the progress, and never
     /// raises the alarm.
-    pub(in crate::agent) fn start(
+    pub(crate) fn start(
         observer: Observer,
         own: OwnCluster<'static>,
         volume: Volume,
@@ -55,18 +55,18 @@ impl CopyWatch {
     }
 
     /// Describes the progress of the snapshot that is being received, if there is one.
-    pub(in crate::agent) fn describe(&self) -> Option<String> {
+    pub(crate) fn describe(&self) -> Option<String> {
         let state = self.state.borrow();
         let transfer = state.as_ref().filter(|transfer| transfer.ended.is_none())?;
         Some(transfer.describe(Instant::now()))
     }
 
     /// Whether the writes since the last snapshot may still be on their way.
-    pub(in crate::agent) fn awaits_backlog(&self) -> bool {
+    pub(crate) fn awaits_backlog(&self) -> bool {
         self.state.borrow().as_ref().is_some_and(|transfer| transfer.awaits_backlog(Instant::now()))
     }
 
-    pub(in crate::agent) fn shortage(&self) -> Option<Shortage> {
+    pub(crate) fn shortage(&self) -> Option<Shortage> {
         self.state.borrow().as_ref()?.shortage(Instant::now())
     }
 }
@@ -166,7 +166,7 @@ async fn follow_snapshots(
 }
 
 /// Explains why a learner was withdrawn, and when the member joins again.
-pub(in crate::agent) fn explain_shortage(shortage: Shortage) -> Blocked {
+pub(crate) fn explain_shortage(shortage: Shortage) -> Blocked {
     let fragmented = shortage.fragmented_bytes.filter(|bytes| *bytes >= shortage.needed_bytes / 4);
     let defragment = fragmented
         .map(|bytes| format!("defragment the source's members, which gains {}, ", size(bytes)));
@@ -183,12 +183,12 @@ pub(in crate::agent) fn explain_shortage(shortage: Shortage) -> Blocked {
 
 /// The first reading of a measurement of the leader's write rate.
 #[derive(Default)]
-pub(in crate::agent) struct WriteCount(Option<SenderState>);
+pub(crate) struct WriteCount(Option<SenderState>);
 
 impl WriteCount {
     /// Returns why no other copy may begin, or `None` once a finished count shows that one can
     /// succeed.
-    pub(in crate::agent) async fn blocker(
+    pub(crate) async fn blocker(
         &mut self,
         observer: &Observer,
         seen: &CheckedLists<Seen>,

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use jiff::SignedDuration;
 
-use crate::member::stamp::Shortage;
-use crate::text::size;
+use crate::base::member::stamp::Shortage;
+use crate::base::text::size;
 
 /// Rates are averaged over this time.
 const RATE_WINDOW: Duration = Duration::from_secs(10);

@@ -3,19 +3,19 @@
 
 use std::time::Duration;
 
+use crate::base::member::{MemberId, WaitReason, quorum};
 use crate::etcd::Release;
-use crate::member::{MemberId, WaitReason, quorum};
 
 use crate::agent::decide::entry;
 use crate::agent::decide::facts::{Facts, Live, Member, describe_awaited};
 
 /// How long voters must have been connected before etcd changes the membership (etcd's
 /// `HealthInterval`).
-pub const SETTLED: Duration = Duration::from_secs(5);
+pub(crate) const SETTLED: Duration = Duration::from_secs(5);
 
 /// Explains why an agent waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Blocked {
+pub(crate) struct Blocked {
     /// Kind of the reason.
     pub why: WaitReason,
     /// Message for a person: who waits for what, and how to fix it.
@@ -24,13 +24,13 @@ pub struct Blocked {
 
 impl Blocked {
     /// Creates a reason with its message.
-    pub fn new(why: WaitReason, message: impl Into<String>) -> Self {
+    pub(crate) fn new(why: WaitReason, message: impl Into<String>) -> Self {
         Self { why, message: message.into() }
     }
 }
 
 /// Returns why the agent must not add its member now, or `None` if nothing prevents the add.
-pub fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
+pub(crate) fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
     let is_joining = |member: &&Member| member.learner && entry::is_sibling(&facts.config, member);
     if let Some(sibling) = live.members.iter().find(is_joining) {
         let message = format!("{} is joining; members join one at a time", sibling.title());
@@ -67,7 +67,7 @@ fn adds_with_quorum(live: &Live) -> bool {
 /// while enough voters are healthy, and the member without data counts against that: each would
 /// wait for the other. For the same reason, a quorum is enough even if etcd needs all voters for
 /// the add: another voter may have lost its data, too.
-pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocked> {
+pub(crate) fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocked> {
     let others = without_member(live, own.id);
     if others.voters().next().is_none() {
         let message = "it is the cluster's only voter, and its data is lost: restore a backup; or \

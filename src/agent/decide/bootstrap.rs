@@ -5,7 +5,7 @@ use super::common::wait;
 use super::facts::{Data, Facts, Live, Member};
 use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
-use crate::member::{BootstrapPermit, Owner, WaitReason};
+use crate::base::member::{BootstrapPermit, Owner, WaitReason};
 
 /// Repeats a bootstrap that left no WAL, whatever went wrong, while the permit is valid: etcd has
 /// acknowledged nothing. If another pod had the volume before, removes the entry that the other pod

@@ -2,7 +2,7 @@
 
 use super::facts::{Data, Facts, Live};
 use super::{Blocked, Step};
-use crate::member::{ClusterId, MemberId, WaitReason};
+use crate::base::member::{ClusterId, MemberId, WaitReason};
 
 pub(super) fn wait(why: WaitReason, message: impl Into<String>) -> Step {
     Step::Wait(Blocked::new(why, message))

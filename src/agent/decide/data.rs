@@ -4,7 +4,7 @@ use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
 use super::facts::{Data, Facts};
 use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
-use crate::member::{ClusterId, MemberId, Owner, WaitReason, quorum};
+use crate::base::member::{ClusterId, MemberId, Owner, WaitReason, quorum};
 
 /// Prevents a copy of a volume from running. etcd takes the peers from the data directory, so the
 /// copy would act as the original's member.

@@ -5,26 +5,26 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::member::{Config, Scheme};
 use crate::etcd::MemberUrl;
-use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::{Facts, Live, Member};
 use crate::agent::decide::record::MembershipState;
 
 /// Reads URLs for comparison.
-pub fn urls<'a>(texts: impl IntoIterator<Item = &'a String>) -> BTreeSet<MemberUrl> {
+pub(crate) fn urls<'a>(texts: impl IntoIterator<Item = &'a String>) -> BTreeSet<MemberUrl> {
     texts.into_iter().map(|text| MemberUrl::read(text)).collect()
 }
 
 /// Parses URLs for a comparison without their schemes, which members change one after the other.
-pub(in crate::agent) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
+pub(crate) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
     texts.iter().map(|text| MemberUrl::read(&Scheme::Http.applied_to(text))).collect()
 }
 
 /// Returns this member's own entry in the member list: the entry whose id the volume's record or
 /// the API server knows, or else the entry with this member's name and URL, if that entry can't
 /// belong to another member.
-pub fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
+pub(crate) fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     if let Some(recorded) = facts.recorded_id().and_then(|id| live.member(id)) {
         return Some(recorded);
     }
@@ -52,7 +52,7 @@ fn is_abandoned(facts: &Facts, member: &Member) -> bool {
 
 /// Returns an entry with this member's URLs whose etcd has never started, no matter who added the
 /// entry.
-pub fn added<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
+pub(crate) fn added<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     live.members
         .iter()
         .find(|member| member.never_started() && is_of(&facts.config, facts.ordinal, member))
@@ -79,7 +79,7 @@ fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
 }
 
 /// Whether an entry belongs to the member with this ordinal, judging by the entry's name and URLs.
-pub fn is_of(config: &Config, ordinal: u32, member: &Member) -> bool {
+pub(crate) fn is_of(config: &Config, ordinal: u32, member: &Member) -> bool {
     let entry = places(&member.peer_urls);
     let own = places(&config.peer_urls(ordinal));
     if member.name.is_empty() {
@@ -89,7 +89,7 @@ pub fn is_of(config: &Config, ordinal: u32, member: &Member) -> bool {
 }
 
 /// Whether the spec lists an entry as a member of the source cluster.
-pub fn is_source(config: &Config, member: &Member) -> bool {
+pub(crate) fn is_source(config: &Config, member: &Member) -> bool {
     let Some(source) = &config.source else { return false };
     let entry = urls(&member.peer_urls);
     source.members.contains_key(&member.name)
@@ -97,7 +97,7 @@ pub fn is_source(config: &Config, member: &Member) -> bool {
 }
 
 /// Returns another member's entry that has this member's name or one of this member's URLs.
-pub fn collision<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
+pub(crate) fn collision<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     let own = own(facts, live).map(|member| member.id);
     let name = facts.name();
     let own_urls = urls(&facts.config.peer_urls(facts.ordinal));
@@ -108,7 +108,7 @@ pub fn collision<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
 }
 
 /// Returns a learner of this Etcd whose ordinal no pod will ever have.
-pub fn stray<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
+pub(crate) fn stray<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     let config = &facts.config;
     // While the Etcd has no replicas, or if this pod is one too many, the number of replicas
     // doesn't tell which pods there will be.
@@ -123,7 +123,7 @@ pub fn stray<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
 }
 
 /// Whether an entry belongs to any member of this Etcd.
-pub fn is_sibling(config: &Config, member: &Member) -> bool {
+pub(crate) fn is_sibling(config: &Config, member: &Member) -> bool {
     ordinal_of(config, member).is_some_and(|ordinal| is_of(config, ordinal, member))
 }
 
@@ -133,7 +133,7 @@ pub(crate) fn has_other_members(config: &Config, live: &Live) -> bool {
 }
 
 /// Whether an entry belongs to a member of this Etcd that is to leave the cluster.
-pub fn is_to_leave(config: &Config, member: &Member) -> bool {
+pub(crate) fn is_to_leave(config: &Config, member: &Member) -> bool {
     ordinal_of(config, member)
         .is_some_and(|ordinal| !config.wants(ordinal) && is_of(config, ordinal, member))
 }
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
     use crate::agent::testing::{CLUSTER, config, facts, live, record, voter};
     use crate::agent::volume::record::RecordState;
-    use crate::member::{BootstrapPermit, ClusterId, MemberId, SeenStarts};
+    use crate::base::member::{BootstrapPermit, ClusterId, MemberId, SeenStarts};
 
     fn is_own(name: &str, urls: &[&str]) -> bool {
         let mut facts = facts();

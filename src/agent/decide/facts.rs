@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
-use crate::member;
-use crate::member::{BootstrapPermit, ClusterId, Config, MemberId, RemovalRequest, SeenStarts};
+use crate::base::member;
+use crate::base::member::{
+    BootstrapPermit, ClusterId, Config, MemberId, RemovalRequest, SeenStarts,
+};
 
 use crate::agent::decide::peer::Peer;
 use crate::agent::decide::record::{MembershipState, Record, RecordState};
@@ -12,7 +14,7 @@ use crate::etcd::Release;
 
 /// Everything that a decision depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub(crate) struct Facts {
     /// The member's configuration. While the API server doesn't answer, this is the last
     /// configuration that the agent read.
     pub config: Config,
@@ -41,7 +43,7 @@ pub struct Facts {
 
 /// Content of etcd's data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Data {
+pub(crate) enum Data {
     /// There is no data.
     None,
     /// There is a member's WAL.
@@ -60,7 +62,7 @@ pub enum Data {
 
 /// What the agent reads from the API server: requests of the controller, and reports of the pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ControllerView {
+pub(crate) struct ControllerView {
     /// Id of the recorded cluster, once this Etcd has formed or joined one.
     pub formed: Option<ClusterId>,
     /// The bootstrap permit that this pod has.
@@ -78,7 +80,7 @@ pub struct ControllerView {
 
 /// Another pod of the StatefulSet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sibling {
+pub(crate) struct Sibling {
     /// Name of the pod.
     pub pod: String,
     /// Content of the pod's volume. `None` if the pod hasn't reported.
@@ -89,7 +91,7 @@ pub struct Sibling {
 
 /// Explains why there is no list of the cluster's members.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unseen {
+pub(crate) struct Unseen {
     /// Kind of the reason.
     pub why: member::WaitReason,
     /// Message for a person.
@@ -98,7 +100,7 @@ pub struct Unseen {
 
 /// A running cluster, according to a linearizable member list and the members' own status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Live {
+pub(crate) struct Live {
     /// Id of the cluster.
     pub cluster: ClusterId,
     /// Members of the cluster.
@@ -136,34 +138,34 @@ impl Live {
     }
 
     /// Returns the entry with this id.
-    pub(in crate::agent) fn member(&self, id: MemberId) -> Option<&Member> {
+    pub(crate) fn member(&self, id: MemberId) -> Option<&Member> {
         self.members.iter().find(|member| member.id == id)
     }
 
     /// Whether the member list has this id.
-    pub(in crate::agent) fn lists(&self, id: MemberId) -> bool {
+    pub(crate) fn lists(&self, id: MemberId) -> bool {
         self.member(id).is_some()
     }
 
     /// Whether the member with this id is a learner of the cluster.
-    pub fn is_learner(&self, id: MemberId) -> bool {
+    pub(crate) fn is_learner(&self, id: MemberId) -> bool {
         self.members.iter().any(|member| member.id == id && member.learner)
     }
 }
 
 impl Member {
     /// Whether the member is healthy, and has been so for at least this long.
-    pub(in crate::agent) fn is_healthy_for(&self, time: Duration) -> bool {
+    pub(crate) fn is_healthy_for(&self, time: Duration) -> bool {
         self.healthy_for.is_some_and(|healthy_for| healthy_for >= time)
     }
 
     /// Whether the member was added, but its etcd has never started.
-    pub const fn never_started(&self) -> bool {
+    pub(crate) const fn never_started(&self) -> bool {
         self.learner && self.name.is_empty()
     }
 
     /// Identifies the member for a person: by name, if there is one, by id and by peer URLs.
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         let name = match self.name.as_str() {
             "" if self.learner => "a learner that hasn't started",
             "" => "a member that hasn't started",
@@ -173,7 +175,7 @@ impl Member {
     }
 
     /// Identifies the member for a person, and explains why the member is unhealthy.
-    pub fn trouble(&self) -> String {
+    pub(crate) fn trouble(&self) -> String {
         match &self.unhealthy {
             Some(fault) => format!("{}: {fault}", self.title()),
             None => self.title(),
@@ -183,7 +185,7 @@ impl Member {
 
 /// Names the voters that haven't been healthy for `time` yet. This pod can't tell a member that is
 /// down from a broken link.
-pub(in crate::agent) fn describe_awaited(voters: &[&Member], time: Duration) -> String {
+pub(crate) fn describe_awaited(voters: &[&Member], time: Duration) -> String {
     let mut awaited = voters.iter().filter(|voter| !voter.is_healthy_for(time));
     let troubles: Vec<String> = awaited.clone().map(|voter| voter.trouble()).collect();
 
@@ -199,53 +201,53 @@ pub(in crate::agent) fn describe_awaited(voters: &[&Member], time: Duration) -> 
 impl Facts {
     /// Whether the cluster may have members without an agent: the Etcd joins a source, or takes
     /// over a volume of etcd-druid.
-    pub(in crate::agent) fn came_from_elsewhere(&self) -> bool {
+    pub(crate) fn came_from_elsewhere(&self) -> bool {
         let is_recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
         let is_taken_over = is_recorded && self.record().is_none();
         self.config.source.is_some() || is_taken_over
     }
 
     /// Returns this member's name.
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         self.config.member(self.ordinal)
     }
 
     /// Returns the name of this member's pod.
-    pub fn pod(&self) -> String {
+    pub(crate) fn pod(&self) -> String {
         self.config.pod(self.ordinal)
     }
 
     /// Returns the volume's record, or `None` if the record is missing or unreadable.
-    pub fn record(&self) -> Option<&Record> {
+    pub(crate) fn record(&self) -> Option<&Record> {
         self.record.readable()
     }
 
     /// Returns the volume's record if this pod wrote the record. Another pod's record came with
     /// that pod's volume.
-    pub fn own_record(&self) -> Option<&Record> {
+    pub(crate) fn own_record(&self) -> Option<&Record> {
         self.record().filter(|record| record.pod == self.pod())
     }
 
     /// Returns what the agent read from the API server, or `None` if nothing could be read.
-    pub fn controller_view(&self) -> Option<&ControllerView> {
+    pub(crate) fn controller_view(&self) -> Option<&ControllerView> {
         self.controller_view.as_ref().ok()
     }
 
     /// Returns the running cluster, or `None` if there is no member list.
-    pub fn live(&self) -> Option<&Live> {
+    pub(crate) fn live(&self) -> Option<&Live> {
         self.cluster.as_ref().ok()
     }
 
     /// Whether this Etcd has ever formed or joined a cluster, according to the API server, this
     /// volume's record or the other pods' data.
-    pub fn was_formed(&self) -> bool {
+    pub(crate) fn was_formed(&self) -> bool {
         let recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
         let has_cluster = self.record().is_some_and(|record| record.membership.cluster().is_some());
         recorded || has_cluster || self.sibling_data().next().is_some()
     }
 
     /// Returns the other pods that have data, each with the ids of its member and cluster.
-    pub fn sibling_data(&self) -> impl Iterator<Item = (&Sibling, MemberId, ClusterId)> {
+    pub(crate) fn sibling_data(&self) -> impl Iterator<Item = (&Sibling, MemberId, ClusterId)> {
         let siblings = self.controller_view().into_iter().flat_map(|view| &view.siblings);
         siblings.filter_map(|sibling| match sibling.volume {
             Some(member::Volume::Data { member, cluster, .. }) => Some((sibling, member, cluster)),
@@ -254,13 +256,13 @@ impl Facts {
     }
 
     /// Returns the member id in the record that this pod wrote on the volume.
-    pub fn recorded_id(&self) -> Option<MemberId> {
+    pub(crate) fn recorded_id(&self) -> Option<MemberId> {
         self.own_record().and_then(|record| record.membership.id())
     }
 
     /// Returns what the controller or this pod itself has observed of a member with this id in this
     /// pod. If both have, returns the higher numbers.
-    pub fn seen(&self, id: MemberId) -> Option<SeenStarts> {
+    pub(crate) fn seen(&self, id: MemberId) -> Option<SeenStarts> {
         let seen =
             self.controller_view()?.starts_seen.iter().filter(|seen| seen.member == id).copied();
         seen.reduce(|one, other| SeenStarts {
@@ -271,7 +273,7 @@ impl Facts {
     }
 
     /// Returns the volume's next record, with this membership state. Continues to count the starts.
-    pub fn next_record(&self, membership: MembershipState) -> Record {
+    pub(crate) fn next_record(&self, membership: MembershipState) -> Record {
         let before = self.own_record();
         Record {
             etcd: self.config.owner.uid.clone(),
@@ -289,7 +291,7 @@ impl Facts {
     }
 
     /// Whether the volume's record shows that the member with this id was added, but never started.
-    pub fn is_prepared(&self, id: MemberId) -> bool {
+    pub(crate) fn is_prepared(&self, id: MemberId) -> bool {
         self.own_record().is_some_and(
             |record| matches!(record.membership, MembershipState::Prepared { id: prepared, .. } if prepared == id),
         )

@@ -14,8 +14,8 @@ use crate::agent::decide::record::{MembershipState, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
 use crate::agent::testing::{CLUSTER, config, record, voter};
+use crate::base::member::{ClusterId, Config, RemovalRequest, SeenStarts, Volume};
 use crate::long::by_depth;
-use crate::member::{ClusterId, Config, RemovalRequest, SeenStarts, Volume};
 
 const SOURCE: &[(&str, &str)] = &[("source-1", "http://source-1:2380")];
 

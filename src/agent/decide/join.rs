@@ -5,7 +5,7 @@ use super::acceptance::{blocker_of_add, blocker_of_replacement};
 use super::common::{describe_pvc, wait};
 use super::facts::{Data, Facts, Live, Member, Sibling};
 use super::{Step, entry};
-use crate::member::{Owner, Volume, WaitReason};
+use crate::base::member::{Owner, Volume, WaitReason};
 
 /// Whether this member has no data and belongs to a cluster: to the source cluster, or to a cluster
 /// that is known to be this Etcd's. A cluster that merely answers proves nothing.

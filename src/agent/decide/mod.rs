@@ -2,16 +2,16 @@
 //! table determines the step. If no row matches, the agent waits. While etcd runs, the table in
 //! `running` decides.
 
-pub mod acceptance;
+pub(crate) mod acceptance;
 mod bootstrap;
 mod common;
 mod data;
-pub mod entry;
-pub mod facts;
+pub(crate) mod entry;
+pub(crate) mod facts;
 mod join;
 pub(crate) mod origin;
-pub(in crate::agent) mod peer;
-pub(in crate::agent) mod record;
+pub(crate) mod peer;
+pub(crate) mod record;
 mod removal;
 pub(crate) mod restored;
 mod rollback;
@@ -19,23 +19,21 @@ pub(crate) mod running;
 
 use std::time::Duration;
 
-use crate::member::{BootstrapPermit, MemberId, WaitReason};
+use crate::base::member::{BootstrapPermit, MemberId, WaitReason};
 
-pub use acceptance::Blocked;
-pub(crate) use acceptance::obstacles_to_add;
+pub(crate) use acceptance::{Blocked, obstacles_to_add};
 use common::wait;
 use facts::Facts;
 pub(crate) use removal::note_of_removal;
-pub use rollback::note_of_rollback;
-pub(crate) use rollback::was_rolled_back;
+pub(crate) use rollback::{note_of_rollback, was_rolled_back};
 
 /// How long the API server must have failed to answer before the agent starts etcd on existing data
 /// anyway. The API server may need this very cluster.
-pub const START_WITHOUT_API_SERVER: Duration = Duration::from_secs(10);
+pub(crate) const START_WITHOUT_API_SERVER: Duration = Duration::from_secs(10);
 
 /// What an agent does next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub(crate) enum Step {
     /// Do nothing, report why, and decide again.
     Wait(Blocked),
     /// Remove this member from the cluster for good, by this id.
@@ -61,7 +59,7 @@ pub enum Step {
 
 /// A row of the decision table: returns the step for these facts, or `None` if the row doesn't
 /// match.
-pub type Row = fn(&Facts) -> Option<Step>;
+pub(crate) type Row = fn(&Facts) -> Option<Step>;
 
 /// The decision table. The first matching row wins.
 ///
@@ -95,7 +93,7 @@ pub type Row = fn(&Facts) -> Option<Step>;
 /// | `stray_learner` | a learner of this Etcd that no pod will ever be | removes the learner |
 /// | `add_not_accepted` | a cluster that would reject an addition now | waits |
 /// | `add` | no entry yet | checks everything that etcd would check too late, and adds itself as a learner |
-pub const ROWS: &[(&str, Row)] = &[
+pub(crate) const ROWS: &[(&str, Row)] = &[
     ("another_namespaces_data", data::another_namespaces_data),
     ("leave", removal::leave),
     ("took_a_removed_id", removal::took_a_removed_id),
@@ -127,13 +125,13 @@ pub const ROWS: &[(&str, Row)] = &[
 ];
 
 /// Returns the name of the first matching row, and its step.
-pub fn decide(facts: &Facts) -> (&'static str, Step) {
+pub(crate) fn decide(facts: &Facts) -> (&'static str, Step) {
     decide_by(ROWS, facts)
 }
 
 /// Decides like [`decide`], but by other rows. Tests leave out single rows to show what each row
 /// prevents.
-pub fn decide_by<'a>(
+pub(crate) fn decide_by<'a>(
     rows: impl IntoIterator<Item = &'a (&'static str, Row)>,
     facts: &Facts,
 ) -> (&'static str, Step) {

@@ -9,7 +9,7 @@ use std::ops::Deref;
 use super::common::ids_in_log;
 use super::facts::{Facts, Live, Sibling, Unseen};
 use super::record::MembershipState;
-use crate::member::{ClusterId, MemberId, Starts, Volume, WaitReason};
+use crate::base::member::{ClusterId, MemberId, Starts, Volume, WaitReason};
 
 /// What the agent has learned from member lists that passed the check of their origin. Only
 /// [`OwnCluster::select`] creates this type.
@@ -219,7 +219,7 @@ mod tests {
     use crate::agent::decide::facts::{ControllerView, Data};
     use crate::agent::decide::record::RecordState;
     use crate::agent::testing::{CLUSTER, config, facts, live, others, record, voter};
-    use crate::member::SeenStarts;
+    use crate::base::member::SeenStarts;
 
     const DATA: Volume = Volume::Data { member: MemberId(8), cluster: CLUSTER, starts: 1 };
 

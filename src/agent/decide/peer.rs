@@ -2,12 +2,12 @@
 
 use serde::Deserialize;
 
+use crate::base::member::{ClusterId, MemberId};
 use crate::etcd::Release;
-use crate::member::{ClusterId, MemberId};
 
 /// A member that answers at a peer URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Peer {
+pub(crate) struct Peer {
     /// The URL.
     pub url: String,
     /// The cluster that the member belongs to.
@@ -24,7 +24,7 @@ pub struct Peer {
 /// An entry of a peer's member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
-pub struct PeerMember {
+pub(crate) struct PeerMember {
     /// Id of the member.
     pub id: u64,
     /// Name of the member. Empty if the member has never started.
@@ -42,7 +42,7 @@ pub struct PeerMember {
 
 impl Peer {
     /// Whether the peer's member list has this id.
-    pub fn lists(&self, id: MemberId) -> bool {
+    pub(crate) fn lists(&self, id: MemberId) -> bool {
         self.members.iter().any(|member| member.id == id.0)
     }
 }

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::member::format::known;
-use crate::member::{ClusterId, Config, MemberId};
+use crate::base::member::format::known;
+use crate::base::member::{ClusterId, Config, MemberId};
 
 /// The history of a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,12 +84,12 @@ pub enum MembershipState {
 
 impl MembershipState {
     /// Whether etcd has written no WAL in this state, and so has acknowledged nothing.
-    pub const fn had_no_log(&self) -> bool {
+    pub(crate) const fn had_no_log(&self) -> bool {
         matches!(self, Self::Bootstrapping { .. } | Self::Asked { .. } | Self::Prepared { .. })
     }
 
     /// Returns the member's id, or `None` before the member is listed.
-    pub const fn id(&self) -> Option<MemberId> {
+    pub(crate) const fn id(&self) -> Option<MemberId> {
         match self {
             Self::Bootstrapping { .. } | Self::Asked { .. } => None,
             Self::Prepared { id, .. }
@@ -101,7 +101,7 @@ impl MembershipState {
 
     /// Returns the cluster that the member belongs or belonged to, or `None` before the member is
     /// listed.
-    pub const fn cluster(&self) -> Option<ClusterId> {
+    pub(crate) const fn cluster(&self) -> Option<ClusterId> {
         match self {
             Self::Bootstrapping { .. } | Self::Asked { .. } => None,
             Self::Prepared { cluster, .. }
@@ -132,7 +132,7 @@ impl RecordState {
     }
 
     /// Returns the record, or `None` if the record is missing or unreadable.
-    pub(in crate::agent) fn readable(&self) -> Option<&Record> {
+    pub(crate) fn readable(&self) -> Option<&Record> {
         match self {
             Self::Record(record) => Some(record),
             Self::None | Self::Unreadable(_) => None,

@@ -4,7 +4,7 @@ use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
 use super::facts::Facts;
 use super::record::{MembershipState, Record};
 use super::{Step, entry};
-use crate::member::{MemberId, WaitReason};
+use crate::base::member::{MemberId, WaitReason};
 
 pub(super) fn leave(facts: &Facts) -> Option<Step> {
     if let Some(MembershipState::Left { id, .. }) =

@@ -9,8 +9,8 @@ use super::Step;
 use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Facts, Sibling};
 use super::rollback::replace_data;
-use crate::member::stamp::{RestoredVolume, Stamp};
-use crate::member::{Owner, Volume, WaitReason, quorum};
+use crate::base::member::stamp::{RestoredVolume, Stamp};
+use crate::base::member::{Owner, Volume, WaitReason, quorum};
 
 /// What is known about a volume that has got a new PVC, or was rolled back, since etcd's last
 /// start.

@@ -5,7 +5,7 @@ use super::acceptance::blocker_of_replacement;
 use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
 use super::facts::{Facts, Live, Sibling};
 use super::record::Record;
-use crate::member::{MemberId, Owner, Volume, WaitReason};
+use crate::base::member::{MemberId, Owner, Volume, WaitReason};
 
 /// Prevents a member from running on an older copy of its volume. The member has forgotten what it
 /// acknowledged, and could help to lose an acknowledged write. A missing or unreadable record
@@ -74,7 +74,7 @@ fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
 /// Returns the volume's record with a note that the volume was rolled back. Nothing else shows the
 /// rollback if the API server doesn't answer later. Returns `None` if the volume wasn't rolled
 /// back, has no record, or has this note already.
-pub fn note_of_rollback(facts: &Facts) -> Option<Record> {
+pub(crate) fn note_of_rollback(facts: &Facts) -> Option<Record> {
     let (member, _) = ids_in_log(facts)?;
     let record = facts.own_record().filter(|record| record.rolled_back != Some(member))?;
     proof_of_rollback(facts, member)?;

@@ -6,7 +6,7 @@ use crate::agent::decide::record::{MembershipState, Record, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
 use crate::agent::testing::{CLUSTER, config, facts, learner, live, others, record, voter};
-use crate::member::{ClusterId, RemovalRequest, SeenStarts, Volume};
+use crate::base::member::{ClusterId, RemovalRequest, SeenStarts, Volume};
 
 const OWN_URL: &str = "http://main-0.main-peer.shop.svc:2380";
 const OWN: MemberId = MemberId(0xa0);

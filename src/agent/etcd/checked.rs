@@ -7,7 +7,7 @@ use std::{fs, io};
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-use crate::pki::check::{Flaw, KeyMaterial};
+use crate::base::pki::check::{Flaw, KeyMaterial};
 
 /// The paths of a TLS endpoint's files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ struct TlsContent([Zeroizing<Vec<u8>>; 5]);
 
 /// What became of the mounted files.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::agent) enum Adoption {
+pub(crate) enum Adoption {
     /// etcd uses the mounted files.
     Adopted,
     /// etcd uses the mounted files, in place of files that didn't work any more.
@@ -132,7 +132,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::pki::cluster::{CertSubject, ClusterCa};
+    use crate::base::pki::cluster::{CertSubject, ClusterCa};
 
     #[test]
     fn only_files_that_work_replace_files_that_work() {

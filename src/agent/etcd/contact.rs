@@ -4,11 +4,11 @@ use futures_util::future::select_ok;
 
 use crate::agent::etcd::peer::{Peer, PeerPort};
 use crate::agent::etcd::tls::Mounted;
+use crate::base::member::{ClusterId, MemberId};
+use crate::base::pb::etcdserverpb::{Member, StatusResponse};
 use crate::etcd::is_local_url;
 use crate::etcd_client::endpoint::Hashed;
 use crate::etcd_client::{Endpoint, Fault, Kind};
-use crate::member::{ClusterId, MemberId};
-use crate::pb::etcdserverpb::{Member, StatusResponse};
 
 /// Creates clients with the credentials of a pod, or of a person.
 pub(crate) trait Dial: Sync {
@@ -142,7 +142,7 @@ impl Contact {
 
 /// Asks all URLs at once. Loopback URLs count only if there are no others, since they lead to the
 /// caller's own machine.
-pub(in crate::agent) async fn first_answer<T, F>(
+pub(crate) async fn first_answer<T, F>(
     urls: &[String],
     ask: impl Fn(String) -> F,
 ) -> Result<T, Fault>

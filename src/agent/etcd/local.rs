@@ -9,17 +9,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::member::{Config, Role, Scheme};
+use crate::base::member::{Config, Role, Scheme};
 
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
+use crate::base::pb::etcdserverpb::{Member, StatusResponse};
 use crate::etcd::METRICS_PORT;
 use crate::etcd_client::{Endpoint, Fault, Kind, List};
-use crate::pb::etcdserverpb::{Member, StatusResponse};
 
 /// How the agent reaches this pod's running etcd.
 #[derive(Debug)]
-pub struct Local {
+pub(crate) struct Local {
     mounted: Mounted,
     address: String,
     running: Mutex<Option<LocalListener>>,
@@ -42,7 +42,7 @@ struct LocalListener {
 
 /// Why the member in this pod doesn't serve clients.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::agent) enum NotReady {
+pub(crate) enum NotReady {
     #[error("etcd does not run")]
     Stopped,
     #[error(transparent)]
@@ -62,7 +62,7 @@ pub(in crate::agent) enum NotReady {
 impl Local {
     /// Creates the client of an etcd that doesn't run yet. `address` is the address that etcd will
     /// listen on, as written in a URL.
-    pub fn new(mounted: Mounted, address: String) -> Self {
+    pub(crate) fn new(mounted: Mounted, address: String) -> Self {
         Self {
             mounted,
             address,
@@ -80,7 +80,7 @@ impl Local {
     }
 
     /// Sets the configuration and ordinal that etcd runs with, or `None` once etcd has stopped.
-    pub fn runs(&self, by: Option<(&Config, u32)>) {
+    pub(crate) fn runs(&self, by: Option<(&Config, u32)>) {
         let running = by.map(|(config, ordinal)| LocalListener {
             scheme: config.endpoints.client_scheme,
             port: config.endpoints.client_port,
@@ -92,16 +92,16 @@ impl Local {
 
     /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before
     /// that restart, so no other member restarts.
-    pub(in crate::agent) fn set_switching(&self, is_switching: bool) {
+    pub(crate) fn set_switching(&self, is_switching: bool) {
         self.is_switching.store(is_switching, Ordering::Relaxed);
     }
 
-    pub(in crate::agent) fn set_withdrawn(&self, is_withdrawn: bool) {
+    pub(crate) fn set_withdrawn(&self, is_withdrawn: bool) {
         self.is_withdrawn.store(is_withdrawn, Ordering::Relaxed);
     }
 
     /// Returns the address at which the agent calls etcd.
-    pub(in crate::agent) fn address(&self) -> &str {
+    pub(crate) fn address(&self) -> &str {
         &self.address
     }
 
@@ -111,7 +111,7 @@ impl Local {
 
     /// Returns a new client, or `None` if etcd doesn't run. A new client for each use sees a
     /// changed certificate at once, and has no dead connection to an etcd that was restarted.
-    pub fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
+    pub(crate) fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
         let LocalListener { scheme, port, host, .. } = self.running()?;
         let endpoint = self
             .mounted
@@ -120,7 +120,7 @@ impl Local {
     }
 
     /// Returns the member's status, or `None` if etcd doesn't run.
-    pub async fn status(&self) -> Option<Result<StatusResponse, Fault>> {
+    pub(crate) async fn status(&self) -> Option<Result<StatusResponse, Fault>> {
         match self.endpoint()? {
             Ok(endpoint) => Some(endpoint.status().await),
             Err(fault) => Some(Err(fault)),
@@ -128,7 +128,7 @@ impl Local {
     }
 
     /// Checks that the member is a voter and answers a linearizable read. The error says why not.
-    pub async fn serves(&self) -> Result<(), String> {
+    pub(crate) async fn serves(&self) -> Result<(), String> {
         self.check_serving().await.map_err(|why| why.to_string())
     }
 
@@ -156,7 +156,7 @@ impl Local {
 
     /// Checks that the member serves clients, and commits a write if the health check includes
     /// writes.
-    pub(in crate::agent) async fn check_ready(&self) -> Result<(), NotReady> {
+    pub(crate) async fn check_ready(&self) -> Result<(), NotReady> {
         if self.is_withdrawn.load(Ordering::Relaxed) {
             return Err(NotReady::Withdrawn);
         }
@@ -181,13 +181,13 @@ impl Local {
         format!("http://{}:{METRICS_PORT}", self.address)
     }
 
-    pub(in crate::agent) async fn metrics(&self) -> Result<String, Fault> {
+    pub(crate) async fn metrics(&self) -> Result<String, Fault> {
         Ok(String::from_utf8_lossy(&peer::plain(&self.metrics_url(), "/metrics").await?)
             .into_owned())
     }
 
     /// Returns the member's role from its metrics.
-    pub async fn role_without_user(&self) -> Result<Role, Fault> {
+    pub(crate) async fn role_without_user(&self) -> Result<Role, Fault> {
         role_from_metrics(&self.metrics().await?)
             .map_err(|error| Fault::odd(&self.metrics_url(), &error.to_string()))
     }
@@ -195,7 +195,7 @@ impl Local {
     /// Returns the member list from the peer port. A linearizable read comes first, so that the
     /// list is up to date: after the read, the member has applied all changes that were committed
     /// before.
-    pub async fn list_without_user(&self) -> Result<List, Fault> {
+    pub(crate) async fn list_without_user(&self) -> Result<List, Fault> {
         let gone = || Fault::odd("the own member", "etcd does not run");
         let url = self.running().ok_or_else(gone)?.peer_url;
         let Some(endpoint) = self.endpoint() else { return Err(gone()) };

@@ -1,9 +1,9 @@
 //! How the agent talks to etcd.
 
-pub(in crate::agent) mod checked;
+pub(crate) mod checked;
 pub(crate) mod contact;
-pub mod local;
-pub mod observe;
-pub mod peer;
-pub(in crate::agent) mod source;
-pub mod tls;
+pub(crate) mod local;
+pub(crate) mod observe;
+pub(crate) mod peer;
+pub(crate) mod source;
+pub(crate) mod tls;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 
-use crate::member::{Alarm, ClusterId, Config, MemberId, Scheme, WaitReason};
+use crate::base::member::{Alarm, ClusterId, Config, MemberId, Scheme, WaitReason};
 
 use crate::agent::decide::entry::has_other_members;
 use crate::agent::decide::facts::{Live, Member, Unseen};
@@ -15,14 +15,14 @@ use crate::agent::etcd::contact::{AtClientPort, AtPeerPort};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::peer::Peer;
 use crate::agent::etcd::tls::Mounted;
+use crate::base::pb::etcdserverpb;
+use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd::Release;
 use crate::etcd_client::{Endpoint, Fault, Kind, List};
-use crate::pb::etcdserverpb;
-use crate::pb::etcdserverpb::StatusResponse;
 
 /// Observes a cluster, and remembers since when each member has been healthy.
 #[derive(Clone, Debug)]
-pub struct Observer {
+pub(crate) struct Observer {
     endpoints: Vec<String>,
     /// Whether the endpoints of the source are contacted.
     asks_source: bool,
@@ -38,7 +38,7 @@ pub struct Observer {
 
 /// An observed cluster.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub(crate) struct Seen {
     /// The state of the cluster, for the agent's decision.
     pub live: Live,
     /// The endpoints that answered, in the order in which the agent requests changes.
@@ -49,14 +49,14 @@ pub struct Seen {
 
 impl Seen {
     /// Returns the leader, or `None` if no observed member knows a leader.
-    pub fn leader(&self) -> Option<MemberId> {
+    pub(crate) fn leader(&self) -> Option<MemberId> {
         self.statuses.values().map(|status| MemberId(status.leader)).find(|leader| leader.0 != 0)
     }
 
     /// Returns the status that shows how far the cluster is: the leader's or, if the leader's
     /// client URLs are private, the most advanced voter's. That voter is good enough, since the
     /// member that returned the list has applied all changes that were committed before.
-    pub fn reference(&self) -> Option<&StatusResponse> {
+    pub(crate) fn reference(&self) -> Option<&StatusResponse> {
         let leader = self.leader().and_then(|leader| self.statuses.get(&leader));
         leader.or_else(|| {
             let voters = self.statuses.values().filter(|status| !status.is_learner);
@@ -65,23 +65,26 @@ impl Seen {
     }
 
     /// Returns the size of the largest member's database, in bytes.
-    pub(in crate::agent) fn database_bytes(&self) -> u64 {
+    pub(crate) fn database_bytes(&self) -> u64 {
         self.statuses.values().map(|status| status.db_size.unsigned_abs()).max().unwrap_or_default()
     }
 
     /// Adds a learner. Returns the learner's id and the new member list.
-    pub async fn add_learner(&self, peer_urls: &[String]) -> Result<(MemberId, List), Fault> {
+    pub(crate) async fn add_learner(
+        &self,
+        peer_urls: &[String],
+    ) -> Result<(MemberId, List), Fault> {
         self.ask_in_turn(async |endpoint| endpoint.add_learner(peer_urls.to_vec()).await).await
     }
 
     /// Removes a member.
-    pub async fn remove(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn remove(&self, member: MemberId) -> Result<(), Fault> {
         self.ask_in_turn(async |endpoint| endpoint.remove(member).await).await
     }
 
     /// Whether a member's entry has changed since the cluster was observed. The observation may
     /// have taken seconds.
-    pub async fn has_changed(&self, id: MemberId) -> Result<bool, Fault> {
+    pub(crate) async fn has_changed(&self, id: MemberId) -> Result<bool, Fault> {
         let list = self.list_again().await?;
         let now = list.members.iter().find(|member| member.id == id.0);
         let Some(before) = self.live.member(id) else { return Ok(now.is_some()) };
@@ -90,7 +93,7 @@ impl Seen {
     }
 
     /// Whether a member was added or removed since the cluster was observed.
-    pub(in crate::agent) async fn has_other_size(&self) -> Result<bool, Fault> {
+    pub(crate) async fn has_other_size(&self) -> Result<bool, Fault> {
         Ok(self.list_again().await?.members.len() != self.live.members.len())
     }
 
@@ -100,7 +103,7 @@ impl Seen {
     }
 
     /// Promotes a learner to a voter.
-    pub async fn promote(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn promote(&self, member: MemberId) -> Result<(), Fault> {
         self.ask_in_turn(async |endpoint| endpoint.promote(member).await).await
     }
 
@@ -133,7 +136,7 @@ impl Seen {
     }
 
     /// Returns the voters whose client URLs are private, or don't answer.
-    pub fn private(&self) -> Vec<String> {
+    pub(crate) fn private(&self) -> Vec<String> {
         self.live
             .voters()
             .filter(|voter| !self.statuses.contains_key(&voter.id))
@@ -149,7 +152,7 @@ struct EndpointReply {
 }
 
 /// What the endpoints have returned. Only [`Observer::complete`] can read it.
-pub(in crate::agent) struct Replies(Vec<Result<ListAnswer<EndpointReply>, Fault>>);
+pub(crate) struct Replies(Vec<Result<ListAnswer<EndpointReply>, Fault>>);
 
 /// How a member answered.
 enum Probe {
@@ -183,7 +186,7 @@ impl Probe {
 
 impl Observer {
     /// Creates an observer of these endpoints. The first endpoint is this Etcd's own Service.
-    pub const fn new(endpoints: Vec<String>, mounted: Mounted) -> Self {
+    pub(crate) const fn new(endpoints: Vec<String>, mounted: Mounted) -> Self {
         Self {
             endpoints,
             asks_source: true,
@@ -197,31 +200,31 @@ impl Observer {
 
     /// Sets whether this pod has been a member before. Only then is the Etcd's own Service expected
     /// to answer.
-    pub const fn has_past(&mut self, has_past: bool) {
+    pub(crate) const fn has_past(&mut self, has_past: bool) {
         self.has_past = has_past;
     }
 
     /// Sets the namespace that this pod's volume was copied from. For a copy, no endpoint is
     /// contacted: an endpoint may lead to the original cluster, whose member has the id that is on
     /// the volume.
-    pub(in crate::agent) fn set_copied_from(&mut self, namespace: Option<&str>) {
+    pub(crate) fn set_copied_from(&mut self, namespace: Option<&str>) {
         self.copied_from = namespace.map(str::to_owned);
     }
 
     /// Sets whether the endpoints of the source are contacted. Once the source has left, another
     /// cluster may have its address.
-    pub(in crate::agent) const fn set_asks_source(&mut self, asks_source: bool) {
+    pub(crate) const fn set_asks_source(&mut self, asks_source: bool) {
         self.asks_source = asks_source;
     }
 
     /// Stops contacting the source if the list of this pod's own etcd shows that it has left. The
     /// controller concludes the same from the report of this list.
-    pub(in crate::agent) fn note_own_list(&mut self, config: &Config, list: &List) {
+    pub(crate) fn note_own_list(&mut self, config: &Config, list: &List) {
         self.asks_source &= has_other_members(config, &self.describe(list, &BTreeMap::new(), &[]));
     }
 
     /// Returns a member's quota in bytes, if the member answers at a client URL.
-    pub(in crate::agent) async fn quota_of(
+    pub(crate) async fn quota_of(
         &self,
         cluster: ClusterId,
         member: &etcdserverpb::Member,
@@ -231,7 +234,7 @@ impl Observer {
     }
 
     /// Whether any endpoint is not the Etcd's own Service.
-    pub(in crate::agent) fn has_source(&self) -> bool {
+    pub(crate) fn has_source(&self) -> bool {
         self.endpoints.iter().any(|url| !self.is_own_service(url))
     }
 
@@ -242,7 +245,7 @@ impl Observer {
     }
 
     /// Observes the agent's own cluster once.
-    pub(in crate::agent) async fn observe_own(
+    pub(crate) async fn observe_own(
         &mut self,
         evidence: OwnCluster<'_>,
     ) -> Result<CheckedLists<Seen>, Unseen> {
@@ -251,7 +254,7 @@ impl Observer {
     }
 
     /// Asks the endpoints for their member lists.
-    pub(in crate::agent) async fn ask_all(&self) -> Replies {
+    pub(crate) async fn ask_all(&self) -> Replies {
         let is_asked = |url: &&String| {
             self.copied_from.is_none() && (self.asks_source || self.is_own_service(url))
         };
@@ -291,7 +294,7 @@ impl Observer {
 
     /// Asks the members of the agent's own cluster for their status. For a member that is unhealthy
     /// now, the healthy time begins again.
-    pub(in crate::agent) async fn complete(
+    pub(crate) async fn complete(
         &mut self,
         replies: Replies,
         evidence: OwnCluster<'_>,
@@ -320,10 +323,7 @@ impl Observer {
     }
 
     /// Returns a client of the leader, or `None` if the leader answers at no client URL.
-    pub(in crate::agent) async fn find_leader(
-        &self,
-        evidence: OwnCluster<'_>,
-    ) -> Option<AtClientPort> {
+    pub(crate) async fn find_leader(&self, evidence: OwnCluster<'_>) -> Option<AtClientPort> {
         let own = self.select(self.ask_all().await, evidence).ok()?;
         let (list, known) = &*own;
         let id = known.first()?.status.leader;
@@ -337,7 +337,7 @@ impl Observer {
 
     /// Makes the leader hand over leadership. Only the leader itself accepts that request, at a
     /// client URL.
-    pub async fn move_leader(
+    pub(crate) async fn move_leader(
         &self,
         seen: &Seen,
         leader: MemberId,
@@ -349,11 +349,7 @@ impl Observer {
     /// Promotes a learner. A follower forwards the request with the client's token, and waits in
     /// vain if the leader rejects the token. So with authentication, the request goes to the
     /// leader, if the leader can be reached.
-    pub(in crate::agent) async fn promote(
-        &self,
-        seen: &Seen,
-        learner: MemberId,
-    ) -> Result<(), Fault> {
+    pub(crate) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), Fault> {
         let Some(leader) = seen.leader() else { return seen.promote(learner).await };
         if self.mounted.token_key().is_none() {
             return seen.promote(learner).await;
@@ -400,7 +396,7 @@ impl Observer {
     }
 
     /// Returns the unhealthy voters of a member list that this pod's own member returned.
-    pub async fn unhealthy(&self, own: &Local, list: &List) -> BTreeSet<MemberId> {
+    pub(crate) async fn unhealthy(&self, own: &Local, list: &List) -> BTreeSet<MemberId> {
         let mut probes = self.probe_all(list).await;
         if probes.values().any(|probe| matches!(probe, Probe::Silent(_)))
             && let Some(Ok(status)) = own.status().await

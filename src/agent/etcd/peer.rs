@@ -18,9 +18,9 @@ use serde_json::json;
 use tokio::time::timeout;
 use url::Url;
 
-use crate::member::{ClusterId, TlsFiles};
+use crate::base::member::{ClusterId, TlsFiles};
 
-pub use crate::agent::decide::peer::{Peer, PeerMember};
+pub(crate) use crate::agent::decide::peer::{Peer, PeerMember};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Minor;
 use crate::etcd_client::endpoint::{HASH_TIMEOUT, Hashed, KeyHash};
@@ -54,7 +54,7 @@ struct Header {
 const PLAIN_BYTES_MAX: usize = 8 << 20;
 
 /// Returns the body of an answer of an HTTP port without TLS.
-pub async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
+pub(crate) async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
     let answer =
         with_timeout(url, ANSWER_TIMEOUT, PeerPort::new(url, None).get(path, PLAIN_BYTES_MAX))
             .await?;
@@ -62,12 +62,12 @@ pub async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
 }
 
 /// Asks the member at a peer URL for the cluster id, the versions and the member list.
-pub async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
+pub(crate) async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
     PeerPort::from_pod(mounted, url)?.ask().await
 }
 
 /// Asks the member at a peer URL which minor the member's data is for.
-pub(in crate::agent) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
+pub(crate) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
     let versions =
         with_timeout(url, ANSWER_TIMEOUT, PeerPort::from_pod(mounted, url)?.versions()).await?;
     versions.storage_minor().ok_or_else(|| Fault::odd(url, "no version of its data"))
@@ -103,7 +103,7 @@ impl PeerPort {
     }
 
     /// Creates a client with the pod's peer certificate.
-    pub(in crate::agent) fn from_pod(mounted: &Mounted, url: &str) -> Result<Self, Fault> {
+    pub(crate) fn from_pod(mounted: &Mounted, url: &str) -> Result<Self, Fault> {
         if !url.starts_with("https:") {
             return Ok(Self::new(url, None));
         }
@@ -222,9 +222,9 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::base::member::MemberId;
+    use crate::base::member::WaitReason;
     use crate::etcd_client::Kind;
-    use crate::member::MemberId;
-    use crate::member::WaitReason;
 
     fn nothing_mounted() -> Mounted {
         Mounted::below(std::path::Path::new("/nonexistent"))

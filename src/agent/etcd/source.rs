@@ -1,8 +1,8 @@
 //! Detects mistakes in the client endpoints of a source cluster, by what answers there and what
 //! doesn't.
 
+use crate::base::member::{Config, WaitReason};
 use crate::etcd::MemberUrl;
-use crate::member::{Config, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::entry::{is_sibling, urls};
@@ -10,12 +10,12 @@ use crate::agent::decide::facts::{Live, Member, Unseen};
 
 /// How to correct the spec before the join is complete: the admission rules freeze the part about
 /// the source cluster.
-pub(in crate::agent) const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
+pub(crate) const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
     one, whose members and endpoints are frozen while it joins";
 
 /// Returns why the observed cluster is not the cluster to join, or `None`. The cluster must have a
 /// member of the spec, recognised by URL: names alone prove nothing.
-pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<Blocked> {
+pub(crate) fn another_cluster(config: &Config, live: &Live) -> Option<Blocked> {
     let source = config.source.as_ref()?;
     let named = urls(source.members.values().flatten());
     let is_named = |member: &Member| !urls(&member.peer_urls).is_disjoint(&named);
@@ -43,7 +43,7 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
 
 /// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port
 /// instead of a client port.
-pub(in crate::agent) fn with_port_hint(config: &Config, unseen: Unseen) -> Unseen {
+pub(crate) fn with_port_hint(config: &Config, unseen: Unseen) -> Unseen {
     let has_answered = unseen.why == WaitReason::SourceMismatch;
     if has_answered {
         return unseen;

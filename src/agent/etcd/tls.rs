@@ -12,36 +12,36 @@ use zeroize::Zeroizing;
 
 pub use crate::agent::etcd::checked::Paths;
 use crate::agent::etcd::checked::{Adoption, adopt};
+use crate::base::member::security::{CHECKED, TOKEN_DIRECTORY, TOKEN_KEY};
+use crate::base::member::{Config, Expiring, Scheme, TlsFiles};
+use crate::base::pki::{Validity, fingerprints, validity};
 use crate::etcd::MemberUrl;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, Fault, ServerTrust};
-use crate::member::security::{CHECKED, TOKEN_DIRECTORY, TOKEN_KEY};
-use crate::member::{Config, Expiring, Scheme, TlsFiles};
-use crate::pki::{Validity, fingerprints, validity};
 
 /// A file that can't be read.
 #[derive(Debug, thiserror::Error)]
 #[error("can't read {path}: {cause}: is the Secret there, with this key?", path = .path.display())]
-pub struct NoFile {
+pub(crate) struct NoFile {
     path: PathBuf,
     cause: io::Error,
 }
 
 /// The content of the CA files when etcd was started, by path. etcd reads these files only once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Authorities(BTreeMap<PathBuf, Vec<u8>>);
+pub(crate) struct Authorities(BTreeMap<PathBuf, Vec<u8>>);
 
 impl Authorities {
     /// Whether a file has changed since etcd's start. A file that can't be read at the moment
     /// counts as unchanged.
-    pub fn have_changed(&self) -> bool {
+    pub(crate) fn have_changed(&self) -> bool {
         self.0.iter().any(|(path, before)| fs::read(path).is_ok_and(|now| now != *before))
     }
 }
 
 /// The directory that the Secrets are mounted in.
 #[derive(Clone, Debug)]
-pub struct Mounted {
+pub(crate) struct Mounted {
     root: PathBuf,
     pub(crate) modes: Modes,
     /// The name of the Etcd.
@@ -72,7 +72,7 @@ pub(crate) struct Mode {
 
 impl Mounted {
     /// Refers to the Secrets that are mounted below `root`. In a pod, `root` is `/`.
-    pub fn below(root: &Path) -> Self {
+    pub(crate) fn below(root: &Path) -> Self {
         Self {
             root: root.to_owned(),
             modes: Modes::default(),
@@ -132,13 +132,13 @@ impl Mounted {
     }
 
     /// Whether the member can use TLS with its peers.
-    pub(in crate::agent) fn has_peer_tls(&self) -> bool {
+    pub(crate) fn has_peer_tls(&self) -> bool {
         self.modes.peers.is_automatic || self.paths(&TlsFiles::PEER).ca.exists()
     }
 
     /// Copies an endpoint's files for etcd, if they are valid for one of these hosts. Returns
     /// `None` if the pod has no such files, or no place for copies.
-    pub(in crate::agent) fn adopt(
+    pub(crate) fn adopt(
         &self,
         files: &TlsFiles,
         running: Option<&Authorities>,
@@ -154,7 +154,7 @@ impl Mounted {
     }
 
     /// Returns the paths of an endpoint's files: the checked copies, if there are any.
-    pub fn paths(&self, files: &TlsFiles) -> Paths {
+    pub(crate) fn paths(&self, files: &TlsFiles) -> Paths {
         let copies = self.copies(files);
         if copies.exists() { Paths::within(&copies) } else { self.mounted(files) }
     }
@@ -173,13 +173,13 @@ impl Mounted {
     }
 
     /// Reads the CA files that etcd trusts with this configuration.
-    pub fn authorities(&self, config: &Config) -> Authorities {
+    pub(crate) fn authorities(&self, config: &Config) -> Authorities {
         let paths = self.used(config).map(|files| self.paths(&files).ca);
         Authorities(paths.filter_map(|path| Some((path.clone(), fs::read(path).ok()?))).collect())
     }
 
     /// Returns the fingerprints of the CAs for peers that a running etcd has read.
-    pub(in crate::agent) fn peer_cas(&self, running: &Authorities) -> Vec<String> {
+    pub(crate) fn peer_cas(&self, running: &Authorities) -> Vec<String> {
         // A company's whole trust store would not fit into a report.
         const CAS_MAX: usize = 16;
 
@@ -191,7 +191,7 @@ impl Mounted {
     }
 
     /// Finds the certificate that expires first, if two thirds of its lifetime are over.
-    pub fn expiring(&self, config: &Config, now: Timestamp) -> Option<Expiring> {
+    pub(crate) fn expiring(&self, config: &Config, now: Timestamp) -> Option<Expiring> {
         let paths = self.used(config).map(|files| self.paths(&files));
         let files = paths.flat_map(|paths| [paths.certificate, paths.client_certificate]);
         let certificates = files.filter_map(|file| {
@@ -206,7 +206,7 @@ impl Mounted {
     }
 
     /// Reads the files that a client needs.
-    pub fn read(&self, files: &TlsFiles) -> Result<Files, NoFile> {
+    pub(crate) fn read(&self, files: &TlsFiles) -> Result<Files, NoFile> {
         let paths = self.paths(files);
         Ok(Files {
             ca: read(&paths.ca)?,

@@ -5,14 +5,14 @@ use std::io;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::member::{BootstrapPermit, WaitReason};
+use crate::base::member::{BootstrapPermit, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::membership::restore::RecoveryState;
 use crate::agent::membership::{preflight, reach};
 use crate::agent::process::settings::{StartMode, initial_cluster};
-pub use crate::agent::state::FirstStart;
+pub(crate) use crate::agent::state::FirstStart;
 use crate::agent::state::{AfterStep, Agent, Observation};
 use crate::agent::volume::record::MembershipState;
 
@@ -22,7 +22,7 @@ const FIRST_STARTS_MAX: u32 = 5;
 
 impl FirstStart {
     /// Whether the same start is repeated. The error says what to wait for if that isn't known yet.
-    pub fn is_repeated(self, facts: &Facts) -> Result<bool, Blocked> {
+    pub(crate) fn is_repeated(self, facts: &Facts) -> Result<bool, Blocked> {
         let removal_requested =
             facts.controller_view().is_some_and(|view| view.removal_request.is_some());
         if !matches!(facts.data, Data::Half | Data::None) || removal_requested {
@@ -41,7 +41,7 @@ impl Agent {
     /// Bootstraps the cluster with a permit. A step that fails or gets no answer is repeated. The
     /// volume's record shows that this member is using the permit. The pod's report shows the
     /// controller that the permit is used up.
-    pub(in crate::agent) async fn bootstrap(
+    pub(crate) async fn bootstrap(
         &mut self,
         facts: &Facts,
         permit: BootstrapPermit,
@@ -98,7 +98,7 @@ impl Agent {
     }
 
     /// Starts etcd for a learner that was just added.
-    pub(in crate::agent) async fn start_learner(
+    pub(crate) async fn start_learner(
         &mut self,
         facts: &Facts,
         first: FirstStart,
@@ -128,7 +128,7 @@ impl Agent {
 
     /// Starts etcd once more after an exit that left no WAL. As long as this agent runs, that is
     /// still the first start.
-    pub(in crate::agent) async fn start_once_more(
+    pub(crate) async fn start_once_more(
         &mut self,
         observation: &Observation,
         shutdown: &CancellationToken,

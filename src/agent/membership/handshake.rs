@@ -13,16 +13,16 @@ use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::membership::promotion::not_reached;
 use crate::agent::process::child::Child;
+use crate::base::member::MemberId;
 use crate::etcd_client::{Fault, Kind, List};
-use crate::member::MemberId;
 
 /// The voters with which both directions have worked since etcd has started.
 #[derive(Debug, Default)]
-pub(in crate::agent) struct Handshakes(BTreeSet<MemberId>);
+pub(crate) struct Handshakes(BTreeSet<MemberId>);
 
 impl Handshakes {
     /// Tries the remaining voters. Returns the first failure.
-    pub(in crate::agent) async fn check(
+    pub(crate) async fn check(
         &mut self,
         mounted: &Mounted,
         etcd: &Child,
@@ -50,7 +50,7 @@ impl Handshakes {
 
 /// Returns the other voters whose peer port gives no answer at all. Such a voter's client port may
 /// still answer.
-pub(in crate::agent) async fn find_unreached(
+pub(crate) async fn find_unreached(
     mounted: &Mounted,
     list: &List,
     own: Option<MemberId>,

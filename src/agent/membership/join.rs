@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::member::{MemberId, Owner, WaitReason};
+use crate::base::member::{MemberId, Owner, WaitReason};
 
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::CheckedLists;
@@ -25,7 +25,7 @@ const EARLY_EXITS_MAX: u32 = 3;
 
 impl Agent {
     /// Adds this member as a learner, after the checks that etcd itself would do too late.
-    pub(in crate::agent) async fn add(
+    pub(crate) async fn add(
         &mut self,
         facts: &Facts,
         seen: Option<CheckedLists<Seen>>,
@@ -114,7 +114,7 @@ impl Agent {
     }
 
     /// Sets the data aside, unless the data belongs to a voter that couldn't join again.
-    pub(in crate::agent) fn set_aside(
+    pub(crate) fn set_aside(
         &self,
         facts: &Facts,
         seen: Option<&CheckedLists<Seen>>,
@@ -132,10 +132,7 @@ impl Agent {
     }
 
     /// Returns the room once the data that was set aside earlier is deleted.
-    pub(in crate::agent) fn room_without_aside(
-        &self,
-        seen: &CheckedLists<Seen>,
-    ) -> io::Result<Room> {
+    pub(crate) fn room_without_aside(&self, seen: &CheckedLists<Seen>) -> io::Result<Room> {
         let volume = &self.context.volume;
         Ok(Room {
             database: seen.database_bytes(),
@@ -143,7 +140,7 @@ impl Agent {
         })
     }
 
-    pub(in crate::agent) async fn remove_own(
+    pub(crate) async fn remove_own(
         &mut self,
         facts: &Facts,
         seen: Option<CheckedLists<Seen>>,
@@ -159,7 +156,7 @@ impl Agent {
 
     /// Whether etcd repeatedly exits on the data of a member that was never promoted. That data is
     /// only a copy, and can be copied again.
-    pub(in crate::agent) fn is_useless_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
+    pub(crate) fn is_useless_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
         let useless = self.early_exits >= EARLY_EXITS_MAX
             && facts.live().is_some_and(|live| live.is_learner(id));
         if useless {
@@ -200,7 +197,7 @@ impl Agent {
 
 /// Whether a copy must spare the quota of others. In an Etcd's own cluster, a lost copy of the data
 /// is the greater risk, and the controller clears a full quota.
-pub(in crate::agent) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
+pub(crate) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
     live.voters().any(|voter| !entry::is_sibling(&facts.config, voter))
 }
 
@@ -227,7 +224,7 @@ fn pods_before(facts: &Facts, live: &Live) -> u32 {
 /// Removes a member by id, unless the member has started or was promoted since the observation: a
 /// namesake in another Kubernetes cluster may run the member now. The next observation shows
 /// whether the removal worked.
-pub(in crate::agent) async fn remove(seen: Option<CheckedLists<Seen>>, id: MemberId) -> AfterStep {
+pub(crate) async fn remove(seen: Option<CheckedLists<Seen>>, id: MemberId) -> AfterStep {
     let Some(seen) = seen else { return AfterStep::Now };
     match seen.has_changed(id).await {
         Ok(false) => {}

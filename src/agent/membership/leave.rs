@@ -2,14 +2,14 @@
 //! the next leader.
 
 use crate::agent::decide::facts::{Live, Member};
-pub use crate::agent::decide::running::removal::{blocker_of_leave, evicted};
+pub(crate) use crate::agent::decide::running::removal::blocker_of_leave;
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
+use crate::base::member::{Config, MemberId, WaitReason};
 use crate::etcd_client::{Fault, Kind};
-use crate::member::{Config, MemberId, WaitReason};
 
 /// Removes a member whose removal was requested. Returns `Ok` once the member is no longer listed.
-pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
+pub(crate) async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
     if let Some(blocked) = blocker_of_leave(&seen.live, id) {
         return Err(blocked);
     }
@@ -22,7 +22,7 @@ pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
 }
 
 /// Requests a member's removal. Returns `Ok` if the cluster has committed it.
-pub(in crate::agent) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
+pub(crate) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
     match seen.remove(id).await {
         Ok(()) => {
             tracing::info!(member = %id, "removed");
@@ -44,7 +44,7 @@ fn blocked_by(fault: &Fault) -> Blocked {
 
 /// Returns the voter that leadership is transferred to: a healthy voter other than `from`. Prefers
 /// members of this Etcd that remain, since every transfer delays writes a little.
-pub fn transferee(live: &Live, from: MemberId, config: &Config) -> Option<MemberId> {
+pub(crate) fn transferee(live: &Live, from: MemberId, config: &Config) -> Option<MemberId> {
     let fit =
         |member: &&Member| !member.learner && member.id != from && member.healthy_for.is_some();
     let rank =
@@ -55,8 +55,9 @@ pub fn transferee(live: &Live, from: MemberId, config: &Config) -> Option<Member
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::agent::decide::running::removal::evicted;
     use crate::agent::testing::{config, live, others, voter};
-    use crate::member::EvictionRequest;
+    use crate::base::member::EvictionRequest;
 
     fn wait_reason(healthy: &[bool], learner: bool) -> Option<WaitReason> {
         let mut members: Vec<Member> = (1..)

@@ -11,8 +11,8 @@ use crate::agent::decide::facts::{Data, Facts, Live};
 use crate::agent::etcd::peer::PeerMember;
 use crate::agent::membership::handshake::dial;
 use crate::agent::state::Agent;
+use crate::base::member::{Config, MemberId, Scheme};
 use crate::etcd_client::{Endpoint, Fault, Kind, List};
-use crate::member::{Config, MemberId, Scheme};
 
 /// Returns the scheme of the pod's own URL among these peer URLs.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
@@ -46,14 +46,14 @@ fn last_known_scheme(facts: &Facts) -> Option<Scheme> {
 
 impl Agent {
     /// Notes the scheme that this pod is to have.
-    pub(in crate::agent) fn want_peer_scheme(&mut self, config: &Config) {
+    pub(crate) fn want_peer_scheme(&mut self, config: &Config) {
         let is_plain = self.context.mounted.modes.peers.is_plain;
         self.wanted_peer_scheme =
             if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
     }
 
     /// Gives the configuration the scheme that etcd must start with.
-    pub(in crate::agent) fn choose_peer_scheme(&mut self, facts: &mut Facts) {
+    pub(crate) fn choose_peer_scheme(&mut self, facts: &mut Facts) {
         self.want_peer_scheme(&facts.config);
         let usable = last_known_scheme(facts).filter(|scheme| self.can_listen(*scheme));
         facts.config.set_peer_scheme(usable.unwrap_or(self.wanted_peer_scheme));
@@ -64,7 +64,7 @@ impl Agent {
     }
 
     /// Registers a voter with the wanted scheme. etcd's listener only follows with a restart.
-    pub(in crate::agent) async fn register_peer_scheme(
+    pub(crate) async fn register_peer_scheme(
         &self,
         facts: &Facts,
         own: MemberId,
@@ -108,14 +108,14 @@ impl Agent {
     /// Whether the other members list this member with the wanted scheme. The leader uses a new URL
     /// at once, so a member that can't connect to the leader may never learn that the update was
     /// committed.
-    pub(in crate::agent) async fn has_registered_peer_scheme(&mut self, facts: &Facts) -> bool {
+    pub(crate) async fn has_registered_peer_scheme(&mut self, facts: &Facts) -> bool {
         let Ok(seen) = self.observe_cluster().await else { return false };
         scheme_in_member_list(facts, &seen.live) == Some(self.wanted_peer_scheme)
     }
 
     /// Says what the spec lacks for the cluster in a member's data, if that cluster has no quorum:
     /// the Etcd may have been created again.
-    pub(in crate::agent) fn missing_in_spec(
+    pub(crate) fn missing_in_spec(
         &self,
         config: &Config,
         members: &[PeerMember],
@@ -150,11 +150,7 @@ impl Agent {
 
     /// Returns the scheme that an etcd without a quorum has in its member list, if the listener
     /// still has the other scheme.
-    pub(in crate::agent) fn missed_scheme(
-        &self,
-        facts: &Facts,
-        members: &[PeerMember],
-    ) -> Option<Scheme> {
+    pub(crate) fn missed_scheme(&self, facts: &Facts, members: &[PeerMember]) -> Option<Scheme> {
         let scheme =
             members.iter().find_map(|member| scheme_of_own_url(facts, &member.peer_urls))?;
         // The list of a running cluster is newer than this member's own.

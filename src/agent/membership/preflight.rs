@@ -1,8 +1,8 @@
 //! Checks that etcd itself would do too late. Before a member is added, these checks compare the
 //! spec with the live cluster, and the cluster with what this pod can hold.
 
+use crate::base::member::{Config, Source, WaitReason};
 use crate::etcd::MemberUrl;
-use crate::member::{Config, Source, WaitReason};
 
 use crate::agent::decide::entry::{is_sibling, urls};
 use crate::agent::decide::facts::{Data, Facts, Live, Member};
@@ -13,7 +13,7 @@ use crate::etcd::{Minor, Release};
 
 /// The size of the cluster's data, and the space that this pod has for the data.
 #[derive(Clone, Copy, Debug)]
-pub struct Room {
+pub(crate) struct Room {
     /// Size of the largest member's database, in bytes.
     pub database: u64,
     /// Bytes that can still be written to this volume.
@@ -21,7 +21,7 @@ pub struct Room {
 }
 
 impl Room {
-    pub(in crate::agent) const fn suffices(self) -> bool {
+    pub(crate) const fn suffices(self) -> bool {
         self.free >= room_to_join(self.database)
     }
 }
@@ -125,12 +125,6 @@ pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Opt
         .or_else(|| check_source_members(config, live))
 }
 
-/// Returns why this member must not be added yet, although etcd would accept the add, or `None`.
-pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
-    let candidate = Joiner::new(config, live, own, room);
-    mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
-}
-
 /// Checks that the image isn't too new for the source cluster. The message asks the user to create
 /// the Etcd again, since the admission rules reject an image of an earlier minor, even if no member
 /// runs yet.
@@ -151,7 +145,7 @@ fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option
 
 /// Returns why etcd of this release can't run together with the members of a cluster, or `None`.
 /// Members whose release isn't known are ignored.
-pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
+pub(crate) fn versions(live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if !own.fits(oldest) {
         return Some(mismatch_with_oldest(own, oldest));
@@ -176,7 +170,7 @@ fn check_promotions_are_stored(live: &Live) -> Option<Blocked> {
 }
 
 /// Returns why etcd of this release can't be in a cluster of that version, or `None`.
-pub fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
+pub(crate) fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
     if own.fits(cluster) {
         return None;
     }
@@ -186,7 +180,7 @@ pub fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
 /// Returns why etcd of this release must not be started, or `None`. What counts is the release that
 /// ran on the volume before, and the cluster's version, if known. The other members' releases don't
 /// count, since this member may be the last to be updated.
-pub fn blocker_of_start(
+pub(crate) fn blocker_of_start(
     own: Release,
     before: Option<Release>,
     cluster: Option<Release>,
@@ -208,7 +202,7 @@ pub fn blocker_of_start(
 }
 
 /// Returns why this release must not be used at all, or `None`.
-pub fn own_release(own: Release) -> Option<Blocked> {
+pub(crate) fn own_release(own: Release) -> Option<Blocked> {
     own.loses_promotions().then(|| losing_promotions(&format!("this image has etcd {own}")))
 }
 
@@ -279,7 +273,7 @@ const WAL_BYTES: u64 = 2 * 64_000_000;
 
 /// Returns the free space that a join needs, in bytes: for the WAL, for the received snapshot, and
 /// for a defragmentation.
-pub(in crate::agent) const fn room_to_join(database: u64) -> u64 {
+pub(crate) const fn room_to_join(database: u64) -> u64 {
     database.saturating_mul(2).saturating_add(WAL_BYTES)
 }
 
@@ -315,6 +309,11 @@ mod tests {
 
     const ROOM: Room = Room { database: 1 << 20, free: 1 << 30 };
     const SOURCE: &[(&str, &str)] = &[("source-1", "http://SOURCE-1:2380")];
+
+    fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
+        let candidate = Joiner::new(config, live, own, room);
+        mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
+    }
 
     #[track_caller]
     fn rejected(config: &Config, live: &Live, own: &str, room: Room, words: &[&str]) -> WaitReason {

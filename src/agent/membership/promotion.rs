@@ -5,12 +5,12 @@
 
 use std::time::{Duration, Instant};
 
-use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
-use crate::member::{MemberId, WaitReason, quorum};
+use crate::base::member::comparison::{Comparison, SEE_PAGE, Verdict};
+use crate::base::member::{MemberId, WaitReason, quorum};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Live, Member, describe_awaited};
-use crate::pb::etcdserverpb::StatusResponse;
+use crate::base::pb::etcdserverpb::StatusResponse;
 
 /// Number of entries that the learner may be behind the leader.
 const ENTRIES_BEHIND_MAX: u64 = 100;
@@ -19,7 +19,7 @@ const HOLD_TIME: Duration = Duration::from_secs(1);
 
 /// What the promotion check is based on.
 #[derive(Debug)]
-pub struct View<'a> {
+pub(crate) struct View<'a> {
     /// The learner's id.
     pub own: MemberId,
     /// The observed cluster.
@@ -38,18 +38,18 @@ pub struct View<'a> {
 
 /// Remembers since when all conditions have been met.
 #[derive(Debug, Default)]
-pub struct PromotionCheck {
+pub(crate) struct PromotionCheck {
     since: Option<Instant>,
 }
 
 impl PromotionCheck {
     /// Whether all conditions were met at the last check.
-    pub(in crate::agent) const fn is_met(&self) -> bool {
+    pub(crate) const fn is_met(&self) -> bool {
         self.since.is_some()
     }
 
     /// Returns why the learner isn't promoted yet, or `None` if the promotion may be requested.
-    pub fn blocker(&mut self, view: &View<'_>, now: Instant) -> Option<Blocked> {
+    pub(crate) fn blocker(&mut self, view: &View<'_>, now: Instant) -> Option<Blocked> {
         if let Some(blocked) = blocker(view) {
             self.since = None;
             return Some(blocked);
@@ -67,7 +67,7 @@ impl PromotionCheck {
 
 /// Returns why the comparison with the source keeps a learner from voting. Raft's index doesn't
 /// show that keys are missing.
-pub(in crate::agent) fn blocker_of_data(
+pub(crate) fn blocker_of_data(
     comparison: Option<&Comparison>,
     percent: Option<u64>,
 ) -> Option<Blocked> {
@@ -172,7 +172,7 @@ fn check_reached(view: &View<'_>) -> Option<Blocked> {
 
 /// Returns what is wrong if voters have no connection to the learner, or `None` if every voter is
 /// connected.
-pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Blocked> {
+pub(crate) fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Blocked> {
     if unreached.is_empty() {
         return None;
     }

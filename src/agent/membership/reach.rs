@@ -5,8 +5,8 @@
 
 use futures_util::future::join_all;
 
+use crate::base::member::{ClusterId, Config, MemberId, Scheme, TlsFiles, WaitReason};
 use crate::etcd::MemberUrl;
-use crate::member::{ClusterId, Config, MemberId, Scheme, TlsFiles, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live, Member};
@@ -22,7 +22,7 @@ type PeerAnswers = Vec<Result<Peer, Fault>>;
 
 /// Returns why this member must not be added yet, or `None`: this member and a voter couldn't
 /// connect to each other.
-pub async fn blocker(
+pub(crate) async fn blocker(
     mounted: &Mounted,
     facts: &Facts,
     live: &Live,
@@ -51,7 +51,7 @@ pub async fn blocker(
 /// Returns the version of a cluster from the members' peer ports, or `None` until the members have
 /// agreed on a version. Until every member has published its release, a cluster that was
 /// bootstrapped by 3.4 or later has the version 3.0.
-pub fn cluster_version<'a>(
+pub(crate) fn cluster_version<'a>(
     peers: impl Iterator<Item = &'a Peer>,
     cluster: ClusterId,
 ) -> Option<Release> {
@@ -62,7 +62,11 @@ pub fn cluster_version<'a>(
 
 /// Returns the version of this member's cluster, or `None` if no member reports a version. Asks the
 /// listed members or, without a member list, the members that the configuration names.
-pub async fn version_of(mounted: &Mounted, facts: &Facts, cluster: ClusterId) -> Option<Release> {
+pub(crate) async fn version_of(
+    mounted: &Mounted,
+    facts: &Facts,
+    cluster: ClusterId,
+) -> Option<Release> {
     let urls = match facts.live() {
         Some(live) => live.members.iter().flat_map(|member| member.peer_urls.clone()).collect(),
         None => configured(&facts.config, facts.ordinal),
@@ -71,14 +75,14 @@ pub async fn version_of(mounted: &Mounted, facts: &Facts, cluster: ClusterId) ->
 }
 
 /// Returns the members that answer at these peer URLs.
-pub async fn peers(mounted: &Mounted, urls: &[String]) -> Vec<Peer> {
+pub(crate) async fn peers(mounted: &Mounted, urls: &[String]) -> Vec<Peer> {
     let answers = join_all(urls.iter().map(|url| peer::ask(mounted, url))).await;
     answers.into_iter().flatten().collect()
 }
 
 /// Returns the peer URLs of the other members in a configuration, both of this Etcd and of the
 /// source cluster.
-pub fn configured(config: &Config, ordinal: u32) -> Vec<String> {
+pub(crate) fn configured(config: &Config, ordinal: u32) -> Vec<String> {
     let siblings = (0..config.replicas).filter(|other| *other != ordinal);
     let source = config.source.iter().flat_map(|source| source.members.values().flatten().cloned());
     siblings.flat_map(|other| config.peer_urls(other)).chain(source).collect()
@@ -88,7 +92,11 @@ pub fn configured(config: &Config, ordinal: u32) -> Vec<String> {
 /// one peer for the member list, and takes the id that is listed with etcd's own URL. A peer that
 /// hasn't applied the change yet still shows the entry that was removed before. etcd would start
 /// with that id, which can never join again.
-pub async fn lags_behind_add(mounted: &Mounted, live: &Live, id: MemberId) -> Option<Blocked> {
+pub(crate) async fn lags_behind_add(
+    mounted: &Mounted,
+    live: &Live,
+    id: MemberId,
+) -> Option<Blocked> {
     let others = live.members.iter().filter(|member| member.id != id);
     let urls: Vec<String> = others.flat_map(|member| member.peer_urls.clone()).collect();
     let answers = peers(mounted, &urls).await;

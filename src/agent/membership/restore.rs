@@ -21,7 +21,7 @@ use crate::backup::replay::{Progress, Recovered};
 use crate::backup::request::V2_WARNING;
 use crate::backup::store::{Credentials, Location, Store};
 use crate::backup::tools::{Member, Tools};
-use crate::member::{BootstrapPermit, RestoreRequest, WaitReason};
+use crate::base::member::{BootstrapPermit, RestoreRequest, WaitReason};
 
 /// How often the progress is reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -90,7 +90,7 @@ impl Agent {
 }
 
 /// Returns this member as the first member of a permit's cluster.
-pub(in crate::agent) fn restored_member(facts: &Facts, permit: &BootstrapPermit) -> Member {
+pub(crate) fn restored_member(facts: &Facts, permit: &BootstrapPermit) -> Member {
     let urls = facts.config.peer_urls(facts.ordinal).join(",");
     Member::restored(&facts.name(), permit.initial_cluster.clone(), urls, permit.token.clone())
 }
@@ -112,7 +112,7 @@ async fn recover_in(
 
 /// Recovers the database of a backup in an empty directory. Also returns a description of the
 /// recovered state, for a person.
-pub(in crate::agent) async fn recover_backup(
+pub(crate) async fn recover_backup(
     scratch: &Path,
     request: &RestoreRequest,
     tools: &Tools,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 /// The state of a joining member at one observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
+pub(crate) enum Stage {
     /// The member waits for a reason outside of its control, so the wait says nothing about the
     /// join.
     Excused,
@@ -23,19 +23,19 @@ pub enum Stage {
 
 /// Remembers since when a join has made no progress.
 #[derive(Debug)]
-pub struct Stall {
+pub(crate) struct Stall {
     patience: Duration,
     since: Option<(Stage, Instant)>,
 }
 
 impl Stall {
     /// Creates a detector. `patience` is the time that a join may take without progress.
-    pub const fn new(patience: Duration) -> Self {
+    pub(crate) const fn new(patience: Duration) -> Self {
         Self { patience, since: None }
     }
 
     /// Records an observation. Returns whether the join has failed by now.
-    pub fn has_failed(&mut self, stage: Stage, now: Instant) -> bool {
+    pub(crate) fn has_failed(&mut self, stage: Stage, now: Instant) -> bool {
         match self.since {
             _ if stage == Stage::Excused => self.since = None,
             Some((before, since)) if before == stage => {

@@ -16,9 +16,9 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use crate::agent::decide::facts::Member;
 use crate::agent::process::log_lines::Lines;
+use crate::base::member::WaitReason;
+use crate::base::telemetry;
 use crate::etcd::Release;
-use crate::member::WaitReason;
-use crate::telemetry;
 
 /// Timeout for `etcd --version`.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
@@ -33,7 +33,7 @@ fn is_inherited(name: &str) -> bool {
 
 /// The etcd binary.
 #[derive(Clone, Debug)]
-pub struct Binary {
+pub(crate) struct Binary {
     path: PathBuf,
     /// The release that `etcd --version` prints.
     pub release: Release,
@@ -41,7 +41,7 @@ pub struct Binary {
 
 /// Why there is no usable etcd binary.
 #[derive(Debug, thiserror::Error)]
-pub enum NoBinary {
+pub(crate) enum NoBinary {
     /// There is no etcd in `PATH`.
     #[error(
         "the image has no etcd in its PATH ({0}): etcd-druid's images hold etcd-wrapper instead; \
@@ -60,7 +60,7 @@ pub enum NoBinary {
 
 impl Binary {
     /// Finds etcd in `PATH`, and asks the binary for its release.
-    pub async fn find(search: &std::ffi::OsStr) -> Result<Self, NoBinary> {
+    pub(crate) async fn find(search: &std::ffi::OsStr) -> Result<Self, NoBinary> {
         let found = std::env::split_paths(search)
             .map(|directory| directory.join("etcd"))
             .find(|path| path.is_file());
@@ -77,14 +77,14 @@ impl Binary {
 
         match Release::of_binary(&output) {
             Some(release) => Ok(Self { path, release }),
-            None => Err(NoBinary::Mute { path, said: crate::text::tail(&output) }),
+            None => Err(NoBinary::Mute { path, said: crate::base::text::tail(&output) }),
         }
     }
 }
 
 /// A running etcd.
 #[derive(Debug)]
-pub struct Child {
+pub(crate) struct Child {
     process: Process,
     lines: Arc<Mutex<Lines>>,
     readers: [JoinHandle<()>; 2],
@@ -93,7 +93,7 @@ pub struct Child {
 
 /// How etcd exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ended {
+pub(crate) struct Ended {
     /// The reason, as far as etcd's output shows one.
     pub why: WaitReason,
     /// etcd's own message, and the remedy if one is known.
@@ -101,13 +101,8 @@ pub struct Ended {
 }
 
 impl Child {
-    /// Starts etcd with a configuration file.
-    pub fn start(binary: &Binary, file: &Path) -> io::Result<Self> {
-        Self::start_hiding(binary, file, &[])
-    }
-
-    /// Like [`Self::start`], but doesn't forward the lines of these log levels.
-    pub(in crate::agent) fn start_hiding(
+    /// Starts etcd with a configuration file. Doesn't forward the lines of the hidden log levels.
+    pub(crate) fn start(
         binary: &Binary,
         file: &Path,
         hidden_levels: &'static [&str],
@@ -144,22 +139,17 @@ impl Child {
 
     /// Waits until etcd's output is closed, which happens at etcd's exit. Unlike [`Self::ended`],
     /// this doesn't borrow the child.
-    pub(in crate::agent) fn output_closed(&self) -> WaitForCancellationFutureOwned {
+    pub(crate) fn output_closed(&self) -> WaitForCancellationFutureOwned {
         self.closed.clone().cancelled_owned()
     }
 
-    /// Returns the process id, or `None` once etcd has exited.
-    pub fn id(&self) -> Option<u32> {
-        self.process.id()
-    }
-
     /// Returns why etcd makes no progress, if the output shows a reason.
-    pub fn complaint(&self) -> Option<(WaitReason, String)> {
+    pub(crate) fn complaint(&self) -> Option<(WaitReason, String)> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).reason()
     }
 
     /// Names the given members that have no connection to this member.
-    pub fn unreached<'a>(&self, members: impl Iterator<Item = &'a Member>) -> Vec<String> {
+    pub(crate) fn unreached<'a>(&self, members: impl Iterator<Item = &'a Member>) -> Vec<String> {
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
         members
             .filter(|member| !lines.streams.is_reached_by(member.id))
@@ -167,19 +157,19 @@ impl Child {
             .collect()
     }
 
-    pub(crate) fn is_reached_by(&self, member: crate::member::MemberId) -> bool {
+    pub(crate) fn is_reached_by(&self, member: crate::base::member::MemberId) -> bool {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).streams.is_reached_by(member)
     }
 
     /// Returns the last message about a peer connection that was rejected by this member or by the
     /// peer.
-    pub fn rejected(&self) -> Option<String> {
+    pub(crate) fn rejected(&self) -> Option<String> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).rejected()
     }
 
     /// Returns what to add to a message about a missing quorum if packets to a peer are lost, and
     /// otherwise an empty text.
-    pub(in crate::agent) fn network_hint(&self) -> &'static str {
+    pub(crate) fn network_hint(&self) -> &'static str {
         if self.lines.lock().unwrap_or_else(PoisonError::into_inner).has_peer_timeouts() {
             "; connections to a peer time out: check its node, and the network"
         } else {
@@ -193,7 +183,7 @@ impl Child {
     }
 
     /// Waits until etcd has exited.
-    pub async fn ended(&mut self) -> Ended {
+    pub(crate) async fn ended(&mut self) -> Ended {
         let status = self.process.wait().await;
         for reader in self.readers.iter_mut().filter(|reader| !reader.is_finished()) {
             // This reads the rest of etcd's output, unless a process that etcd left behind keeps
@@ -229,7 +219,7 @@ impl Child {
     }
 
     /// Asks etcd to terminate, and kills an etcd that hasn't exited within `grace`.
-    pub async fn stop(&mut self, grace: Duration) -> io::Result<()> {
+    pub(crate) async fn stop(&mut self, grace: Duration) -> io::Result<()> {
         let pid = self.process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let Some(pid) = pid {
             kill_process(pid, Signal::TERM)?;
@@ -351,7 +341,7 @@ mod tests {
     async fn run_to_exit(commands: &str) -> Ended {
         let (directory, _) = script(&format!("{VERSION_LINE}\n{commands}"));
         let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
-        Child::start(&binary, Path::new("/none")).unwrap().ended().await
+        Child::start(&binary, Path::new("/none"), &[]).unwrap().ended().await
     }
 
     #[tokio::test]
@@ -376,9 +366,9 @@ mod tests {
             let (directory, _) =
                 script(&format!("{VERSION_LINE}\n{trap}\nwhile :; do sleep 0.05; done"));
             let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
-            let mut child = Child::start(&binary, Path::new("/none")).unwrap();
+            let mut child = Child::start(&binary, Path::new("/none"), &[]).unwrap();
             child.stop(Duration::from_millis(300)).await.unwrap();
-            assert_eq!(child.id(), None);
+            assert_eq!(child.process.id(), None);
         }
     }
 

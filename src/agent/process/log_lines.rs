@@ -4,10 +4,10 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use crate::member::WaitReason;
+use crate::base::member::WaitReason;
 
 use crate::agent::process::streams::Streams;
-use crate::text::tail;
+use crate::base::text::tail;
 
 /// Number of lines that are kept.
 const LINES_KEPT: usize = 50;
@@ -18,7 +18,7 @@ const PEER_TIMEOUT_MEMORY: Duration = Duration::from_secs(40);
 
 /// The last lines of etcd's output, which arrives in pieces.
 #[derive(Debug, Default)]
-pub struct Lines {
+pub(crate) struct Lines {
     /// Which members have a connection to this member, according to the lines.
     pub streams: Streams,
     whole: VecDeque<String>,
@@ -107,7 +107,7 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
 
 impl Lines {
     /// Adds output of etcd.
-    pub fn feed(&mut self, bytes: &[u8]) {
+    pub(crate) fn feed(&mut self, bytes: &[u8]) {
         for byte in bytes {
             if *byte == b'\n' {
                 self.end_line();
@@ -138,7 +138,7 @@ impl Lines {
 
     /// Returns why etcd exited, if the output shows a cause: the reason, and etcd's message with
     /// the remedy.
-    pub fn reason(&self) -> Option<(WaitReason, String)> {
+    pub(crate) fn reason(&self) -> Option<(WaitReason, String)> {
         for (needle, why, remedy) in MEANINGS {
             if let Some(line) = self.whole.iter().rev().find(|line| line.contains(needle)) {
                 return Some((*why, format!("{} ({remedy})", summarize_line(line))));
@@ -148,7 +148,7 @@ impl Lines {
     }
 
     /// Returns the last line about a peer connection that was rejected.
-    pub fn rejected(&self) -> Option<String> {
+    pub(crate) fn rejected(&self) -> Option<String> {
         let rejected = |line: &&String| line.contains("rejected connection on peer endpoint");
         self.whole.iter().rev().find(rejected).map(|line| summarize_line(line))
     }
@@ -178,7 +178,7 @@ impl Lines {
     }
 
     /// Returns the last line that isn't empty.
-    pub fn last(&self) -> Option<String> {
+    pub(crate) fn last(&self) -> Option<String> {
         self.whole
             .iter()
             .rev()

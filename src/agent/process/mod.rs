@@ -1,7 +1,7 @@
 //! etcd as a child process: the configuration file, the container log, and the exit.
 
-pub mod child;
-pub mod log_lines;
-pub mod reap;
-pub mod settings;
-pub mod streams;
+pub(crate) mod child;
+pub(crate) mod log_lines;
+pub(crate) mod reap;
+pub(crate) mod settings;
+pub(crate) mod streams;

@@ -14,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Reaps orphaned processes as long as the agent runs. There are none unless the agent is the first
 /// process.
-pub async fn run() {
+pub(crate) async fn run() {
     let mut ticks = interval(POLL_INTERVAL);
     let mut seen = BTreeSet::new();
     loop {

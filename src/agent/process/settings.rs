@@ -5,15 +5,15 @@ use std::path::Path;
 
 use serde_json::{Map, Value, json};
 
+use crate::base::member::Endpoints;
+use crate::base::member::{Config, Scheme};
 use crate::etcd::users::TOKEN_SECONDS;
-use crate::member::Endpoints;
-use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::Member;
 use crate::agent::etcd::tls::{Mounted, Paths};
+use crate::base::member::MemberId;
 use crate::etcd::Release;
 use crate::etcd::settings::{self, LOG_LEVEL};
-use crate::member::MemberId;
 
 /// Port of etcd's metrics and health checks, over plain HTTP.
 pub const METRICS_PORT: u16 = crate::etcd::METRICS_PORT;
@@ -116,7 +116,7 @@ impl Settings<'_> {
 
     /// Like [`Self::file`], with the settings that a pod has beyond the configuration. With
     /// `closed_to`, the client port listens only on that address.
-    pub(in crate::agent) fn file_for(
+    pub(crate) fn file_for(
         &self,
         mounted: &Mounted,
         closed_to: Option<&str>,
@@ -198,7 +198,7 @@ impl Settings<'_> {
 
 /// Returns the log levels that the further settings hide. etcd still writes these lines, since they
 /// tell the agent which peers have connected.
-pub(in crate::agent) fn hidden_levels(further: &settings::Settings) -> &'static [&'static str] {
+pub(crate) fn hidden_levels(further: &settings::Settings) -> &'static [&'static str] {
     match further.get(LOG_LEVEL).and_then(Value::as_str) {
         Some("warn") => &["info"],
         Some("error") => &["info", "warn"],
@@ -208,7 +208,7 @@ pub(in crate::agent) fn hidden_levels(further: &settings::Settings) -> &'static 
 
 /// Adds the entries of the further settings to the configuration file. A log level that hides lines
 /// is left out.
-pub(in crate::agent) fn with_further(
+pub(crate) fn with_further(
     mut file: Value,
     further: &settings::Settings,
     mut entries: Map<String, Value>,
@@ -232,7 +232,7 @@ fn transport_security(paths: &Paths, mut section: Map<String, Value>) -> Value {
 /// Returns `initial-cluster` for a joining member: every URL of every member in the live list,
 /// verbatim, since etcd exits on anything else. etcd doesn't check the names of other members, but
 /// would treat two members with the same name as one, and parses the list as a URL's query.
-pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
+pub(crate) fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
     let (id, name) = own;
     let mut taken = std::collections::BTreeSet::from([name.to_owned()]);
     let mut entries = Vec::new();
@@ -254,7 +254,7 @@ pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
 mod tests {
     use super::*;
     use crate::agent::testing::{config, others, voter};
-    use crate::member::TlsFiles;
+    use crate::base::member::TlsFiles;
 
     fn file(
         config: &Config,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::member::MemberId;
+use crate::base::member::MemberId;
 
 /// Part of every message about such a connection.
 const STREAM_WORDS: &str = "TCP streaming connection with remote peer";
@@ -16,13 +16,13 @@ const INBOUND_FIELD: &str = "stream-writer-type";
 
 /// Connections that other members have opened, by kind of stream.
 #[derive(Debug, Default)]
-pub struct Streams {
+pub(crate) struct Streams {
     open: BTreeMap<MemberId, BTreeSet<String>>,
 }
 
 impl Streams {
     /// Reads a line of etcd's log.
-    pub fn line(&mut self, line: &str) {
+    pub(crate) fn line(&mut self, line: &str) {
         if line.contains(STREAM_WORDS) && line.contains(INBOUND_FIELD) {
             self.apply_event(line);
         }
@@ -51,7 +51,7 @@ impl Streams {
     }
 
     /// Whether a member has a connection to this member.
-    pub fn is_reached_by(&self, member: MemberId) -> bool {
+    pub(crate) fn is_reached_by(&self, member: MemberId) -> bool {
         self.open.get(&member).is_some_and(|kinds| !kinds.is_empty())
     }
 }

@@ -6,12 +6,12 @@ use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use crate::kubernetes::{CallError, Target};
-use crate::member::security::UnusablePassword;
-use crate::member::stamp::Stamp;
-use crate::member::succession::read_former;
-use crate::member::users::Users;
-use crate::member::{
+use crate::base::kubernetes::{CallError, Target};
+use crate::base::member::security::UnusablePassword;
+use crate::base::member::stamp::Stamp;
+use crate::base::member::succession::read_former;
+use crate::base::member::users::Users;
+use crate::base::member::{
     BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord, Config,
     DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST,
     RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TASK_REQUEST, TaskRequest,
@@ -23,7 +23,7 @@ use crate::agent::decide::facts::{ControllerView, Sibling};
 
 /// The pod that this agent runs in.
 #[derive(Clone, Debug)]
-pub struct Identity {
+pub(crate) struct Identity {
     /// Name of the Etcd.
     pub etcd: String,
     /// Namespace of the pod and the Etcd.
@@ -36,7 +36,7 @@ pub struct Identity {
 
 /// The API server, with the objects that this agent uses.
 #[derive(Clone)]
-pub struct ApiServer {
+pub(crate) struct ApiServer {
     pods: Api<Pod>,
     maps: Api<ConfigMap>,
     claims: Api<PersistentVolumeClaim>,
@@ -45,10 +45,10 @@ pub struct ApiServer {
 }
 
 /// What a decision needs from the members' ConfigMap.
-pub(in crate::agent) struct Configuration {
-    pub(in crate::agent) config: Config,
-    pub(in crate::agent) starts: Starts,
-    pub(in crate::agent) has_source_left: bool,
+pub(crate) struct Configuration {
+    pub(crate) config: Config,
+    pub(crate) starts: Starts,
+    pub(crate) has_source_left: bool,
 }
 
 impl From<ApiFault> for Blocked {
@@ -59,7 +59,7 @@ impl From<ApiFault> for Blocked {
 
 /// Why the API server returned nothing usable.
 #[derive(Debug, thiserror::Error)]
-pub enum ApiFault {
+pub(crate) enum ApiFault {
     /// A request failed.
     #[error("{0}")]
     Call(#[from] CallError),
@@ -99,7 +99,7 @@ enum AnnotationError {
 
 /// What the agent uses of its own pod.
 #[derive(Clone, Debug)]
-pub struct OwnPod {
+pub(crate) struct OwnPod {
     /// Resource version, for a write that must not overwrite another write.
     version: Option<String>,
     permit: Option<BootstrapPermit>,
@@ -111,7 +111,7 @@ pub struct OwnPod {
 
 impl ApiServer {
     /// Creates the client for the agent in this pod.
-    pub fn new(client: kube::Client, identity: Identity) -> Self {
+    pub(crate) fn new(client: kube::Client, identity: Identity) -> Self {
         let namespace = &identity.namespace;
         Self {
             pods: Api::namespaced(client.clone(), namespace),
@@ -123,12 +123,12 @@ impl ApiServer {
     }
 
     /// Reads the member's configuration, and how often the controller has seen each member start.
-    pub async fn config(&self) -> Result<(Config, Starts), ApiFault> {
+    pub(crate) async fn config(&self) -> Result<(Config, Starts), ApiFault> {
         self.configuration().await.map(|read| (read.config, read.starts))
     }
 
     /// Reads what a decision needs from the members' ConfigMap.
-    pub(in crate::agent) async fn configuration(&self) -> Result<Configuration, ApiFault> {
+    pub(crate) async fn configuration(&self) -> Result<Configuration, ApiFault> {
         let (name, map) = self.config_map().await?;
         let text = map.data.as_ref().and_then(|data| data.get(Config::KEY));
         let unusable = |fault: String| unusable_content("configmap", &name, fault);
@@ -143,7 +143,7 @@ impl ApiServer {
     }
 
     /// Reads the recorded cluster, or returns `None` if there is none.
-    pub async fn formed(&self) -> Result<Option<ClusterRecord>, ApiFault> {
+    pub(crate) async fn formed(&self) -> Result<Option<ClusterRecord>, ApiFault> {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         let read = |map: ConfigMap| ClusterRecord::read(map.data.as_ref());
@@ -246,7 +246,7 @@ impl ApiServer {
     }
 
     /// Reads this agent's own pod.
-    pub async fn own_pod(&self) -> Result<OwnPod, ApiFault> {
+    pub(crate) async fn own_pod(&self) -> Result<OwnPod, ApiFault> {
         let name = &self.identity.pod;
         let metadata =
             self.target("get", "pods", name).call(self.pods.get_metadata(name)).await?.metadata;
@@ -268,7 +268,7 @@ impl ApiServer {
     }
 
     /// Reads everything else that a decision is based on.
-    pub async fn controller_view(
+    pub(crate) async fn controller_view(
         &self,
         config: &Config,
         starts: &Starts,
@@ -327,7 +327,7 @@ impl ApiServer {
     }
 
     /// Writes the report. With `unchanged`, the write fails if the pod has changed since that read.
-    pub async fn report(
+    pub(crate) async fn report(
         &self,
         annotation: &str,
         unchanged: Option<&OwnPod>,
@@ -361,17 +361,17 @@ impl ApiServer {
 
 impl OwnPod {
     /// Returns the bootstrap permit that the pod holds.
-    pub const fn permit(&self) -> Option<&BootstrapPermit> {
+    pub(crate) const fn permit(&self) -> Option<&BootstrapPermit> {
         self.permit.as_ref()
     }
 
     /// Returns the controller's removal request.
-    pub const fn removal_request(&self) -> Option<&RemovalRequest> {
+    pub(crate) const fn removal_request(&self) -> Option<&RemovalRequest> {
         self.removal_request.as_ref()
     }
 
     /// Returns the controller's request to remove another member.
-    pub const fn eviction_request(&self) -> Option<&EvictionRequest> {
+    pub(crate) const fn eviction_request(&self) -> Option<&EvictionRequest> {
         self.eviction_request.as_ref()
     }
 
@@ -381,7 +381,7 @@ impl OwnPod {
     }
 
     /// Returns the last report of this pod.
-    pub const fn last_report(&self) -> Option<&Report> {
+    pub(crate) const fn last_report(&self) -> Option<&Report> {
         self.report.as_ref()
     }
 
@@ -394,7 +394,8 @@ fn decode_annotation<T: serde::de::DeserializeOwned>(
     metadata: &ObjectMeta,
     name: &'static str,
 ) -> Result<Option<T>, AnnotationError> {
-    let Some(text) = crate::member::find_annotation(metadata.annotations.as_ref(), name) else {
+    let Some(text) = crate::base::member::find_annotation(metadata.annotations.as_ref(), name)
+    else {
         return Ok(None);
     };
     if text.len() > Report::BYTES_MAX && name == MEMBER_REPORT {

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use crate::member::Usage;
+use crate::base::member::Usage;
 
 /// Time between two samples.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(20);
@@ -20,7 +20,7 @@ const FSYNCS_MIN: u64 = 200;
 
 /// The samples of one run of etcd.
 #[derive(Debug, Default)]
-pub(in crate::agent) struct Meter(VecDeque<UsageSample>);
+pub(crate) struct Meter(VecDeque<UsageSample>);
 
 #[derive(Debug)]
 struct UsageSample {
@@ -71,12 +71,12 @@ fn parse_fsync_bucket(line: &str) -> Option<LatencyBucket> {
 }
 
 impl Meter {
-    pub(in crate::agent) fn is_due(&self, now: Instant) -> bool {
+    pub(crate) fn is_due(&self, now: Instant) -> bool {
         self.0.back().is_none_or(|last| now.duration_since(last.time) >= SAMPLE_INTERVAL)
     }
 
     /// Takes a sample, and updates the usage once there are two samples.
-    pub(in crate::agent) fn note(&mut self, metrics: &str, now: Instant, usage: &mut Usage) {
+    pub(crate) fn note(&mut self, metrics: &str, now: Instant, usage: &mut Usage) {
         self.0.retain(|sample| now.duration_since(sample.time) < SAMPLE_LIFETIME);
         self.0.extend(UsageSample::read(metrics, now));
 

@@ -1,6 +1,6 @@
 //! What the agent reads from the API server, and what the agent reports.
 
-pub mod api;
+pub(crate) mod api;
 pub(super) mod meter;
-pub mod probes;
-pub mod reporter;
+pub(crate) mod probes;
+pub(crate) mod reporter;

@@ -17,7 +17,7 @@ use crate::agent::etcd::local::Local;
 
 /// Answers probes as long as the process runs. Starts to listen once the agent has read the port
 /// from the configuration.
-pub async fn serve(
+pub(crate) async fn serve(
     address: IpAddr,
     port: oneshot::Receiver<u16>,
     local: Arc<Local>,

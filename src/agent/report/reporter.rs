@@ -6,20 +6,22 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use crate::member;
-use crate::member::{Listed, MemberId, Progress, Report, Role, SecurityReport, Usage, Waiting};
+use crate::base::member;
+use crate::base::member::{
+    Listed, MemberId, Progress, Report, Role, SecurityReport, Usage, Waiting,
+};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Member};
 use crate::agent::report::api::{ApiFault, ApiServer, OwnPod};
 use crate::agent::volume::record::{MembershipState, RecordState};
+use crate::base::member::stamp::{RENEWED, Stamp};
+use crate::base::pb::etcdserverpb;
+use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd::source_names::{needs_alias, url_checksum};
-use crate::member::stamp::{RENEWED, Stamp};
-use crate::pb::etcdserverpb;
-use crate::pb::etcdserverpb::StatusResponse;
 
 /// Creates and writes the report.
-pub struct Reporter {
+pub(crate) struct Reporter {
     api: ApiServer,
     report: Report,
     written: Option<(Report, Instant)>,
@@ -55,38 +57,38 @@ const DEGRADED_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Reporter {
     /// Creates the reporter of a member that has just started. `etcd` is the Etcd's UID.
-    pub fn new(api: ApiServer, etcd: String, name: String) -> Self {
+    pub(crate) fn new(api: ApiServer, etcd: String, name: String) -> Self {
         Self { api, report: Report::new(etcd, now(), name), written: None, renewed: Instant::now() }
     }
 
     /// Returns the part of the next report about security, for changes.
-    pub(in crate::agent) const fn security(&mut self) -> &mut SecurityReport {
+    pub(crate) const fn security(&mut self) -> &mut SecurityReport {
         &mut self.report.security
     }
 
     /// Returns the part of the next report about usage, for changes.
-    pub(in crate::agent) const fn usage(&mut self) -> &mut Usage {
+    pub(crate) const fn usage(&mut self) -> &mut Usage {
         &mut self.report.usage
     }
 
     /// Returns the stamp of the next report, for changes. Each write sets the stamp's time.
-    pub(in crate::agent) const fn stamp(&mut self) -> &mut Stamp {
+    pub(crate) const fn stamp(&mut self) -> &mut Stamp {
         &mut self.report.stamp
     }
 
     /// Returns the next report, for changes.
-    pub const fn report(&mut self) -> &mut Report {
+    pub(crate) const fn report(&mut self) -> &mut Report {
         &mut self.report
     }
 
     /// Sets what is in the volume, and which member the data belongs to. `begins` is true while
     /// etcd starts for the first time and creates its data.
-    pub fn volume(&mut self, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
+    pub(crate) fn volume(&mut self, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
         describe_volume(&mut self.report, pod, data, noted, begins);
     }
 
     /// Sets the members from an observed cluster.
-    pub fn members(&mut self, members: &[Member]) {
+    pub(crate) fn members(&mut self, members: &[Member]) {
         self.list(members.iter().map(Listed::from));
         for member in members {
             self.note_urls(member.id, &member.name, &member.peer_urls);
@@ -94,7 +96,11 @@ impl Reporter {
     }
 
     /// Sets the members from etcd's member list, and marks the unhealthy voters.
-    pub fn listed(&mut self, members: &[etcdserverpb::Member], unhealthy: &BTreeSet<MemberId>) {
+    pub(crate) fn listed(
+        &mut self,
+        members: &[etcdserverpb::Member],
+        unhealthy: &BTreeSet<MemberId>,
+    ) {
         self.list(members.iter().map(|member| Listed {
             id: MemberId(member.id),
             name: member.name.clone(),
@@ -139,14 +145,14 @@ impl Reporter {
     }
 
     /// Sets the voters that are healthy, and whose peer port can't be reached.
-    pub(in crate::agent) fn set_unreached(&mut self, voters: impl Iterator<Item = MemberId>) {
+    pub(crate) fn set_unreached(&mut self, voters: impl Iterator<Item = MemberId>) {
         let mut before = std::mem::take(&mut self.report.stamp.cluster.unreached_since);
         self.report.stamp.cluster.unreached_since =
             voters.map(|id| (id, before.remove(&id).unwrap_or_else(now))).collect();
     }
 
     /// Sets the member's role, which is `None` while etcd doesn't run.
-    pub fn role(&mut self, role: Option<Role>) {
+    pub(crate) fn role(&mut self, role: Option<Role>) {
         self.report.role = role;
         if role.is_none() {
             self.report.stamp.cluster.unreached_since.clear();
@@ -161,7 +167,7 @@ impl Reporter {
 
     /// Sets how far a learner has caught up with the leader. Voters have no progress, nor have
     /// learners without a known leader.
-    pub fn progress(&mut self, learner: &StatusResponse, leader: Option<&StatusResponse>) {
+    pub(crate) fn progress(&mut self, learner: &StatusResponse, leader: Option<&StatusResponse>) {
         if !learner.is_learner {
             self.report.progress = None;
             return;
@@ -176,7 +182,7 @@ impl Reporter {
 
     /// Sets what the member waits for, or `None`. The start of the wait only changes with the
     /// reason, since the message often has a number that changes.
-    pub fn waits(&mut self, blocked: Option<&Blocked>) {
+    pub(crate) fn waits(&mut self, blocked: Option<&Blocked>) {
         let before = self.report.waiting.take();
         let Some(blocked) = blocked else { return };
         let since = match before {
@@ -188,7 +194,7 @@ impl Reporter {
     }
 
     /// Writes the report after a change, or when a renewal is due.
-    pub async fn write(&mut self) -> Result<(), ApiFault> {
+    pub(crate) async fn write(&mut self) -> Result<(), ApiFault> {
         let Some((written, at)) = &self.written else { return self.write_at_once().await };
         if is_news(written, &self.report, at.elapsed()) {
             return self.write_at_once().await;
@@ -204,14 +210,14 @@ impl Reporter {
 
     /// Writes the report in any case, even if only the message of a wait has changed: that message
     /// would soon be replaced.
-    pub async fn write_at_once(&mut self) -> Result<(), ApiFault> {
+    pub(crate) async fn write_at_once(&mut self) -> Result<(), ApiFault> {
         self.write_if(Precondition::None).await
     }
 
     /// Marks the bootstrap permit with this token as used. The write fails if the pod has changed
     /// since `pod` was read. The report no longer shows a wait, since the member waited for this
     /// permit.
-    pub async fn take(&mut self, pod: &OwnPod, token: &str) -> Result<(), ApiFault> {
+    pub(crate) async fn take(&mut self, pod: &OwnPod, token: &str) -> Result<(), ApiFault> {
         let new =
             Report { used_permit: Some(token.to_owned()), waiting: None, ..self.report.clone() };
         let before = std::mem::replace(&mut self.report, new);
@@ -300,7 +306,7 @@ impl From<&Member> for Listed {
 
 /// Sets in a pod's report what is in the volume, and which member the data belongs to. `begins` is
 /// true while etcd starts for the first time and creates its data.
-pub fn describe_volume(
+pub(crate) fn describe_volume(
     report: &mut Report,
     pod: &str,
     data: &Data,
@@ -341,14 +347,14 @@ fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {
             member::Volume::Unreadable("no data, and a record of an earlier life".to_owned())
         }
         (Data::None, RecordState::Unreadable(fault)) | (Data::Unreadable(fault), _) => {
-            member::Volume::Unreadable(crate::text::tail(fault))
+            member::Volume::Unreadable(crate::base::text::tail(fault))
         }
         (Data::Half, _) => member::Volume::Unreadable("a data directory without a log".to_owned()),
     }
 }
 
 /// Returns the current time in the format of reports.
-pub fn now() -> String {
+pub(crate) fn now() -> String {
     Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
@@ -356,7 +362,7 @@ pub fn now() -> String {
 mod tests {
     use super::*;
     use crate::agent::testing::record;
-    use crate::member::{ClusterId, WaitReason};
+    use crate::base::member::{ClusterId, WaitReason};
 
     fn report(why: WaitReason, message: &str) -> Report {
         let waiting = Waiting { why, message: message.to_owned(), since: String::new() };

@@ -20,11 +20,11 @@ use crate::agent::membership::{join, leave};
 use crate::agent::process::settings::StartMode;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{AfterStep, Decision, FirstStart, Observation, SHORTEST_INTERVAL, pace};
-pub use crate::agent::state::{Agent, Context};
+pub(crate) use crate::agent::state::{Agent, Context};
 use crate::agent::supervise::member_list;
 use crate::agent::volume::record::MembershipState;
 use crate::agent::volume::succession::{cluster_in_volume, next_move};
-use crate::member::{MemberId, WaitReason};
+use crate::base::member::{MemberId, WaitReason};
 
 /// Longest time between two observations while a member waits. Each observation sends requests to
 /// the API server and the cluster.
@@ -40,7 +40,7 @@ const EXIT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Agent {
     /// Runs until `shutdown` is cancelled. etcd has exited when this returns.
-    pub async fn run(mut self, shutdown: CancellationToken) -> io::Result<()> {
+    pub(crate) async fn run(mut self, shutdown: CancellationToken) -> io::Result<()> {
         while !shutdown.is_cancelled() {
             let next = Box::pin(self.reconcile(&shutdown))
                 .await

@@ -15,7 +15,7 @@ use crate::agent::report::reporter::Reporter;
 use crate::agent::state::{Agent, Observation};
 use crate::agent::volume::access::Denied;
 use crate::agent::volume::record::RecordState;
-use crate::member::{Config, Scheme, Starts, WaitReason};
+use crate::base::member::{Config, Scheme, Starts, WaitReason};
 
 impl Agent {
     /// Reads the volume, the API server and the cluster. Fails if no decision may be based on the

@@ -11,8 +11,8 @@ use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::etcd::peer;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
+use crate::base::member::{Authentication, Role, Scheme, WaitReason};
 use crate::etcd_client::Kind;
-use crate::member::{Authentication, Role, Scheme, WaitReason};
 
 impl Agent {
     /// Checks a running etcd once.

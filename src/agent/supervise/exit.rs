@@ -10,7 +10,7 @@ use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::process::child::Ended;
 use crate::agent::state::{AfterStep, Agent};
-use crate::member::{MemberId, WaitReason};
+use crate::base::member::{MemberId, WaitReason};
 
 /// An etcd that has run for this long has started successfully.
 const STABLE_UPTIME: Duration = Duration::from_mins(1);

@@ -22,11 +22,11 @@ use crate::agent::membership::stall::Stage;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome, pace};
 use crate::agent::volume::record::MembershipState;
-use crate::data_dir::database::position;
+use crate::backup::data_dir::database::position;
+use crate::base::member::comparison::{Comparison, Verdict};
+use crate::base::member::{ClusterId, Listed, MemberId, Role, Volume, WaitReason};
+use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd_client::Kind;
-use crate::member::comparison::{Comparison, Verdict};
-use crate::member::{ClusterId, Listed, MemberId, Role, Volume, WaitReason};
-use crate::pb::etcdserverpb::StatusResponse;
 
 /// A learner keeps up if the learner reaches the leader's applied index within this time.
 const KEEPS_UP_WITHIN: Duration = Duration::from_millis(300);

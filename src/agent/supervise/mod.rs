@@ -21,7 +21,6 @@ use crate::agent::background::RunningTask;
 use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
-pub use crate::agent::decide::running::PROMOTION;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::membership::comparison::Comparer;
@@ -33,7 +32,7 @@ use crate::agent::report::meter::Meter;
 use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
-use crate::member::MemberId;
+use crate::base::member::MemberId;
 
 /// Time between two checks of a settled voter.
 const SETTLED_INTERVAL: Duration = Duration::from_secs(10);

@@ -7,12 +7,12 @@ use crate::agent::membership::comparison::{ComparedMembers, Comparer};
 use crate::agent::membership::leave;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
-use crate::data_dir::database::auth_revision;
-use crate::member::{Config, Eviction, EvictionRequest, MemberId, Task};
+use crate::backup::data_dir::database::auth_revision;
+use crate::base::member::{Config, Eviction, EvictionRequest, MemberId, Task};
 
 impl Agent {
     /// Takes a step of a requested removal, and reports the progress.
-    pub(in crate::agent) async fn evict(
+    pub(crate) async fn evict(
         &mut self,
         config: &Config,
         request: &EvictionRequest,
@@ -92,7 +92,7 @@ impl Agent {
         }
     }
 
-    pub(in crate::agent) fn members_to_compare(
+    pub(crate) fn members_to_compare(
         &self,
         seen: &CheckedLists<Seen>,
         members: Vec<MemberId>,

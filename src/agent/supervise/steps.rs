@@ -15,13 +15,13 @@ use crate::agent::membership::leave;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::MembershipState;
-use crate::member::{ClusterId, MemberId, Task, TaskRequest};
-use crate::pb::etcdserverpb::StatusResponse;
+use crate::base::member::{ClusterId, MemberId, Task, TaskRequest};
+use crate::base::pb::etcdserverpb::StatusResponse;
 
 /// The cluster as the agent has observed it, or why it couldn't.
-pub(in crate::agent) type ClusterView = Result<CheckedLists<Seen>, Unseen>;
+pub(crate) type ClusterView = Result<CheckedLists<Seen>, Unseen>;
 
-pub(in crate::agent) fn member_list(observed: &ClusterView) -> MemberList<'_> {
+pub(crate) fn member_list(observed: &ClusterView) -> MemberList<'_> {
     observed.as_ref().map(|seen| seen.part(|seen| &seen.live))
 }
 

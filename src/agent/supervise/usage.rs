@@ -7,7 +7,7 @@ use crate::agent::report::meter::Meter;
 use crate::agent::report::reporter::Reporter;
 use crate::agent::state::Agent;
 use crate::agent::volume::v2_store::Watched;
-use crate::pb::etcdserverpb::StatusResponse;
+use crate::base::pb::etcdserverpb::StatusResponse;
 
 /// Time after which an applied entry is on the disk, too.
 const SYNCED_WITHIN: Duration = Duration::from_secs(10);
@@ -15,7 +15,7 @@ const SYNCED_WITHIN: Duration = Duration::from_secs(10);
 /// How far a running etcd has applied the WAL. etcd may apply an entry a moment before the entry is
 /// on this member's disk, so only an index that was observed some time ago counts.
 #[derive(Debug, Default)]
-pub(in crate::agent) struct AppliedIndex {
+pub(crate) struct AppliedIndex {
     written: Option<u64>,
     seen: Option<(u64, Instant)>,
 }

@@ -10,9 +10,9 @@ use crate::agent::decide::facts::Facts;
 use crate::agent::membership::handshake::find_unreached;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
+use crate::base::member::{Alarm, Config, MemberId, Role, Scheme, WaitReason};
+use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd_client::{Fault, Kind, List};
-use crate::member::{Alarm, Config, MemberId, Role, Scheme, WaitReason};
-use crate::pb::etcdserverpb::StatusResponse;
 
 /// A new cluster is open to all clients until authentication is enabled, which normally happens
 /// this soon after the start.

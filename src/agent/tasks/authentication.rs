@@ -4,10 +4,10 @@
 use super::TaskOutcome;
 use super::users::{ExistingNames, UserChange};
 use crate::agent::report::api::ApiServer;
+use crate::base::member::PasswordRef;
+use crate::base::member::security::ROOT;
+use crate::base::member::users::Users;
 use crate::etcd_client::Endpoint;
-use crate::member::PasswordRef;
-use crate::member::security::ROOT;
-use crate::member::users::Users;
 
 /// Carries out the request of a controller that knows no declared users. Existing declared users
 /// stay unchanged.

@@ -8,9 +8,9 @@ use futures_util::FutureExt as _;
 use super::{DetachedWork, NoMemberList, TaskFailure, TaskOutcome};
 use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::state::Agent;
-use crate::member::MemberId;
-use crate::member::comparison::{Comparison, Verdict};
-use crate::pb::etcdserverpb::AlarmType;
+use crate::base::member::MemberId;
+use crate::base::member::comparison::{Comparison, Verdict};
+use crate::base::pb::etcdserverpb::AlarmType;
 
 impl Agent {
     pub(super) async fn compare(&mut self, without: MemberId) -> Result<DetachedWork, TaskFailure> {

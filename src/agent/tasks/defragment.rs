@@ -9,9 +9,9 @@ use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
-use crate::member::{MemberId, quorum};
-use crate::pb::etcdserverpb::StatusResponse;
-use crate::text::size;
+use crate::base::member::{MemberId, quorum};
+use crate::base::pb::etcdserverpb::StatusResponse;
+use crate::base::text::size;
 
 /// A gain of this many bytes is always worth a defragmentation.
 const WORTHWHILE_BYTES: i64 = 100 << 20;
@@ -25,7 +25,7 @@ const NOTICEABLE_BYTES: i64 = 16 << 20;
 
 impl Agent {
     /// Whether a defragmentation would take place, and keep the member's clients waiting.
-    pub(in crate::agent) fn would_pause_clients(&self, status: &StatusResponse) -> bool {
+    pub(crate) fn would_pause_clients(&self, status: &StatusResponse) -> bool {
         let used = status.db_size_in_use;
         let is_full = false;
         used >= NOTICEABLE_BYTES

@@ -9,9 +9,9 @@ use super::{DetachedWork, TaskFailure, TaskOutcome};
 use crate::agent::etcd::peer::storage_minor;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::state::Agent;
+use crate::base::pb::etcdserverpb::DowngradeAction;
 use crate::etcd::Minor;
 use crate::etcd_client::{Endpoint, Kind};
-use crate::pb::etcdserverpb::DowngradeAction;
 
 /// How long the members may take to convert their data.
 const CONVERSION_TIMEOUT: Duration = Duration::from_mins(3);

@@ -18,10 +18,10 @@ use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
+use crate::base::member::{MemberId, Task, TaskRequest, TaskResult};
+use crate::base::pb::etcdserverpb::StatusResponse;
+use crate::base::text::shortened;
 use crate::etcd_client::Endpoint;
-use crate::member::{MemberId, Task, TaskRequest, TaskResult};
-use crate::pb::etcdserverpb::StatusResponse;
-use crate::text::shortened;
 
 /// Longest result, in characters. A report has room for three.
 const RESULT_CHARS_MAX: usize = 300;

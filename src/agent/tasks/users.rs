@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use crate::member::PasswordRef;
-use crate::member::security::{APPLICATION, ROOT};
-use crate::member::users::{DeclaredUser, Users};
-use crate::pb::etcdserverpb::PermissionType;
-use crate::text::sha256;
+use crate::base::member::PasswordRef;
+use crate::base::member::security::{APPLICATION, ROOT};
+use crate::base::member::users::{DeclaredUser, Users};
+use crate::base::pb::etcdserverpb::PermissionType;
+use crate::base::text::sha256;
 
 const ROLE_PREFIX: &str = "etcd-warden:";
 

@@ -14,11 +14,11 @@ use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
 use crate::agent::volume::Volume;
 use crate::agent::volume::record::{MembershipState, Record};
+use crate::backup::data_dir::wal;
 use crate::backup::replay::Recovered;
 use crate::backup::salvage::salvage;
 use crate::backup::tools::Tools;
-use crate::data_dir::wal;
-use crate::member::{ClusterId, Preparation, Scheme, Task};
+use crate::base::member::{ClusterId, Preparation, Scheme, Task};
 
 /// How long the agent waits for a task, so that a quick result is part of the next report.
 const QUICK_RESULT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -27,7 +27,7 @@ impl Agent {
     /// Begins, ends or abandons a task. `pod` is `None` if the API server doesn't answer. Returns
     /// whether etcd must not run: a write that etcd accepted after the data was copied would be
     /// missing in the new cluster.
-    pub(in crate::agent) async fn work_on_volume(
+    pub(crate) async fn work_on_volume(
         &mut self,
         facts: &Facts,
         pod: Option<&OwnPod>,

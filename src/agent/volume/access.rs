@@ -10,14 +10,14 @@ use rustix::process::geteuid;
 
 /// A path that can't be read or written.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Denied {
+pub(crate) struct Denied {
     path: PathBuf,
     cause: io::ErrorKind,
     message: String,
 }
 
 impl Denied {
-    pub(in crate::agent) fn is_fault_of_disk(&self) -> bool {
+    pub(crate) fn is_fault_of_disk(&self) -> bool {
         ![io::ErrorKind::PermissionDenied, io::ErrorKind::NotADirectory].contains(&self.cause)
     }
 }
@@ -51,7 +51,7 @@ fn describe_owner(path: &Path) -> String {
 
 /// Returns the first path that can't be read and written: the volume itself, etcd's data directory,
 /// or a file in that directory.
-pub fn denied(root: &Path, data: &Path) -> Option<Denied> {
+pub(crate) fn denied(root: &Path, data: &Path) -> Option<Denied> {
     let nested =
         [data.to_owned(), data.join("member"), data.join("member/wal"), data.join("member/snap")];
     let mut directories = std::iter::once(root.to_owned()).chain(nested);

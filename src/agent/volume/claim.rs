@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Volume;
 use super::record::replace_file;
-use crate::member::format::{decode, encode};
+use crate::base::member::format::{decode, encode};
 
 const CLAIM_FILE: &str = "etcd-warden-claim.json";
 
@@ -19,12 +19,12 @@ struct ClaimNote {
 
 impl Volume {
     /// Returns the UID of the PVC at etcd's last start, if known.
-    pub(in crate::agent) fn last_claim(&self) -> Option<String> {
+    pub(crate) fn last_claim(&self) -> Option<String> {
         decode::<ClaimNote>(&fs::read_to_string(self.root.join(CLAIM_FILE)).ok()?).ok()?.uid
     }
 
     /// Notes the UID of the PVC. `None` means that etcd has never run on this data.
-    pub(in crate::agent) fn note_claim(&self, uid: Option<&str>) -> io::Result<()> {
+    pub(crate) fn note_claim(&self, uid: Option<&str>) -> io::Result<()> {
         if self.last_claim().as_deref() == uid {
             return Ok(());
         }

@@ -1,19 +1,19 @@
 //! A member's volume: etcd's data directory, and the agent's record next to that directory.
 
-pub mod access;
+pub(crate) mod access;
 mod claim;
-pub mod record;
-pub mod succession;
-pub mod v2_store;
+pub(crate) mod record;
+pub(crate) mod succession;
+pub(crate) mod v2_store;
 
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::data_dir::{database, wal};
-use crate::member::{BootstrapPermit, MemberId, format};
-use crate::text::sha256;
+use crate::backup::data_dir::{database, wal};
+use crate::base::member::{BootstrapPermit, MemberId, format};
+use crate::base::text::sha256;
 
 use crate::agent::decide::facts::Data;
 use access::Denied;
@@ -26,51 +26,51 @@ const RECOVERY_PREFIX: &str = "recovery";
 
 /// A member's volume.
 #[derive(Clone, Debug)]
-pub struct Volume {
+pub(crate) struct Volume {
     root: PathBuf,
 }
 
 impl Volume {
     /// Refers to the volume that is mounted at `root`.
-    pub fn new(root: &Path) -> Self {
+    pub(crate) fn new(root: &Path) -> Self {
         Self { root: root.to_owned() }
     }
 
     /// Returns the volume's mount point.
-    pub fn root(&self) -> &Path {
+    pub(crate) fn root(&self) -> &Path {
         &self.root
     }
 
     /// Returns etcd's data directory.
-    pub fn data(&self) -> PathBuf {
+    pub(crate) fn data(&self) -> PathBuf {
         self.root.join(DATA_DIRECTORY)
     }
 
     /// Whether etcd's database can be read, and records the removal of a member.
-    pub(in crate::agent) fn has_removed(&self, member: MemberId) -> bool {
+    pub(crate) fn has_removed(&self, member: MemberId) -> bool {
         database::has_removed(&self.database(), member.0).unwrap_or(false)
     }
 
     /// Returns the file of etcd's database.
-    pub(in crate::agent) fn database(&self) -> PathBuf {
+    pub(crate) fn database(&self) -> PathBuf {
         self.data().join("member/snap/db")
     }
 
     /// Returns the record next to the data directory.
-    pub fn record(&self) -> RecordFile {
+    pub(crate) fn record(&self) -> RecordFile {
         RecordFile::in_volume(&self.root)
     }
 
     /// Locks the volume against other agents, until the returned file is closed. The kernel
     /// releases the lock however the process ends.
-    pub fn lock(&self) -> Result<File, TryLockError> {
+    pub(crate) fn lock(&self) -> Result<File, TryLockError> {
         let root = File::open(&self.root).map_err(TryLockError::Error)?;
         root.try_lock()?;
         Ok(root)
     }
 
     /// Returns how far the WAL goes, or `None` if the WAL is missing or unreadable.
-    pub fn log_end(&self) -> Option<wal::End> {
+    pub(crate) fn log_end(&self) -> Option<wal::End> {
         wal::end(&self.data()).unwrap_or_else(|error| {
             tracing::warn!(%error, "can't tell how far the log goes");
             None
@@ -78,7 +78,7 @@ impl Volume {
     }
 
     /// Returns what is in etcd's data directory.
-    pub fn observe(&self) -> Data {
+    pub(crate) fn observe(&self) -> Data {
         match wal::read(&self.data()) {
             Ok(Some((member, cluster))) => Data::Log { member, cluster },
             Ok(None) => self.without_log(),
@@ -97,26 +97,26 @@ impl Volume {
     }
 
     /// Returns the first path that can't be read and written, or `None`.
-    pub fn denied(&self) -> Option<Denied> {
+    pub(crate) fn denied(&self) -> Option<Denied> {
         access::denied(&self.root, &self.data())
     }
 
     /// Returns the size of all received snapshots, in bytes. A snapshot that is being received
     /// counts too, so that the number shows progress.
-    pub fn received(&self) -> u64 {
+    pub(crate) fn received(&self) -> u64 {
         self.snapshots().filter_map(|entry| entry.metadata().ok()).map(|found| found.len()).sum()
     }
 
     /// Lists the files into which etcd receives snapshots. etcd renames each file once the snapshot
     /// is complete.
-    pub(in crate::agent) fn partial_snapshots(&self) -> Vec<PathBuf> {
+    pub(crate) fn partial_snapshots(&self) -> Vec<PathBuf> {
         let partial =
             self.snapshots().filter(|entry| entry.file_name().to_string_lossy().starts_with("tmp"));
         partial.map(|entry| entry.path()).collect()
     }
 
     /// Returns the newest Raft snapshot. The file names sort in the order of the WAL's entries.
-    pub fn newest_snapshot(&self) -> Option<PathBuf> {
+    pub(crate) fn newest_snapshot(&self) -> Option<PathBuf> {
         let paths = self.snapshots().map(|entry| entry.path());
         paths.filter(|path| path.extension().is_some_and(|extension| extension == "snap")).max()
     }
@@ -131,7 +131,7 @@ impl Volume {
     }
 
     /// Returns the size of the data that was set aside, in bytes.
-    pub(in crate::agent) fn aside_bytes(&self) -> u64 {
+    pub(crate) fn aside_bytes(&self) -> u64 {
         let folders =
             ["member/snap", "member/wal"].map(|folder| fs::read_dir(self.aside().join(folder)));
         let files = folders.into_iter().flatten().flatten().flatten();
@@ -144,7 +144,7 @@ impl Volume {
 
     /// Renames the data directory, replacing an older copy, so that copies never fill up the
     /// volume.
-    pub fn set_aside(&self) -> io::Result<()> {
+    pub(crate) fn set_aside(&self) -> io::Result<()> {
         let data = self.data();
         let aside = self.aside();
         match fs::remove_dir_all(&aside) {
@@ -156,7 +156,7 @@ impl Volume {
 
     /// Returns an empty directory for the files of a recovery. What an earlier recovery has left
     /// there is deleted.
-    pub fn scratch(&self) -> io::Result<PathBuf> {
+    pub(crate) fn scratch(&self) -> io::Result<PathBuf> {
         self.end_recovery()?;
         let path = self.root.join(RECOVERY_PREFIX);
         fs::create_dir(&path)?;
@@ -165,18 +165,18 @@ impl Volume {
 
     /// Returns where a recovered data directory waits until this bootstrap permit is used. A
     /// changed permit has another directory.
-    pub fn recovered(&self, permit: &BootstrapPermit) -> PathBuf {
+    pub(crate) fn recovered(&self, permit: &BootstrapPermit) -> PathBuf {
         self.root.join(format!("{RECOVERY_PREFIX}-{}", sha256(format::encode(permit).as_bytes())))
     }
 
     /// Turns a recovered data directory into the member's.
-    pub fn adopt(&self, recovered: &Path) -> io::Result<()> {
+    pub(crate) fn adopt(&self, recovered: &Path) -> io::Result<()> {
         self.complete(recovered, &self.data())?;
         self.end_recovery()
     }
 
     /// Renames a directory, after syncing the directory's content to the disk.
-    pub(in crate::agent) fn complete(&self, directory: &Path, name: &Path) -> io::Result<()> {
+    pub(crate) fn complete(&self, directory: &Path, name: &Path) -> io::Result<()> {
         #[cfg(target_os = "linux")]
         rustix::fs::syncfs(File::open(&self.root)?)?;
         #[cfg(not(target_os = "linux"))]
@@ -186,7 +186,7 @@ impl Volume {
     }
 
     /// Deletes everything that recoveries have left.
-    pub fn end_recovery(&self) -> io::Result<()> {
+    pub(crate) fn end_recovery(&self) -> io::Result<()> {
         for entry in fs::read_dir(&self.root)? {
             let entry = entry?;
             if entry.file_name().to_str().is_some_and(|name| name.starts_with(RECOVERY_PREFIX)) {
@@ -197,7 +197,7 @@ impl Volume {
     }
 
     /// Returns the number of bytes that can still be written.
-    pub fn free(&self) -> io::Result<u64> {
+    pub(crate) fn free(&self) -> io::Result<u64> {
         let statistics = rustix::fs::statvfs(&self.root)?;
         Ok(statistics.f_bavail.saturating_mul(statistics.f_frsize))
     }

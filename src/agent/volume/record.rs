@@ -10,8 +10,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 pub use crate::agent::decide::record::{MembershipState, Record, RecordState};
-use crate::data_dir::owner::RECORD;
-use crate::member::format::{check_version, decode, encode};
+use crate::backup::data_dir::owner::RECORD;
+use crate::base::member::format::{check_version, decode, encode};
 
 /// The file with a volume's record, next to the data directory.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ impl RecordFile {
 
     /// Writes the record. After a power failure, either the old or the new record is there, and
     /// complete.
-    pub fn write(&self, record: &Record) -> io::Result<()> {
+    pub(crate) fn write(&self, record: &Record) -> io::Result<()> {
         self.check_format()?;
         self.clear_directory()?;
         replace_file(&self.path, &encode(record))
@@ -70,7 +70,7 @@ impl RecordFile {
     }
 
     /// Deletes the record, if there is one.
-    pub fn forget(&self) -> io::Result<()> {
+    pub(crate) fn forget(&self) -> io::Result<()> {
         self.check_format()?;
         match fs::remove_file(&self.path) {
             Ok(()) => sync_parent(&self.path),
@@ -91,7 +91,7 @@ pub(super) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
 }
 
 /// Makes a rename or a removal survive a power failure.
-pub(in crate::agent) fn sync_parent(path: &Path) -> io::Result<()> {
+pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), |parent| File::open(parent)?.sync_all())
 }
 
@@ -99,8 +99,8 @@ pub(in crate::agent) fn sync_parent(path: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
     use crate::agent::testing::{facts, record};
-    use crate::data_dir::owner::PodName;
-    use crate::member::{ClusterId, MemberId};
+    use crate::backup::data_dir::owner::PodName;
+    use crate::base::member::{ClusterId, MemberId};
 
     #[test]
     fn record_is_read_as_written_until_it_is_forgotten() {

@@ -17,13 +17,13 @@ use jiff::Timestamp;
 use super::record::{RecordState, sync_parent};
 use super::{RECOVERY_PREFIX, Volume};
 use crate::agent::decide::facts::{Data, Facts};
-use crate::data_dir::former_name;
-use crate::member::ClusterId;
+use crate::backup::data_dir::former_name;
+use crate::base::member::ClusterId;
 
 /// What has to be moved before a member can belong to the recorded cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Move {
+pub(crate) enum Move {
     /// The data and the record are set aside under the id of this former cluster.
     Retire(ClusterId),
     /// The prepared data and record become the member's.
@@ -34,7 +34,7 @@ pub enum Move {
 const UNKNOWN_CLUSTER: ClusterId = ClusterId(0);
 
 /// Returns the cluster that the volume's member belongs to, by the WAL or else by the record.
-pub(in crate::agent) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
+pub(crate) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
     match facts.data {
         Data::Log { cluster, .. } => Some(cluster),
         Data::None | Data::Half | Data::Unreadable(_) => facts.record()?.membership.cluster(),
@@ -44,7 +44,7 @@ pub(in crate::agent) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
 /// Decides the next move. `former` are the clusters that the recorded cluster has succeeded, and
 /// `is_prepared` says whether the volume has prepared data of the recorded cluster. Data of any
 /// other cluster stays, unless the prepared data needs the place.
-pub fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Option<Move> {
+pub(crate) fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Option<Move> {
     let recorded = facts.controller_view()?.formed?;
     let has_no_data = facts.data == Data::None;
     match cluster_in_volume(facts) {
@@ -60,16 +60,16 @@ pub fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Opti
 }
 
 impl Volume {
-    pub(in crate::agent) fn prepared(&self, cluster: ClusterId) -> Self {
+    pub(crate) fn prepared(&self, cluster: ClusterId) -> Self {
         Self::new(&self.root.join(format!("{RECOVERY_PREFIX}-{cluster}")))
     }
 
-    pub(in crate::agent) fn former(&self, cluster: ClusterId) -> Self {
+    pub(crate) fn former(&self, cluster: ClusterId) -> Self {
         Self::new(&self.root.join(former_name(cluster)))
     }
 
     /// Makes a move. After an interruption, the same move is decided again.
-    pub(in crate::agent) fn carry_out(&self, next: Move) -> io::Result<()> {
+    pub(crate) fn carry_out(&self, next: Move) -> io::Result<()> {
         match next {
             Move::Retire(cluster) => {
                 let former = self.former(cluster);
@@ -98,7 +98,7 @@ impl Volume {
 
     /// Lists the directories of a former cluster, of recoveries that were never used, and of a
     /// replaced member.
-    pub(in crate::agent) fn discardable(&self, cluster: ClusterId) -> io::Result<Vec<PathBuf>> {
+    pub(crate) fn discardable(&self, cluster: ClusterId) -> io::Result<Vec<PathBuf>> {
         let former = [cluster, UNKNOWN_CLUSTER].map(|cluster| self.former(cluster).root);
         let mut discardable = Vec::new();
         for entry in fs::read_dir(&self.root)? {

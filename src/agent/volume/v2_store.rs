@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use prost::Message;
 
 use crate::agent::volume::Volume;
-use crate::data_dir::wal;
-use crate::data_dir::wal::{ENTRY, ENTRY_MAX, SNAPSHOT, WalError};
+use crate::backup::data_dir::wal;
+use crate::backup::data_dir::wal::{ENTRY, ENTRY_MAX, SNAPSHOT, WalError};
+use crate::base::pb::walpb::{Entry, Snapshot, V2Request};
 use crate::etcd::{Minor, Release};
-use crate::pb::walpb::{Entry, Snapshot, V2Request};
 
 /// Time after which a WAL with v2 requests is read again. Each snapshot also causes a read, but
 /// that isn't enough: the snapshot's file exists a moment before the WAL refers to the snapshot.
@@ -23,7 +23,7 @@ const INTERVAL_WITH_V2: Duration = Duration::from_mins(5);
 const INTERVAL_WITHOUT_V2: Duration = Duration::from_hours(1);
 
 /// Whether the WAL in a data directory has a request of the v2 API after the newest snapshot.
-pub fn holds_v2(data: &Path) -> Result<bool, WalError> {
+pub(crate) fn holds_v2(data: &Path) -> Result<bool, WalError> {
     // The highest indices of a snapshot and of a v2 request.
     let mut last_snapshot = 0;
     let mut last_request = 0;
@@ -61,7 +61,7 @@ fn is_v2(entry: &Entry) -> bool {
 /// Remembers whether the WAL of a running etcd has v2 requests. The WAL has hundreds of megabytes,
 /// and so is read rarely.
 #[derive(Debug, Default)]
-pub struct Watched {
+pub(crate) struct Watched {
     last: Option<WalScan>,
 }
 
@@ -74,13 +74,13 @@ struct WalScan {
 
 impl Watched {
     /// Returns whether the WAL has v2 requests, or `None` before the first read.
-    pub fn holds(&self) -> Option<bool> {
+    pub(crate) fn holds(&self) -> Option<bool> {
         self.last.as_ref().map(|seen| seen.holds)
     }
 
     /// Reads the WAL if the answer may have changed. The answer only matters for 3.6: 3.7 can't
     /// follow an earlier minor, and later minors don't run on such a WAL.
-    pub async fn observe(&mut self, etcd: Release, volume: &Volume) {
+    pub(crate) async fn observe(&mut self, etcd: Release, volume: &Volume) {
         if etcd.minor.next() != Minor::WITHOUT_V2 {
             return;
         }
@@ -114,8 +114,8 @@ impl Watched {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data_dir::wal::framed;
-    use crate::pb::walpb::Record;
+    use crate::backup::data_dir::wal::framed;
+    use crate::base::pb::walpb::Record;
 
     fn entry(index: u64, data: Vec<u8>) -> Record {
         let entry = Entry { r#type: 0, term: 2, index, data };

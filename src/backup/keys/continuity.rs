@@ -4,10 +4,10 @@
 use super::live::Running;
 use super::state::{Keys, State, Version};
 use super::trail::Trail;
+use crate::base::member::ClusterId;
+use crate::base::text::printable;
 use crate::etcd_client::kv::KeyValue;
 use crate::etcd_client::{Fault, Kind};
-use crate::member::ClusterId;
-use crate::text::printable;
 
 /// Number of keys that are looked up outside of the selected prefix.
 const SAMPLED_KEYS: usize = 32;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::filter::Filter;
 use super::layout::Layout;
 use super::state::{Keys, KeysError, Reader, Version};
-use crate::data_dir::snapshot::Changes;
+use crate::backup::data_dir::snapshot::Changes;
 
 /// Deletions of selected keys. The revision before `first` has the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

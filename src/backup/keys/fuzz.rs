@@ -12,8 +12,8 @@ use super::plan::{Options, States, plan};
 use super::state::{Keys, Reader, State, Values};
 use super::trail::Trail;
 use super::usage::{Grouping, Tally};
-use crate::data_dir::salvage::Suspects;
-use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
+use crate::backup::data_dir::salvage::Suspects;
+use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 
 /// `etcdctl snapshot save` of eleven objects that kube-apiserver has encoded. One is written twice,
 /// and one is deleted.

@@ -2,10 +2,10 @@
 
 use super::state::{Keys, KeysError, Reader, State};
 use super::trail::Trail;
+use crate::base::member::ClusterId;
+use crate::base::text::tail;
 use crate::etcd_client::watch::{WatchEvent, WatchEvents};
 use crate::etcd_client::{Endpoint, Fault};
-use crate::member::ClusterId;
-use crate::text::tail;
 
 /// Maximum number of revisions that a watch goes back. etcd reads all these revisions again for
 /// each thousand that it sends, and blocks writes meanwhile.

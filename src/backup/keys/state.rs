@@ -14,9 +14,9 @@ use std::sync::{Arc, LazyLock};
 use super::details::Details;
 use super::edit::intent;
 use super::object::Object;
-use crate::data_dir::database::{Change, DatabaseError, Revisions};
-use crate::data_dir::salvage::Loss;
-use crate::data_dir::snapshot::Changes;
+use crate::backup::data_dir::database::{Change, DatabaseError, Revisions};
+use crate::backup::data_dir::salvage::Loss;
+use crate::backup::data_dir::snapshot::Changes;
 use crate::etcd_client::Fault;
 use crate::etcd_client::kv::KeyValue;
 

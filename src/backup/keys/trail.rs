@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use super::names::{NAMESPACES, REPLICA_SETS};
 use super::state::{Keys, KeysError, Reader, State, Version};
-use crate::data_dir::database;
-use crate::data_dir::salvage::Loss;
-use crate::data_dir::snapshot::Changes;
+use crate::backup::data_dir::database;
+use crate::backup::data_dir::salvage::Loss;
+use crate::backup::data_dir::snapshot::Changes;
 
 /// What became of the keys of a moment.
 #[derive(Clone, Debug, Default)]

@@ -19,9 +19,9 @@ use super::live::Running;
 use super::names::NAMESPACES;
 use super::plan::{KeyVerdict, Prerequisite, Role, UndoPlan, UndoStep};
 use super::state::{Keys, KeysError, Values, Version};
+use crate::base::text::printable;
 use crate::etcd_client::Kind;
 use crate::etcd_client::kv::{KeyValue, TxnCondition, WriteOp};
-use crate::text::printable;
 
 /// Time in which Kubernetes' controllers notice an object.
 const NOTICE_TIME: Duration = Duration::from_secs(2);

@@ -11,8 +11,8 @@ use super::names::API_SERVICES;
 use super::object::Object;
 use super::place::{self, ControlPlane};
 use super::state::{KeysError, Pair};
-use crate::data_dir::database::Revisions;
-use crate::data_dir::snapshot::Changes;
+use crate::backup::data_dir::database::Revisions;
+use crate::backup::data_dir::snapshot::Changes;
 
 /// The space that some keys take. Bytes count both keys and values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

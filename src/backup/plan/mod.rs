@@ -16,8 +16,8 @@ use super::history::History;
 use super::object::Full;
 use super::timeline::Reach;
 use super::timeline::{Period, Target, Unrecoverable};
-use crate::util::moment::Moment;
-use crate::util::time::shown;
+use crate::base::util::moment::Moment;
+use crate::base::util::time::shown;
 
 /// The names of snapshots have whole seconds.
 const SECOND: SignedDuration = SignedDuration::from_secs(1);

@@ -6,8 +6,8 @@ use crate::backup::label::Label;
 use crate::backup::marks::Unmarked;
 use crate::backup::object::Part;
 use crate::backup::testing::{at_second, full_at};
+use crate::base::member::ClusterId;
 use crate::long::by_depth;
-use crate::member::ClusterId;
 
 const FIRST: TimelineId = TimelineId { cluster: ClusterId(7 << 32), number: 1 };
 const REWOUND: TimelineId = TimelineId { number: 2, ..FIRST };
@@ -229,7 +229,7 @@ proptest! {
         names.extend(gaps.iter().map(|(from, length)| unmarked(*from, from + length)));
         let periods = Catalog::of_names(names.concat()).histories[0].periods();
         for second in 0..160 {
-            let is_listed = periods.iter().any(|period| period.contains(at_second(second)));
+            let is_listed = periods.iter().any(|period| (period.from..=period.until).contains(&at_second(second)));
             prop_assert_eq!(
                 planned(&names, Target::Time(at_second(second)), None).is_ok(),
                 is_listed,

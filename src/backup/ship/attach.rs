@@ -13,6 +13,9 @@ use super::proof::{Proof, if_readable};
 use super::{BETWEEN_FULLS, Link, Session, ShipError, UploadPlace};
 use crate::backup::base::read_description;
 use crate::backup::catalog::Catalog;
+use crate::backup::data_dir::follower::FollowError;
+use crate::backup::data_dir::former_name;
+use crate::backup::data_dir::wal::{self, WalError};
 use crate::backup::history::{History, TimelineId};
 use crate::backup::label::Label;
 use crate::backup::object::{Full, Note, Part};
@@ -20,11 +23,8 @@ use crate::backup::plan::choose_fulls;
 use crate::backup::prepared::mark_of;
 use crate::backup::snapshot::now_in_seconds;
 use crate::backup::timeline::{Target, Timeline};
-use crate::data_dir::follower::FollowError;
-use crate::data_dir::former_name;
-use crate::data_dir::wal::{self, WalError};
-use crate::member::{ClusterId, MemberId};
-use crate::pb::backuppb::{Header, Mark};
+use crate::base::member::{ClusterId, MemberId};
+use crate::base::pb::backuppb::{Header, Mark};
 
 /// Longest time in which another member is expected to upload.
 const OTHER_UPLOAD_WAIT_MAX: Duration = Duration::from_secs(30);

@@ -5,11 +5,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Link, ShipError, UploadPlace};
 use crate::backup::catalog::Catalog;
+use crate::backup::data_dir::follower::FollowError;
 use crate::backup::label::Label;
 use crate::backup::object::Full;
 use crate::backup::snapshot::{self, now_in_seconds};
-use crate::data_dir::follower::FollowError;
-use crate::util::time::next_second;
+use crate::base::util::time::next_second;
 
 impl Link {
     /// Takes a full snapshot. Leaves no open upload if `stop` is cancelled.

@@ -29,12 +29,12 @@ use super::history::TimelineId;
 use super::retention::Retention;
 use super::snapshot::SnapshotError;
 use super::store::{Mounted, Store, StoreError};
-use crate::data_dir::follower::{Bookmark, FollowError};
-use crate::data_dir::owner::PodName;
+use crate::backup::data_dir::follower::{Bookmark, FollowError};
+use crate::backup::data_dir::owner::PodName;
+use crate::base::kubernetes::Backoff;
+use crate::base::member::{BackupReport, ClusterId, TaskResult};
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
-use crate::kubernetes::Backoff;
-use crate::member::{BackupReport, ClusterId, TaskResult};
 
 /// Maximum length of a fault, in characters.
 pub(super) const FAULT_MAX: usize = 500;
@@ -43,7 +43,7 @@ const BETWEEN_FULLS: Duration = Duration::from_mins(5);
 
 /// When full snapshots are taken.
 #[derive(Clone, Copy, Debug)]
-pub enum FullsDue {
+pub(crate) enum FullsDue {
     /// At this interval.
     Every(SignedDuration),
     /// At these times.
@@ -62,7 +62,7 @@ impl FullsDue {
 
 /// How far a backup is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct State {
+pub(crate) struct State {
     /// Since when every second can be recovered.
     pub from: Option<Timestamp>,
     /// Until when every second can be recovered.
@@ -115,7 +115,7 @@ pub(crate) struct Backup {
 
 /// Why a backup is interrupted.
 #[derive(Debug, thiserror::Error)]
-pub enum ShipError {
+pub(crate) enum ShipError {
     /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
     Etcd(#[from] Fault),

@@ -13,9 +13,9 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::backup::marks::LATENCY;
+use crate::base::pb::backuppb::Mark;
+use crate::base::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 use crate::etcd_client::{Endpoint, Fault};
-use crate::pb::backuppb::Mark;
-use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
 /// Time between two marks.
 pub(super) const EVERY: Duration = Duration::from_secs(1);

@@ -9,15 +9,15 @@ use tokio::task::spawn_blocking;
 use super::{Link, ShipError};
 use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
+use crate::backup::data_dir::follower::{Bookmark, FollowError, Follower};
 use crate::backup::object::Part;
 use crate::backup::replay::{ReplayError, read_part};
 use crate::backup::snapshot::Fingerprint;
 use crate::backup::store::StoreError;
-use crate::data_dir::follower::{Bookmark, FollowError, Follower};
-use crate::member::ClusterId;
-use crate::pb::backuppb::Mark;
-use crate::pb::backuppb::record::Content;
-use crate::pb::walpb::Entry;
+use crate::base::member::ClusterId;
+use crate::base::pb::backuppb::Mark;
+use crate::base::pb::backuppb::record::Content;
+use crate::base::pb::walpb::Entry;
 
 /// How many parts with entries are searched for a request.
 const SEARCHED_PARTS: usize = 8;

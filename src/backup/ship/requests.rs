@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 use super::{FAULT_MAX, Link};
 use crate::backup::object::Full;
-use crate::member::{SnapshotRequest, TaskResult, format};
-use crate::text::{escaped, shortened};
+use crate::base::member::{SnapshotRequest, TaskResult, format};
+use crate::base::text::{escaped, shortened};
 
 /// A requested snapshot that isn't there yet.
 struct Requested {

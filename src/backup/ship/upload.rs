@@ -13,17 +13,17 @@ use super::chores::{Chores, Turn};
 use super::observer::{EVERY, Look};
 use super::proof::Proof;
 use super::{Link, Session, ShipError, UploadPlace};
+use crate::backup::data_dir::database;
+use crate::backup::data_dir::follower::{FollowError, Follower};
 use crate::backup::label::Label;
 use crate::backup::marks::find_unmarked;
 use crate::backup::object::{Object, Part};
 use crate::backup::part::{self, marks_of};
 use crate::backup::pending::{PART, Pending};
 use crate::backup::request::{V2_WARNING, is_v2_write};
-use crate::data_dir::database;
-use crate::data_dir::follower::{FollowError, Follower};
-use crate::pb::backuppb::{Header, Mark};
-use crate::pb::walpb::Entry;
-use crate::util::time::next_second;
+use crate::base::pb::backuppb::{Header, Mark};
+use crate::base::pb::walpb::Entry;
+use crate::base::util::time::next_second;
 
 /// How long applied entries may be missing in the member's WAL. After this time, the WAL counts as
 /// unreadable.

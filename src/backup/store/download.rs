@@ -91,13 +91,13 @@ impl Store {
     }
 
     /// Reads a small object.
-    pub async fn read(&self, name: &str) -> Result<Bytes, StoreError> {
+    pub(crate) async fn read(&self, name: &str) -> Result<Bytes, StoreError> {
         let (_, pieces) = self.stream(name).await?;
         pieces.try_collect().await.map(BytesMut::freeze)
     }
 
     /// Reads an object piece by piece. Also returns the object's size.
-    pub async fn stream(
+    pub(crate) async fn stream(
         &self,
         name: &str,
     ) -> Result<(u64, BoxStream<'static, Result<Bytes, StoreError>>), StoreError> {

@@ -23,12 +23,12 @@ use object_store::{ObjectStore, RetryConfig};
 pub(crate) use self::download::{AHEAD, Prefetch};
 use self::providers::{azure, google, s3};
 use self::trust::NewClient;
-pub use self::upload::Upload;
+pub(crate) use self::upload::Upload;
 use super::cipher::{CipherError, Keys, NoKey};
-use super::object::{OWN, Object};
-use crate::text::causes;
-use crate::text::file::FileText;
-use crate::text::{escaped, sha256};
+use super::object::Object;
+use crate::base::text::causes;
+use crate::base::text::file::FileText;
+use crate::base::text::{escaped, sha256};
 
 /// How long a store may be silent. No request has a total timeout, since a large snapshot can take
 /// hours.
@@ -36,7 +36,7 @@ const SILENCE: Duration = Duration::from_secs(30);
 
 /// Types of object stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Provider {
+pub(crate) enum Provider {
     /// Amazon S3, and everything with the same protocol.
     S3,
     /// Azure Blob Storage.
@@ -49,7 +49,7 @@ pub enum Provider {
 
 /// Where the backups of an etcd are.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Location {
+pub(crate) struct Location {
     /// Type of the store.
     pub provider: Provider,
     /// Bucket or container, or the path of the directory.
@@ -66,7 +66,7 @@ pub struct Location {
     "write the URL of a bucket, such as s3://bucket/path, azure://container/path or \
      gs://bucket/path, or a directory"
 )]
-pub struct NoLocation;
+pub(crate) struct NoLocation;
 
 impl FromStr for Location {
     type Err = NoLocation;
@@ -136,7 +136,7 @@ impl fmt::Display for Location {
 /// The credentials for a store: the files of a Secret, by name. Without files, the store's own
 /// client finds credentials in the environment variables, or uses the identity of the machine.
 #[derive(Clone, Default)]
-pub struct Credentials {
+pub(crate) struct Credentials {
     files: BTreeMap<String, String>,
     /// The directory of the files. `None` if the files come from the API server.
     directory: Option<PathBuf>,
@@ -157,7 +157,7 @@ impl fmt::Debug for Credentials {
 impl Credentials {
     /// Reads the files of a mounted Secret with the keys that etcd-backup-restore uses. The Secret
     /// may also have one JSON file with these keys.
-    pub fn read(directory: &Path) -> Result<Self, StoreError> {
+    pub(crate) fn read(directory: &Path) -> Result<Self, StoreError> {
         let mut files = Vec::new();
         for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, &error))? {
             let path = entry.map_err(|error| unreadable(directory, &error))?.path();
@@ -179,7 +179,7 @@ impl Credentials {
 
     /// Builds credentials from files that are read already. `origin` is the name of the files'
     /// directory or Secret.
-    pub fn of_files(
+    pub(crate) fn of_files(
         origin: &str,
         files: impl IntoIterator<Item = (String, String)>,
     ) -> Result<Self, StoreError> {
@@ -239,25 +239,20 @@ fn unreadable(path: &Path, error: &std::io::Error) -> StoreError {
 /// A mounted Secret with credentials, and the hash of the Secret's content when the credentials
 /// were read.
 #[derive(Clone, Debug)]
-pub struct Mounted {
+pub(crate) struct Mounted {
     /// Directories, and single files.
     paths: Vec<PathBuf>,
     hash: Option<String>,
 }
 
 impl Mounted {
-    /// Remembers what is in a directory.
-    pub fn new(directory: &Path) -> Self {
-        Self::of_paths(vec![directory.to_owned()])
-    }
-
-    /// Remembers what is in several directories and files.
+    /// Remembers what is in directories and files.
     pub(crate) fn of_paths(paths: Vec<PathBuf>) -> Self {
         Self { hash: hash(&paths), paths }
     }
 
     /// Whether the content has changed since the credentials were read.
-    pub fn has_changed(&self) -> bool {
+    pub(crate) fn has_changed(&self) -> bool {
         hash(&self.paths).is_some_and(|hash| Some(hash) != self.hash)
     }
 }
@@ -279,7 +274,7 @@ const SERVICE_ACCOUNT: &str = "serviceaccount.json";
 
 /// Why a store can't be used.
 #[derive(Debug, thiserror::Error)]
-pub enum StoreError {
+pub(crate) enum StoreError {
     /// The credentials can't be read, or a required key is missing.
     #[error("{0}")]
     Credentials(String),
@@ -346,7 +341,7 @@ fn remedy(error: &object_store::Error) -> &'static str {
 
 /// A store with the backups of an etcd.
 #[derive(Clone, Debug)]
-pub struct Store {
+pub(crate) struct Store {
     objects: Arc<dyn ObjectStore>,
     location: Location,
     keys: Option<Keys>,
@@ -356,7 +351,7 @@ pub struct Store {
 
 /// An object in a store, with its size.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub(crate) struct Listed {
     /// The object.
     pub object: Object,
     /// The object's size in bytes.
@@ -365,7 +360,7 @@ pub struct Listed {
 
 impl Store {
     /// Opens a store. The first request shows whether the store exists.
-    pub fn open(location: Location, credentials: &Credentials) -> Result<Self, StoreError> {
+    pub(crate) fn open(location: Location, credentials: &Credentials) -> Result<Self, StoreError> {
         Self::open_with_client(location, credentials, reqwest::Client::builder)
     }
 
@@ -418,7 +413,7 @@ impl Store {
     }
 
     /// Returns the store's location.
-    pub fn location(&self) -> &Location {
+    pub(crate) fn location(&self) -> &Location {
         &self.location
     }
 
@@ -442,34 +437,18 @@ impl Store {
         move |cause| StoreError::Request { location, action, cause }
     }
 
-    /// Lists what etcd-warden has written.
-    pub async fn list(&self) -> Result<Vec<Listed>, StoreError> {
-        self.list_own(OWN, None).await
-    }
-
     /// Lists the objects of a directory whose names come after `name`.
-    pub async fn list_after(&self, directory: &str, name: &str) -> Result<Vec<Listed>, StoreError> {
-        self.list_own(directory, Some(name)).await
-    }
-
-    async fn list_own(
+    pub(crate) async fn list_after(
         &self,
         directory: &str,
-        after: Option<&str>,
+        name: &str,
     ) -> Result<Vec<Listed>, StoreError> {
         let mut found = Vec::new();
         let add = |name: &str, size| {
             found.extend(Object::parse(name).map(|object| Listed { object, size }));
         };
-        self.visit(directory, after, add).await?;
+        self.visit(directory, Some(name), add).await?;
         Ok(found)
-    }
-
-    /// Lists the names of all objects in a directory, including the objects of other programs.
-    pub async fn names(&self, directory: &str) -> Result<Vec<String>, StoreError> {
-        let mut names = Vec::new();
-        self.visit(directory, None, |name, _| names.push(name.to_owned())).await?;
-        Ok(names)
     }
 
     /// Calls `visit` with the name and the size of each object in a directory. With `after`, skips
@@ -509,7 +488,7 @@ impl Store {
     }
 
     /// Deletes objects, in this order. An object that doesn't exist any more is no error.
-    pub async fn delete(&self, names: Vec<String>) -> Result<(), StoreError> {
+    pub(crate) async fn delete(&self, names: Vec<String>) -> Result<(), StoreError> {
         let paths: Vec<_> = names.iter().map(|name| Ok(self.path(name))).collect();
         let mut deleted = self.objects.delete_stream(stream::iter(paths).boxed());
         loop {
@@ -541,7 +520,8 @@ mod tests {
 
     use super::upload::CHUNK;
     use super::*;
-    use crate::text::testing::saved_by_powershell;
+    use crate::backup::object::OWN;
+    use crate::base::text::testing::saved_by_powershell;
 
     #[test]
     fn credentials_that_powershell_saved_are_read() {
@@ -566,7 +546,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("accessKeyID");
         fs::write(&file, "me").unwrap();
-        let mounted = Mounted::new(directory.path());
+        let mounted = Mounted::of_paths(vec![directory.path().to_owned()]);
         assert!(!mounted.has_changed());
 
         fs::write(&file, "you").unwrap();
@@ -653,7 +633,7 @@ mod tests {
         let mut location: Location = directory.path().to_str().unwrap().parse().unwrap();
         location.prefix = "etcd/main".to_owned();
         let store = Store::open(location.clone(), &Credentials::default()).unwrap();
-        assert_eq!(store.list().await.unwrap(), []);
+        assert_eq!(store.list_after(OWN, "").await.unwrap(), []);
 
         let name = "warden/7/log/0000000000000001-0000000000000009-1766224020500.gz";
         store.create(name, Bytes::from_static(b"first")).await.unwrap();
@@ -666,7 +646,7 @@ mod tests {
         let other = Store::open(other, &Credentials::default()).unwrap();
         other.create(name, Bytes::new()).await.unwrap();
 
-        let listed = store.list().await.unwrap();
+        let listed = store.list_after(OWN, "").await.unwrap();
         assert_eq!(listed, [Listed { object: Object::parse(name).unwrap(), size: 5 }]);
         for (after, found) in
             [("warden/7/log/", 1), ("warden/7/log/0000000000000000", 1), ("warden/7/log/1", 0)]
@@ -679,8 +659,8 @@ mod tests {
         }
 
         store.delete(vec![name.to_owned(), name.to_owned()]).await.unwrap();
-        assert_eq!(store.list().await.unwrap(), []);
-        assert_eq!(other.list().await.unwrap().len(), 1);
+        assert_eq!(store.list_after(OWN, "").await.unwrap(), []);
+        assert_eq!(other.list_after(OWN, "").await.unwrap().len(), 1);
     }
 
     #[tokio::test]
@@ -703,7 +683,7 @@ mod tests {
             upload.write(&vec![1; CHUNK / 2 + 9]).await.unwrap();
         }
 
-        upload.finish().await.unwrap();
+        upload.finish_if_new().await.unwrap();
         let (size, pieces) = store.stream("v2/a").await.unwrap();
         let pieces: Vec<Bytes> = pieces.try_collect().await.unwrap();
         let expected = 5 * (CHUNK / 2 + 9);

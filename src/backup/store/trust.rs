@@ -96,7 +96,8 @@ mod tests {
 
     use super::super::{Location, Store};
     use super::*;
-    use crate::text::causes;
+    use crate::backup::object::OWN;
+    use crate::base::text::causes;
 
     fn authority(host: &str) -> (CertificateParams, KeyPair) {
         let mut params = CertificateParams::new([host.to_owned()]).unwrap();
@@ -156,7 +157,7 @@ mod tests {
         let store =
             Store::open_with_client(location, &credentials_trusting(trusted), without_proxy)
                 .unwrap();
-        let listed = store.list().await;
+        let listed = store.list_after(OWN, "").await;
         task.abort();
         listed.err().map(|error| causes(&error))
     }
@@ -187,7 +188,7 @@ mod tests {
             let credentials = credentials_trusting(&params.self_signed(&key).unwrap().pem());
             let location = Location { endpoint: Some(endpoint), .."s3://b".parse().unwrap() };
             // The parent only awaits the request, and answers nothing.
-            Store::open(location, &credentials).unwrap().list().await.unwrap_err();
+            Store::open(location, &credentials).unwrap().list_after(OWN, "").await.unwrap_err();
             return;
         }
 

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::{Provider, SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Sealer;
-use crate::text::causes;
+use crate::base::text::causes;
 
 /// Size of an upload's parts, in bytes. S3 accepts 10,000 parts, which is enough for 80 GB.
 pub(super) const CHUNK: usize = 8 * 1024 * 1024;
@@ -30,7 +30,7 @@ fn time_to_send(bytes: usize) -> Duration {
 impl Store {
     /// Creates an object. An existing object of the same name stays, since a name says what an
     /// object contains.
-    pub async fn create(&self, name: &str, content: Bytes) -> Result<(), StoreError> {
+    pub(crate) async fn create(&self, name: &str, content: Bytes) -> Result<(), StoreError> {
         let Some(mut sealer) = self.sealer(name)? else {
             return self.put(name, content).await.map(drop);
         };
@@ -89,7 +89,7 @@ impl Store {
 
     /// Begins to upload an object of unknown size. The object exists only once the upload is
     /// finished.
-    pub fn upload(&self, name: &str) -> Result<Upload, StoreError> {
+    pub(crate) fn upload(&self, name: &str) -> Result<Upload, StoreError> {
         let sealer = self.sealer(name)?;
         Ok(Upload {
             store: self.clone(),
@@ -117,7 +117,7 @@ fn lacks_hard_links(error: &(dyn std::error::Error + 'static)) -> bool {
 
 /// An object that is being uploaded. A small object takes a single request.
 #[derive(Debug)]
-pub struct Upload {
+pub(crate) struct Upload {
     store: Store,
     name: String,
     /// The whole content, as long as the content is smaller than one chunk.
@@ -128,7 +128,7 @@ pub struct Upload {
 
 impl Upload {
     /// Adds bytes. Waits while too many chunks are in flight.
-    pub async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
+    pub(crate) async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         match &mut self.sealer {
             Some(sealer) => {
                 let encrypted = sealer.update(bytes).map_err(self.store.cipher(&self.name))?;
@@ -163,11 +163,6 @@ impl Upload {
         Ok(())
     }
 
-    /// Completes the object. An existing object of the same name stays.
-    pub async fn finish(self) -> Result<(), StoreError> {
-        self.finish_if_new().await.map(drop)
-    }
-
     /// Completes the object unless its name exists. Returns whether the object has this upload's
     /// content, as far as the store shows.
     pub(crate) async fn finish_if_new(mut self) -> Result<bool, StoreError> {
@@ -193,7 +188,7 @@ impl Upload {
     }
 
     /// Deletes what was uploaded so far.
-    pub async fn abort(self) {
+    pub(crate) async fn abort(self) {
         if let Some(large) = self.large
             && let Err(error) = within(SILENCE, large.abort()).await
         {

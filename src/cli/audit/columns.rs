@@ -1,6 +1,6 @@
 //! The columns that several tables of records have.
 
-use crate::audit::query::Entry;
+use crate::admin::audit::query::Entry;
 
 use super::table::Column;
 

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
-use crate::audit::Stage;
-use crate::audit::query::{Entry, Newest, Recorded};
+use crate::admin::audit::query::{Entry, Newest, Recorded};
 use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
 use crate::cli::{Failure, failed};
+use crate::webhook::audit::Stage;
 
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
 use super::reader::{LogReader, Logs};

@@ -7,7 +7,7 @@ use std::ops::Range;
 use anstyle::Style;
 use textwrap::core::display_width;
 
-use crate::text::{replaced, wrapped};
+use crate::base::text::{replaced, wrapped};
 
 /// Returns the numbered lines of a text. `places` are the byte ranges of the violations.
 pub(super) fn format(text: &str, places: &[Range<usize>], columns: usize, marks: Style) -> String {

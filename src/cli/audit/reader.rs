@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::audit::query::{Log, LogError, Merged, Recorded, Selector, Skipped, Window};
+use crate::admin::audit::query::{Log, LogError, Merged, Recorded, Selector, Skipped, Window};
+use crate::base::telemetry::warn;
+use crate::base::text::{counted, escaped, in_shell, quoted};
 use crate::cli::{Failure, usage};
-use crate::telemetry::warn;
-use crate::text::{counted, escaped, in_shell, quoted};
 
 /// Maximum number of skipped lines that are named one by one. Further lines are only counted.
 const NAMED_MAX: u64 = 10;

@@ -5,15 +5,15 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 
 use clap::ValueEnum;
 
-use crate::admission::replay::decide_again;
-use crate::admission::replay_diff::{ChangeCounts, ChangedRecord, VALUE_REMOVED, VerdictChange};
-use crate::audit::Decision;
+use crate::admin::audit::replay::decide_again;
+use crate::admin::audit::replay_diff::{ChangeCounts, ChangedRecord, VALUE_REMOVED, VerdictChange};
+use crate::base::text::counted;
 use crate::cli::cluster::AllowanceArgs;
 use crate::cli::format::{yaml, yaml_item};
 use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
 use crate::cli::{Failure, usage};
-use crate::text::counted;
+use crate::webhook::audit::Decision;
 
 use super::OUTPUT;
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
@@ -98,7 +98,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     written(printer.end(&counts))?;
     if same_for_controller.same > 0 {
         let records = counted(same_for_controller.same, "more record");
-        crate::telemetry::warn(&format!(
+        crate::base::telemetry::warn(&format!(
             "with --with-controller, {records} would be as before: give the server's flags"
         ));
     }

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use crate::audit::query::{Merged, Newest, Summary};
-use crate::audit::report::{Report, page};
+use crate::admin::audit::query::{Merged, Newest, Summary};
+use crate::admin::audit::report::{Report, page};
+use crate::base::text::counted;
 use crate::cli::output::{print_as_is, written};
 use crate::cli::{Failure, VERSION};
 use crate::rules::RULES;
-use crate::text::counted;
 
 use super::reader::Logs;
 use super::select::RecordSelection;

@@ -9,15 +9,15 @@ use jiff::Timestamp;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
 
-use crate::audit::Decision;
-use crate::audit::query::{Filter, Pattern, Selector, moment};
+use crate::admin::audit::query::{Filter, Pattern, Selector, moment};
 use crate::cli::Failure;
 use crate::cli::ids::TextParser;
 use crate::lint::{OWN, find, without_brackets};
 use crate::rules::{RULES, WARNINGS};
+use crate::webhook::audit::Decision;
 
-use crate::telemetry::warn;
-use crate::text::in_shell;
+use crate::base::telemetry::warn;
+use crate::base::text::in_shell;
 
 /// Help heading of these flags.
 const SELECTION_HEADING: &str = "Which records (several values: a,b or the flag again)";

@@ -6,18 +6,19 @@ use std::path::Path;
 use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 
-use crate::audit::Before;
-use crate::audit::Decision;
-use crate::audit::query::{
+use crate::admin::audit::query::{
     Entry, Evidence, ExplainedViolation, Filter, Found, Newest, Recorded, Selector,
 };
+use crate::base::telemetry;
+use crate::base::text::{counted, escaped, in_shell, quoted, wrapped};
 use crate::cli::format::yaml;
 use crate::cli::output::{ColorArgs, terminal_width, written};
 use crate::cli::{Failure, usage};
-use crate::diagnostics::text::annotated;
-use crate::diagnostics::{Finding, Level, Source};
-use crate::text::{counted, escaped, in_shell, quoted, wrapped};
-use crate::{manifest, telemetry};
+use crate::lint::diagnostics::text::annotated;
+use crate::lint::diagnostics::{Finding, Level, Source};
+use crate::lint::manifest;
+use crate::webhook::audit::Before;
+use crate::webhook::audit::Decision;
 
 use super::list::{document, stage};
 use super::numbered;

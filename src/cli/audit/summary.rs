@@ -4,12 +4,12 @@ use std::fmt::Write as _;
 
 use clap::ValueEnum;
 
-use crate::audit::Decision;
-use crate::audit::query::{Recorded, Span, Summary, Tally, Timeline, span_name};
+use crate::admin::audit::query::{Recorded, Span, Summary, Tally, Timeline, span_name};
+use crate::base::text::{counted, escaped, shortened};
 use crate::cli::Failure;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::{print_as_is, terminal_width};
-use crate::text::{counted, escaped, shortened};
+use crate::webhook::audit::Decision;
 
 use super::reader::{LogReader, Logs};
 use super::select::RecordSelection;

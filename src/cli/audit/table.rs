@@ -4,8 +4,8 @@ use std::io::{self, Write};
 
 use textwrap::core::display_width;
 
-use crate::text::{escaped, wrapped};
-use crate::util::table::aligned;
+use crate::base::text::{escaped, wrapped};
+use crate::base::util::table::aligned;
 
 /// Number of rows from which the widths of the columns are computed.
 const MEASURED_ROWS_MAX: usize = 500;

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::{failed, warn};
+use crate::backup::data_dir::doubt::Doubt;
+use crate::backup::data_dir::salvage::{Loss, Suspects};
+use crate::backup::data_dir::search::locate_wal;
+use crate::backup::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
+use crate::backup::data_dir::witness::Witnesses;
 use crate::backup::keys::state::KeysError;
+use crate::base::text::{counted, escaped, in_shell, printable};
 use crate::cli::Failure;
-use crate::data_dir::doubt::Doubt;
-use crate::data_dir::salvage::{Loss, Suspects};
-use crate::data_dir::search::locate_wal;
-use crate::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
-use crate::data_dir::witness::Witnesses;
-use crate::text::{counted, escaped, in_shell, printable};
 
 /// Number of pages or gaps that a message lists. JSON has all.
 const LISTED_MAX: usize = 8;

@@ -8,10 +8,10 @@ use super::{STORE, StoreArgs, StoreName, failed};
 use crate::backup;
 use crate::backup::import::ImportError;
 use crate::backup::scratch::Scratch;
+use crate::base::text::in_shell;
 use crate::cli::output::print_as_is;
 use crate::cli::progress::{end_progress, show_bytes};
 use crate::cli::{Failure, usage};
-use crate::text::in_shell;
 
 /// The flags of `backup import`.
 #[derive(Debug, clap::Args)]

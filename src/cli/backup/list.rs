@@ -12,9 +12,9 @@ use crate::backup::history::History;
 use crate::backup::plan::describe_losses;
 use crate::backup::plan::{RecoveryPlan, Refusal, has_deltas, newest_foreign, plan};
 use crate::backup::timeline::Target;
+use crate::base::text::size;
+use crate::base::util::moment::Moment;
 use crate::cli::Failure;
-use crate::text::size;
-use crate::util::moment::Moment;
 
 const LATEST: Moment = Moment { target: Target::Latest, cluster: None };
 
@@ -182,7 +182,7 @@ mod tests {
 
     use super::*;
     use crate::backup::object::{Full, Note, Part};
-    use crate::member::ClusterId;
+    use crate::base::member::ClusterId;
 
     #[test]
     fn periods_and_snapshots_are_listed() {

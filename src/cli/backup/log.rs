@@ -15,10 +15,10 @@ use crate::backup::plan::Refusal;
 use crate::backup::replay::ReplayError;
 use crate::backup::search::{Applied, find_requests, parts_of};
 use crate::backup::timeline::Period;
+use crate::base::text::{printable, quoted};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::values::duration;
-use crate::text::{printable, quoted};
 
 const REQUESTS: &str = "Which requests";
 

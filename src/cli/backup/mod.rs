@@ -31,17 +31,17 @@ pub(super) use self::recover::describe_plan;
 use super::progress::{end_progress, show_progress};
 use super::which::ClusterAccess;
 use super::{Failure, failed, run_until_done};
+use crate::admin::remote::Named;
 use crate::backup::cipher::Keys;
+use crate::backup::data_dir::search::locate;
+use crate::backup::data_dir::snapshot::is_recognized;
 use crate::backup::druid;
 use crate::backup::store::{Credentials, Location, NoLocation, Provider, Store, StoreError};
+use crate::base::telemetry::warn;
+use crate::base::util::moment::TimelineId;
+use crate::base::util::time::shown;
 use crate::controller::Etcd;
-use crate::data_dir::search::locate;
-use crate::data_dir::snapshot::is_recognized;
 use crate::etcd::is_rfc1123_label;
-use crate::remote::Named;
-use crate::telemetry::warn;
-use crate::util::moment::TimelineId;
-use crate::util::time::shown;
 
 /// Help heading of the flags about the store.
 const STORE: &str = "Store";
@@ -296,7 +296,7 @@ impl StoreAccess {
 }
 
 fn time(text: &str) -> Result<Timestamp, &'static str> {
-    crate::util::time::parse_any(text, Timestamp::now()).ok_or(
+    crate::base::util::time::parse_any(text, Timestamp::now()).ok_or(
         "write a time of day (14:05 or 14:05:30), a date and time (2026-11-29T16:00), or how long \
          ago (90s, 2h, 7d); times are UTC unless they have an offset, such as +01:00",
     )

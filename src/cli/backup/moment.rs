@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 
 use super::{STORE, time};
+use crate::base::member::ClusterId;
+use crate::base::util::moment::{Moment, TIMELINES_MAX, Target, TimelineId};
 use crate::cli::{Failure, usage};
-use crate::member::ClusterId;
-use crate::util::moment::{Moment, TIMELINES_MAX, Target, TimelineId};
 
 pub(super) const MOMENT: &str = "Moment";
 
@@ -36,7 +36,7 @@ impl TimelineArgs {
 
 /// The flags that choose a moment.
 #[derive(Debug, clap::Args)]
-pub(in crate::cli) struct MomentArgs {
+pub(crate) struct MomentArgs {
     /// A time such as 14:05 (UTC), 2h (ago) or 2026-11-29T16:00:00Z; or before:INDEX, or
     /// revision:NUMBER [default: latest]
     #[arg(long, value_name = "MOMENT", value_parser = moment, help_heading = MOMENT)]
@@ -57,7 +57,7 @@ pub(in crate::cli) struct MomentArgs {
 }
 
 impl MomentArgs {
-    pub(in crate::cli) fn moment(&self) -> Result<Moment, Failure> {
+    pub(crate) fn moment(&self) -> Result<Moment, Failure> {
         let cluster = merge_cluster_ids(self.at, self.cluster.id())?;
         Ok(Moment { target: self.target().unwrap_or(Target::Latest), cluster })
     }
@@ -115,7 +115,7 @@ fn merge_cluster_ids(
 }
 
 fn moment(text: &str) -> Result<Moment, String> {
-    Moment::parse_with(text, |text| crate::util::time::parse_any(text, Timestamp::now()))
+    Moment::parse_with(text, |text| crate::base::util::time::parse_any(text, Timestamp::now()))
         .ok_or_else(|| {
             format!(
                 "{}. Or write before:INDEX, revision:NUMBER or latest",

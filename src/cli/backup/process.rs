@@ -5,13 +5,13 @@ use std::ffi::OsString;
 use super::{end_progress, failed};
 use crate::backup::supervisor::{confine, exec, is_supervised, supervise};
 use crate::backup::tools::EXEC;
+use crate::base::telemetry;
+use crate::base::util::signals::Signals;
 use crate::cli::{Failure, run_until_done};
-use crate::telemetry;
-use crate::util::signals::Signals;
 
 /// Runs the commands that must not depend on their flags being valid. Returns `None` for all
 /// others.
-pub(in crate::cli) fn intercept(arguments: &[OsString]) -> Option<Result<(), Failure>> {
+pub(crate) fn intercept(arguments: &[OsString]) -> Option<Result<(), Failure>> {
     let [_, backup, command, rest @ ..] = arguments else { return None };
     if backup != "backup" {
         return None;

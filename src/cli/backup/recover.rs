@@ -19,9 +19,9 @@ use crate::backup::request::V2_WARNING;
 use crate::backup::scratch::{Scratch, is_scratch, parent};
 use crate::backup::timeline::{Period, Target};
 use crate::backup::tools::{Member, Tools, ToolsError};
+use crate::base::text::size;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
-use crate::text::size;
 
 /// etcd's default peer URL, which only suits a single-member cluster on this machine.
 const LOCAL_PEER_URL: &str = "http://localhost:2380";
@@ -268,7 +268,7 @@ fn describe_outcome(prepared: &Prepared, Outcome { recovered, time, .. }: &Outco
 }
 
 /// Describes a plan. Writing to a string can't fail.
-pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
+pub(crate) fn describe_plan(prepared: &Prepared) -> String {
     let Prepared { target, source, .. } = prepared;
     let mut text = "Would recover:\n".to_owned();
     let end = match source {

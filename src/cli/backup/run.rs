@@ -9,23 +9,23 @@ use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use super::{ETCD, StoreAccess, failed};
+use crate::backup::data_dir::owner::PodName;
+use crate::backup::data_dir::wal;
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
 use crate::backup::ship::{Backup, FullsDue, Session, ShipError, State};
 use crate::backup::store::{Location, Mounted, StoreError};
 use crate::backup::supervisor::earlier_fault;
+use crate::base::member::security::without_line_end;
+use crate::base::text::file::FileText;
+use crate::base::util::signals::Signals;
 use crate::cli::logs::LogArgs;
 use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done, usage};
-use crate::data_dir::owner::PodName;
-use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, ServerTrust};
-use crate::member::security::without_line_end;
-use crate::text::file::FileText;
-use crate::util::signals::Signals;
 
 /// Help heading of the flags about what is kept.
 const KEPT: &str = "When, and what to keep";
@@ -349,7 +349,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::text::testing::saved_by_powershell;
+    use crate::base::text::testing::saved_by_powershell;
 
     #[test]
     fn password_is_read_exactly_or_not_at_all() {

@@ -13,6 +13,10 @@ use super::damage::{
 use super::recover::{ToolsArgs, describe_bump, move_snapshot, must_be_new, unwritten};
 use super::source::find_file;
 use super::{end_progress, failed, show_progress, warn};
+use crate::backup::data_dir::database;
+use crate::backup::data_dir::doubt::Doubt;
+use crate::backup::data_dir::salvage::{LEASE_SECONDS, Repairs};
+use crate::backup::data_dir::snapshot::{FileError, SnapshotFile};
 use crate::backup::replay::{ReplayError, append_checksum};
 use crate::backup::rescue::{
     Base, Rescue, Rescued, doubts_without_database, find_bases, needed_minor,
@@ -20,13 +24,9 @@ use crate::backup::rescue::{
 use crate::backup::restore::next_revision;
 use crate::backup::scratch::{Scratch, parent};
 use crate::backup::tools::Tools;
+use crate::base::text::{counted, escaped};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
-use crate::data_dir::database;
-use crate::data_dir::doubt::Doubt;
-use crate::data_dir::salvage::{LEASE_SECONDS, Repairs};
-use crate::data_dir::snapshot::{FileError, SnapshotFile};
-use crate::text::{counted, escaped};
 
 /// The flags of `backup salvage`.
 #[derive(Debug, clap::Args)]

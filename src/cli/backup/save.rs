@@ -8,17 +8,17 @@ use futures_util::future::join_all;
 
 use super::recover::{move_snapshot, must_be_new, unwritten};
 use super::{failed, warn};
+use crate::admin::remote::Named;
+use crate::admin::remote::tunnel::{Tunnel, as_root};
+use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::scratch::{Scratch, parent};
+use crate::base::text::{escaped, size};
 use crate::cli::output::print_as_is;
 use crate::cli::progress::{end_progress, show_bytes};
 use crate::cli::which::{ClusterAccess, etcd_name};
 use crate::cli::{Failure, etcdctl};
 use crate::controller::Etcd;
-use crate::data_dir::snapshot::SnapshotFile;
 use crate::etcd_client::Endpoint;
-use crate::remote::Named;
-use crate::remote::tunnel::{Tunnel, as_root};
-use crate::text::{escaped, size};
 
 /// The flags of `backup save`.
 #[derive(Debug, clap::Args)]

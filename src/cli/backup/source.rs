@@ -10,17 +10,17 @@ use super::damage::{
 };
 use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
+use crate::backup::data_dir::search::{locate, locate_lost, search};
+use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::backup::error::RecoveryError;
 use crate::backup::object::OWN;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
 use crate::backup::timeline::Target;
+use crate::base::text::{escaped, in_shell};
+use crate::base::util::moment::Moment;
 use crate::cli::Failure;
-use crate::data_dir::search::{locate, locate_lost, search};
-use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
-use crate::text::{escaped, in_shell};
-use crate::util::moment::Moment;
 
 /// The file that `-` stands for.
 pub(super) const STDIN: &str = "/dev/stdin";
@@ -187,7 +187,7 @@ fn choose_only_file(files: &[PathBuf]) -> Result<&Path, Failure> {
             list_files(files)
         )));
     };
-    crate::telemetry::write(format!("Reading {}.\n", list_files(files)).as_bytes());
+    crate::base::telemetry::write(format!("Reading {}.\n", list_files(files)).as_bytes());
     Ok(file)
 }
 

@@ -17,20 +17,20 @@ use super::source::{BackupSource, KeysSource, describe_source, prepare};
 use super::until_signal;
 use super::{TimelineArgs, end_progress, failed, save, show_progress, shown, warn};
 use crate::backup::activity::visit_writes;
+use crate::backup::data_dir::database::Revisions;
+use crate::backup::data_dir::snapshot::{Changes, SnapshotFile};
 use crate::backup::keys::state::KeysError;
 use crate::backup::keys::usage::{Group, Grouping, Tally, Usage};
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
 use crate::backup::timeline::{Period, Target};
+use crate::base::text::{escaped, printable, size};
+use crate::base::util::moment::Moment;
 use crate::cli::format::Output;
 use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done, usage};
 use crate::controller::render::backup_store;
-use crate::data_dir::database::Revisions;
-use crate::data_dir::snapshot::{Changes, SnapshotFile};
-use crate::text::{escaped, printable, size};
-use crate::util::moment::Moment;
 
 const ROWS: &str = "Rows";
 
@@ -46,7 +46,7 @@ Examples:
 
 For an Etcd, it downloads a member's snapshot. Writes are counted in the WAL of a store."
 )]
-pub(in crate::cli) struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     source: KeysSource,
     #[command(flatten)]
@@ -112,7 +112,7 @@ struct DatabaseUsage {
     file: Option<Box<SnapshotFile>>,
 }
 
-pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
+pub(crate) fn run(args: Args) -> Result<(), Failure> {
     run_until_done(until_signal(async move {
         let found = args.read(&args.source.scratch()?).await?;
         if args.sort_by == TopColumn::Writes && found.period.is_none() {

@@ -28,9 +28,9 @@ use crate::backup::store::Store;
 use crate::backup::timeline::Target;
 use crate::backup::tools::Tools;
 use crate::backup::verified::Verified;
+use crate::base::text::counted;
+use crate::base::util::moment::Moment;
 use crate::cli::Failure;
-use crate::text::counted;
-use crate::util::moment::Moment;
 
 /// The flags of `backup verify`.
 #[derive(Debug, clap::Args)]

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use crate::text::typos::nearest_with_score;
+use crate::base::text::typos::nearest_with_score;
 
 macro_rules! pages {
     ($($name:literal)*) => {

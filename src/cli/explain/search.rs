@@ -1,8 +1,8 @@
 //! Finds rules by keywords and synonyms.
 
+use crate::base::text::typos::count_typos;
 use crate::lint::{find, search};
 use crate::rules::{Entry, entries};
-use crate::text::typos::count_typos;
 
 /// Terms that ids and summaries spell differently or not at all, each group with the matching
 /// rules, the most relevant first. The terms have only lower-case letters and digits.

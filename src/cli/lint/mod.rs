@@ -10,7 +10,7 @@ use super::{Failure, usage};
 use crate::etcd::is_rfc1123_label;
 use crate::lint::batch::{BatchResult, Before, validate};
 use crate::lint::discovery::{files, git};
-use crate::lint::{Filter, Lint};
+use crate::lint::{Filter, Lint, Linted};
 use crate::rules::{Entry, Settings};
 use clap::ValueEnum;
 use files::Input;
@@ -149,7 +149,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             // file.
             if args.format == Format::Sarif {
                 let name = inputs.first().map_or(".", |input| input.name.as_str());
-                let files = vec![lint.unreadable(name, &failure.to_string())];
+                let files = vec![Linted::unreadable(name, &failure.to_string())];
                 output::print(args, &BatchResult { files, ..BatchResult::default() })?;
             }
             return Err(failure);
@@ -222,6 +222,6 @@ fn exit_status(found: &BatchResult) -> u8 {
     if found.all().any(|linted| linted.unreadable) {
         2
     } else {
-        u8::from(output::count_findings(found, crate::diagnostics::Level::Error) > 0)
+        u8::from(output::count_findings(found, crate::lint::diagnostics::Level::Error) > 0)
     }
 }

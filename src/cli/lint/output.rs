@@ -1,15 +1,15 @@
 //! Prints the findings in the requested format.
 
 use super::{Args, Format};
+use crate::base::text::{counted, escaped};
 use crate::cli::Failure;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::print_as_is;
-use crate::diagnostics::text::{self, Style};
-use crate::diagnostics::{Finding, Level, Report, Source, github, json, sarif};
 use crate::lint::batch::BatchResult;
+use crate::lint::diagnostics::text::{self, Style};
+use crate::lint::diagnostics::{Finding, Level, Report, Source, github, json, sarif};
 use crate::lint::{Counts, Linted, entries};
 use crate::rules::{Entry, Kind};
-use crate::text::{counted, escaped};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

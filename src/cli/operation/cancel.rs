@@ -2,14 +2,14 @@
 
 use super::WaitArgs;
 use super::watch::watch;
+use crate::admin::remote::operations::{with_all_operations, withdraw_request};
+use crate::base::text::escaped;
 use crate::cli::Failure;
 use crate::cli::which::EtcdArgs;
 use crate::controller::Etcd;
 use crate::controller::operation::{awaits_effect, check_cancellable};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpState;
-use crate::remote::operations::{with_all_operations, withdraw_request};
-use crate::text::escaped;
 
 fn too_late(title: &str, why: &dyn std::fmt::Display) -> Failure {
     Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why.to_string())))

@@ -18,12 +18,12 @@ use super::format::Output;
 use super::values::duration;
 use super::which::EtcdArgs;
 use super::{Failure, run_until_done};
+use crate::admin::remote::Named;
+use crate::base::member::ClusterId;
 use crate::controller::Etcd;
 use crate::controller::operation::OpRequest;
 use crate::controller::render::claim_name;
 use crate::etcd::{ConditionType, MemberReadiness};
-use crate::member::ClusterId;
-use crate::remote::Named;
 
 const REQUEST: &str = "Request";
 const WAITING: &str = "Waiting";
@@ -331,7 +331,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
     let slip = match down.first() {
         Some(other) if !down.contains(&member) => Some(format!(
             "Check the name: {member} is ready, and {} isn't.\n",
-            crate::text::escaped(other)
+            crate::base::text::escaped(other)
         )),
         _ => None,
     };

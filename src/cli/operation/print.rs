@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::WaitArgs;
+use crate::admin::remote::Named;
+use crate::base::telemetry;
+use crate::base::text::escaped;
 use crate::cli::Failure;
 use crate::cli::format::Output;
 use crate::cli::output::print_as_is;
-use crate::remote::Named;
-use crate::telemetry;
-use crate::text::escaped;
 
 /// The state of a request that was only checked.
 pub(super) const DRY_RUN: &str = "DryRun";

@@ -5,19 +5,19 @@ use serde_json::json;
 
 use super::Confirmed;
 use super::succession::{STOPS, request, with_member};
+use crate::admin::remote::Named;
 use crate::backup::prepared::Prepared;
 use crate::backup::timeline::Target as Wanted;
+use crate::base::util::moment::Moment;
 use crate::cli::backup::{MomentArgs, describe_plan};
 use crate::cli::{Failure, usage};
 use crate::controller::Etcd;
 use crate::controller::operation::OpRequest;
 use crate::etcd::Minor;
-use crate::remote::Named;
-use crate::util::moment::Moment;
 
 /// The flags of `restore`.
 #[derive(Debug, clap::Args)]
-pub(in crate::cli) struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     confirmed: Confirmed,
     #[command(flatten)]

@@ -4,6 +4,11 @@
 use super::print::DRY_RUN;
 use super::watch::watch;
 use super::{Common, Confirmed};
+use crate::admin::remote::Named;
+use crate::admin::remote::operations::{
+    Earlier, Submitted, annotate, create_task, earlier_request,
+};
+use crate::base::text::escaped;
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::{Failure, usage};
@@ -11,9 +16,6 @@ use crate::controller::operation::{NO_MEMBER, OpRequest, annotation_of};
 use crate::controller::{Etcd, find_refusal};
 use crate::etcd::operation::OpState;
 use crate::etcd::{ConditionStatus, ConditionType};
-use crate::remote::Named;
-use crate::remote::operations::{Earlier, Submitted, annotate, create_task, earlier_request};
-use crate::text::escaped;
 
 /// Checks what the controller would reject at once. Returns what would happen.
 pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, Failure> {
@@ -37,7 +39,7 @@ async fn check_preflight(named: &Named, etcd: &Etcd, request: &OpRequest) -> Res
         Ok(None) => Ok(()),
         Ok(Some(fault)) => Err(Failure::Failed(escaped(&fault.message))),
         Err(error) if error.is_forbidden() => {
-            crate::telemetry::warn(&format!(
+            crate::base::telemetry::warn(&format!(
                 "the controller may still reject this, since not all was checked: {error}"
             ));
             Ok(())

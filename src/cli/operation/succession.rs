@@ -8,17 +8,17 @@ use serde_json::{Value, json};
 
 use super::Confirmed;
 use super::submit::{admit, submit_confirmed};
+use crate::admin::remote::Named;
 use crate::backup::prepared::Prepared;
 use crate::backup::timeline::Target;
+use crate::base::member::{ClusterId, MEMBER_REPORT, Report, Volume};
+use crate::base::text::escaped;
+use crate::base::util::moment::Moment;
 use crate::cli::Failure;
 use crate::controller::operation::OpRequest;
 use crate::controller::render::backup_store;
 use crate::controller::{Etcd, how_to_fence, lost_node};
 use crate::etcd::{FormerCluster, Reason};
-use crate::member::{ClusterId, MEMBER_REPORT, Report, Volume};
-use crate::remote::Named;
-use crate::text::escaped;
-use crate::util::moment::Moment;
 
 /// What every succession does to the running cluster.
 pub(super) const STOPS: &str = "\

@@ -8,6 +8,11 @@ use tokio::time::sleep;
 
 use super::print::{DRY_RUN, PrintedSteps};
 use super::{Common, WaitArgs};
+use crate::admin::import::{Survey, image_for};
+use crate::admin::remote::Named;
+use crate::admin::remote::operations::patch;
+use crate::admin::remote::takeover::{checks_of_cluster, release_secrets, survey, webhook};
+use crate::base::text::escaped;
 use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
 use crate::controller::takeover::{TakeoverCheck, TakeoverState};
@@ -15,11 +20,6 @@ use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
 use crate::etcd::checks::Schedule;
 use crate::etcd::{ConditionType, Minor, Release, operation};
-use crate::import::{Survey, image_for};
-use crate::remote::Named;
-use crate::remote::operations::patch;
-use crate::remote::takeover::{checks_of_cluster, release_secrets, survey, webhook};
-use crate::text::escaped;
 
 const TAKEOVER_STEPS: [&str; 7] = [
     "the cluster's id is recorded, so that no other cluster can be formed",

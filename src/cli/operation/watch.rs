@@ -6,13 +6,13 @@ use tokio::time::sleep;
 
 use super::WaitArgs;
 use super::print::PrintedSteps;
+use crate::admin::remote::operations::{Submitted, end_of_task};
+use crate::admin::remote::{Named, RemoteError};
+use crate::base::text::escaped;
 use crate::cli::Failure;
 use crate::controller::Etcd;
 use crate::etcd::Operation;
 use crate::etcd::operation::{OpStage, OpState};
-use crate::remote::operations::{Submitted, end_of_task};
-use crate::remote::{Named, RemoteError};
-use crate::text::escaped;
 
 /// Time between two reads of the Etcd.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

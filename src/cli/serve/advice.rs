@@ -9,11 +9,11 @@ use clap::{Args as _, FromArgMatches as _};
 use serde_json::{Value, json};
 
 use super::Args;
-use crate::admission::{Policy, Stored, check_review};
+use crate::base::text::phrase::{FixAction, Suggestion};
 use crate::cli::stored;
 use crate::rules::{Finding, Findings, Levels, RuleLevel, Setting, WARNINGS, WITHOUT_LEVEL};
-use crate::stored_etcds::{Etcds, Metrics};
-use crate::text::phrase::{FixAction, Suggestion};
+use crate::webhook::admission::{Policy, Stored, check_review};
+use crate::webhook::stored_etcds::{Etcds, Metrics};
 
 /// A fixture whose retention is valid in no mode. The rules can say so only when the mode is valid.
 const HAS_A_HIDDEN_MISTAKE: &str = "enums/rejected-compaction-mode-and-retention-unchecked.json";
@@ -94,7 +94,7 @@ fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &st
     let mut steps = steps(suggestion.field.as_deref().unwrap_or(&finding.field));
     let last = steps.pop().unwrap();
     let parent = steps.into_iter().fold(&mut review["request"][object], child);
-    let named = || crate::manifest::read(words).documents[0].root(words).value();
+    let named = || crate::lint::manifest::read(words).documents[0].root(words).value();
 
     match suggestion.action {
         FixAction::Write | FixAction::Choose => *child(parent, last) = named(),

@@ -8,6 +8,7 @@ use kube::{Api, Client};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
+use crate::base::kubernetes::{CallError, Target};
 use crate::controller::kind::Resource;
 use crate::controller::ops_task::{TASKS, ops_tasks};
 use crate::controller::plan::VersionedRef;
@@ -15,10 +16,9 @@ use crate::controller::render::MANAGER;
 use crate::etcd::namespaces::WatchScope;
 use crate::etcd::raw::at;
 use crate::etcd::{DEFINITION, GROUP, KIND, RESOURCE, VERSION};
-use crate::kubernetes::{CallError, Target};
 
 /// Describes Etcds for the API server's client.
-pub fn etcds() -> ApiResource {
+pub(crate) fn etcds() -> ApiResource {
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, KIND), RESOURCE)
 }
 

@@ -14,6 +14,8 @@ use super::client::Namespaced;
 use super::related_etcds::RelatedObjects;
 use super::secrets::read_secrets;
 use super::watches::{WITH_HOST_PATH, Watches};
+use crate::base::kubernetes::{CallError, Target};
+use crate::base::member::{ClusterId, Config};
 use crate::controller::change::secrets::certificate_names;
 use crate::controller::change::takeover::may_concern;
 use crate::controller::change::tls::why_not_joinable;
@@ -30,8 +32,6 @@ use crate::controller::render::{
 };
 use crate::etcd::raw::at;
 use crate::etcd::{ALLOW_DELETION, ConditionType, DEFINITION, REPLICAS_MAX};
-use crate::kubernetes::{CallError, Target};
-use crate::member::{ClusterId, Config};
 
 pub(super) struct Collector<'a> {
     pub(super) api: Namespaced<'a>,

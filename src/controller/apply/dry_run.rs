@@ -8,12 +8,12 @@ use super::client::Namespaced;
 use super::collect::Collector;
 use super::health::{Health, Metrics};
 use super::watches;
+use crate::base::kubernetes::CallError;
 use crate::controller::change::operation::{OpFault, OpRequest, preflight};
 use crate::controller::change::shape;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
 use crate::etcd::namespaces::Namespaces;
-use crate::kubernetes::CallError;
 
 /// Returns why the controller would refuse a request now. Reads no Secret, and no other Etcd.
 pub(crate) async fn find_refusal(

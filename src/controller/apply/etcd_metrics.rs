@@ -13,7 +13,7 @@ use prometheus_client::metrics::MetricType;
 use serde::Deserialize;
 
 use super::cache::{Cache, CacheKey, Name};
-use crate::member::{BACKUP_REPORT, BackupReport};
+use crate::base::member::{BACKUP_REPORT, BackupReport};
 
 /// The values of one Etcd.
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::cache::{Cache, FirstList};
 use super::health::Health;
 use super::watcher::Watcher;
-use crate::kubernetes::CallError;
+use crate::base::kubernetes::CallError;
 
 /// Longer than the longest backoff and the timeout of a connection together.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(90);

@@ -43,7 +43,7 @@ impl Metrics {
 
 /// Reports whether the controller works.
 #[derive(Debug, Default)]
-pub struct Health {
+pub(crate) struct Health {
     pub(super) metrics: Metrics,
     /// Why a resource can't be watched in an extent.
     faults: Mutex<BTreeMap<(&'static str, WatchScope), String>>,
@@ -51,13 +51,13 @@ pub struct Health {
 
 impl Health {
     /// Counts into `metrics`.
-    pub fn new(metrics: Metrics) -> Self {
+    pub(crate) fn new(metrics: Metrics) -> Self {
         Self { metrics, faults: Mutex::default() }
     }
 
     /// Returns why a watch that the controller needs fails. Returns `None` while all such watches
     /// work, or another replica leads.
-    pub fn fault(&self) -> Option<String> {
+    pub(crate) fn fault(&self) -> Option<String> {
         // Clusters run without requested snapshots. But a limited controller needs all its
         // permissions in a namespace.
         let faults = self.faults();

@@ -4,11 +4,11 @@ use kube::core::DynamicObject;
 use serde_json::Value;
 
 use super::cache::CacheKey;
+use crate::base::member::{ClusterRecord, MEMBER_REPORT, Report};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::clusters;
 use crate::etcd::MemberUrl;
 use crate::etcd::raw::{at, items_of};
-use crate::member::{ClusterRecord, MEMBER_REPORT, Report};
 
 /// Returns a key for each peer URL of the source's members. Once the spec has no source, the record
 /// of the cluster finds the Etcd.
@@ -38,7 +38,8 @@ pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<CacheKey> {
 
 /// Returns the clusters of a pod's member, unless the member has left.
 pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<CacheKey> {
-    let text = crate::member::find_annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
+    let text =
+        crate::base::member::find_annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
     let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);
     report.iter().flat_map(clusters).map(|cluster| CacheKey::Cluster(cluster.to_string())).collect()
 }

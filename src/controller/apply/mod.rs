@@ -41,9 +41,10 @@ use super::render::{Installation, MANAGER};
 use reconciler::Reconciler;
 use recorder::EventRecorder;
 
-pub use client::etcds;
+pub(crate) use client::etcds;
 pub(crate) use dry_run::find_refusal;
-pub use health::{Health, Metrics};
+pub(crate) use health::Health;
+pub use health::Metrics;
 pub(crate) use preview::preview;
 pub(crate) use takeover::preview_takeover;
 
@@ -55,7 +56,7 @@ const DEBOUNCE: Duration = Duration::from_millis(200);
 
 /// The controller, which sends no request before [`Controller::run`].
 #[derive(Clone)]
-pub struct Controller {
+pub(crate) struct Controller {
     client: Client,
     installation: Installation,
     recorder: EventRecorder,
@@ -64,7 +65,7 @@ pub struct Controller {
 
 impl Controller {
     /// Creates a controller. `identity` names this replica in events.
-    pub fn new(
+    pub(crate) fn new(
         client: Client,
         installation: Installation,
         identity: String,
@@ -81,7 +82,7 @@ impl Controller {
 
     /// Reconciles until `stop`, and abandons what is under way then: every write checks a UID or a
     /// version, or is the same from any replica.
-    pub async fn run(self, stop: CancellationToken) {
+    pub(crate) async fn run(self, stop: CancellationToken) {
         let Self { client, installation, recorder, health } = self;
         let (watches, changes) =
             watches::start(&client, &health, &installation.platform.allowances.namespaces);

@@ -239,7 +239,7 @@ mod tests {
             let pod = json!({
                 "metadata": {
                     "name": format!("main-{second}"),
-                    "annotations": {crate::member::BACKUP_REPORT: report}
+                    "annotations": {crate::base::member::BACKUP_REPORT: report}
                 }
             });
             pods.apply(&WatchScope::All, &mut Event::Apply(serde_json::from_value(pod).unwrap()));

@@ -18,6 +18,7 @@ use super::lookups::POLL_INTERVAL;
 use super::recorder::EventRecorder;
 use super::upgrades::Turns;
 use super::watches::Watches;
+use crate::base::kubernetes::{Backoff, CallError};
 use crate::controller::change::upgrade::UpgradeState;
 use crate::controller::decide::{Reconciled, decide};
 use crate::controller::etcd::{Etcd, Unreadable};
@@ -30,7 +31,6 @@ use crate::controller::reconcile::{Again, Environment, Memory, WriteError, recon
 use crate::controller::render::Installation;
 use crate::controller::status::EtcdEvent;
 use crate::etcd::OwnedStatus;
-use crate::kubernetes::{Backoff, CallError};
 
 /// Longest wait after repeated failures.
 const BACKOFF_MAX: Duration = Duration::from_mins(1);
@@ -317,11 +317,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::base::member::{ClusterRecord, Config};
     use crate::controller::apply::{Metrics, watches};
     use crate::controller::kind::Kind;
     use crate::controller::observe::{LiveObject, Pod, RelatedEtcd};
     use crate::controller::render::{self, Target};
-    use crate::member::{ClusterRecord, Config};
 
     /// Returns a reconciler that must send no request.
     fn reconciler() -> Reconciler {

@@ -8,10 +8,10 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 
+use crate::base::kubernetes::{Target, causes};
 use crate::controller::etcd::Etcd;
 use crate::controller::status::EtcdEvent;
 use crate::etcd::{GROUP, KIND, VERSION};
-use crate::kubernetes::{Target, causes};
 
 /// How long repeats of an event are counted. kube's recorder forgets an event after the same time.
 const REPEAT_WINDOW: Duration = Duration::from_mins(6);

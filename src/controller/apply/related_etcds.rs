@@ -8,11 +8,11 @@ use serde_json::Value;
 use super::cache::{CacheKey, Name};
 use super::index::own_sources;
 use super::watches::{Watches, belongs_to};
+use crate::base::member::{ClusterId, Config};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::{Claim, LiveObject, Pod, RelatedEtcd};
-use crate::member::{ClusterId, Config};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
 pub(super) struct RelatedObjects {
@@ -82,10 +82,10 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::base::member::{ClusterRecord, MEMBER_REPORT, MemberId, Report, Role, Volume};
     use crate::controller::apply::watches;
     use crate::controller::render::{self, PART_OF, Target};
     use crate::etcd::namespaces::WatchScope;
-    use crate::member::{ClusterRecord, MEMBER_REPORT, MemberId, Report, Role, Volume};
 
     type Change = fn(&mut Value);
 
@@ -230,7 +230,7 @@ mod tests {
             ("is not ready", |pod| pod["status"]["conditions"] = json!([])),
             ("is terminating", |pod| pod["metadata"]["deletionTimestamp"] = START.into()),
             ("is leaving", |pod| {
-                pod["metadata"]["annotations"][crate::member::REMOVAL_REQUEST] =
+                pod["metadata"]["annotations"][crate::base::member::REMOVAL_REQUEST] =
                     r#"{"member":"7"}"#.into();
             }),
         ];

@@ -8,6 +8,13 @@ use serde_json::{Map, Value, json};
 use tokio::time::sleep;
 
 use super::client::{Namespaced, any_version, version_preconditions};
+use crate::base::kubernetes::{CallError, Target};
+use crate::base::member::format::encode;
+use crate::base::member::former_annotation;
+use crate::base::member::{
+    BOOTSTRAP_PERMIT, Config, EVICTION_REQUEST, REMOVAL_REQUEST, RemovalRequest, SNAPSHOT_REQUEST,
+    TASK_REQUEST,
+};
 use crate::controller::change::record::record_object;
 use crate::controller::diff::{differs_around, without_edits};
 use crate::controller::etcd::Etcd;
@@ -20,13 +27,6 @@ use crate::controller::render::verification_name;
 use crate::etcd::json::own::without_nulls;
 use crate::etcd::raw::at;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
-use crate::kubernetes::{CallError, Target};
-use crate::member::format::encode;
-use crate::member::former_annotation;
-use crate::member::{
-    BOOTSTRAP_PERMIT, Config, EVICTION_REQUEST, REMOVAL_REQUEST, RemovalRequest, SNAPSHOT_REQUEST,
-    TASK_REQUEST,
-};
 
 /// How often, and how far apart, the controller checks whether a StatefulSet has let go of its
 /// pods. If that takes longer, a later reconciliation creates the new StatefulSet.

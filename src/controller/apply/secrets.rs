@@ -11,13 +11,13 @@ use kube::core::DynamicObject;
 use serde_json::{Value, json};
 
 use super::client::Namespaced;
+use crate::base::kubernetes::{CallError, Target};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::observe::secrets::secret_names;
 use crate::controller::render::protection::Protection;
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF, common_labels};
 use crate::controller::secret::Secret;
-use crate::kubernetes::{CallError, Target};
 
 /// Reads the Secrets that exist, each by `get`. `present` is the protection that the pods have.
 pub(super) async fn read_secrets<F>(

@@ -7,6 +7,7 @@ use kube::{Api, Client, ResourceExt as _};
 
 use super::client::Namespaced;
 use super::secrets::read_secrets;
+use crate::base::kubernetes::{CallError, Target};
 use crate::controller::change::takeover::{TakeoverPreview, object_names, preview};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
@@ -14,7 +15,6 @@ use crate::controller::observe::{Inputs, Inventory, LiveObject};
 use crate::controller::render::PART_OF;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::namespaces::WatchScope;
-use crate::kubernetes::{CallError, Target};
 
 /// Label of the pods of etcd-druid's controller.
 const DRUID_POD_LABEL: &str = "gardener.cloud/role=etcd-druid";

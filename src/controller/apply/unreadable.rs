@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 
 use super::client::Namespaced;
 use super::reconciler::{ReconcileError, Reconciler};
+use crate::base::text::{escaped, shortened};
 use crate::controller::etcd::{Etcd, Unreadable};
 use crate::controller::kind::Resource;
 use crate::controller::problem::ProblemCode;
 use crate::controller::status::{EtcdEvent, time};
 use crate::etcd::raw::items_of;
-use crate::text::{escaped, shortened};
 
 /// Longest description, in characters.
 const DESCRIPTION_LENGTH_MAX: usize = 900;

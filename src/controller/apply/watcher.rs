@@ -9,9 +9,9 @@ use kube::runtime::watcher::{Config, Event, watcher};
 use tokio::time::Instant;
 
 use super::tolerant::Tolerant;
+use crate::base::kubernetes::{Backoff, CallError, PAGE_SIZE, WatchStream, watch_failed};
 use crate::controller::kind::Resource;
 use crate::etcd::namespaces::WatchScope;
-use crate::kubernetes::{Backoff, CallError, PAGE_SIZE, WatchStream, watch_failed};
 
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// A failure after this much time without one begins a new backoff.

@@ -23,12 +23,12 @@ use super::feed::{CacheChange, Feed};
 use super::lookups::Lookups;
 use super::watcher::Watcher;
 use super::{index, phase_metrics, upgrades};
+use crate::base::member::{MEMBER_REPORT, Report, SeenStarts};
 use crate::controller::apply::health::Health;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
 use crate::etcd::namespaces::{Namespaces, WatchScope};
 use crate::etcd::raw::{at, items_of};
-use crate::member::{MEMBER_REPORT, Report, SeenStarts};
 
 /// How often the first lists are checked for their end.
 const LISTING_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -106,7 +106,8 @@ type StartsByEtcd = HashMap<Name, BTreeMap<String, SeenStarts>>;
 impl LastReports {
     fn record(&self, pod: &DynamicObject) -> Option<()> {
         let metadata = &pod.metadata;
-        let text = crate::member::find_annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?;
+        let text =
+            crate::base::member::find_annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?;
         let report = Report::read(text).ok()?;
         self.all()
             .entry(belongs_to(pod)?)

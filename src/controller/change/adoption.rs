@@ -14,7 +14,7 @@ use crate::controller::render::{BELONGS_TO, MANAGER};
 use crate::etcd::raw::{at, items_of};
 
 /// Returns a write for each object that has yet to get this Etcd's UID.
-pub(in crate::controller) fn adoptions(inputs: &Inputs) -> Vec<Write> {
+pub(crate) fn adoptions(inputs: &Inputs) -> Vec<Write> {
     let uid = &inputs.etcd.uid;
     let is_open = |live: &&LiveObject| {
         !live.belongs_to(uid) && inputs.owns(live) && is_writable(inputs, live)

@@ -11,11 +11,13 @@ use jiff::SignedDuration;
 
 use super::record::record_write;
 use super::size::earlier_claims;
+use crate::base::member::{
+    BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum,
+};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::render::{restore_request, selector};
-use crate::member::{BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum};
 
 /// How long the other members may take to start after the first member.
 const FOLLOWS_WITHIN: SignedDuration = SignedDuration::from_secs(10);
@@ -297,7 +299,7 @@ fn explain_earlier_claims(observed: &Observed) -> Option<String> {
 /// Explains why a bootstrap can't reach a quorum any more: which PVCs were replaced meanwhile, and
 /// what to do. A permit is valid for one volume only, since a member's votes are lost with the
 /// volume.
-pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
+pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
     let etcd = &observed.etcd;
     let volumes = etcd.status.bootstrap_volumes.len();
 

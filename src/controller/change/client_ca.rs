@@ -5,6 +5,8 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
+use crate::base::member::Config;
+use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
 use crate::controller::observe::condition::RawCondition;
@@ -15,8 +17,6 @@ use crate::controller::render::protection::{Overlap, Side, overlapping_cas};
 use crate::etcd::OwnedIssuerRef;
 use crate::etcd::annotations::{CLIENT_CA_OVERLAP, overlap_seconds};
 use crate::etcd::desired::{Certificates, Issuer, Port, SecretNames};
-use crate::member::Config;
-use crate::text::sha256;
 
 /// The default overlap. Many clients read their CAs only when they start.
 const OVERLAP_SECONDS: u64 = 3600;

@@ -1,11 +1,11 @@
 //! Asks an agent to compare the members' keys before source members leave, and says what the source
 //! members wait for.
 
+use crate::base::member::Task;
+use crate::base::member::comparison::{Comparison, SEE_PAGE, Verdict};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL};
-use crate::member::Task;
-use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let Some(occasion) = observed.comparison_occasion() else { return Progress::Done };

@@ -4,12 +4,14 @@
 
 use std::cmp::Reverse;
 
+use crate::base::member::{
+    Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason,
+};
 use crate::controller::observe::membership::{has_quorum, is_down, is_own, listed};
 use crate::controller::observe::node::how_to_fence;
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Membership, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
-use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
 /// A member that another member has to remove.
 pub(super) struct DueEviction {

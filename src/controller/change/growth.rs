@@ -4,29 +4,29 @@
 
 use jiff::SignedDuration;
 
+use crate::base::member::Role;
 use crate::controller::observe::{Claim, Observed, Pod};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::problem::ProblemCode;
 use crate::etcd::checks::Quantity;
-use crate::member::Role;
 
 /// How long other volumes wait for a volume whose node has yet to expand it. The node may be down.
 const NODE_EXPANSION_TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 
 /// Which volumes grow next. Empty if each volume has at least the wanted size.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(in crate::controller) struct GrowthPlan<'a> {
+pub(crate) struct GrowthPlan<'a> {
     /// Which volume is growing, and what hinders the growth. The other volumes wait meanwhile.
-    pub(in crate::controller) waits: Option<String>,
+    pub(crate) waits: Option<String>,
     /// The PVC that requests the wanted size next, with its pod.
-    pub(in crate::controller) next: Option<(&'a Pod, &'a Claim)>,
+    pub(crate) next: Option<(&'a Pod, &'a Claim)>,
     /// The PVCs whose request the API server has rejected, each with the error. These requests are
     /// repeated.
-    pub(in crate::controller) rejected: Vec<(&'a Pod, &'a Claim, String)>,
+    pub(crate) rejected: Vec<(&'a Pod, &'a Claim, String)>,
 }
 
 /// Decides which volumes grow next.
-pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
+pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     let Some(wanted) = Quantity::read(&observed.target.storage_capacity.as_text()) else {
         return GrowthPlan::default();
     };

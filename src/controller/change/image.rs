@@ -10,11 +10,11 @@ use crate::etcd::Minor;
 use crate::etcd::operation::{OpStage, OpState};
 
 /// The kind of operation.
-pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
+pub(crate) const DOWNGRADE: &str = "downgrade";
 
 /// Returns the earlier minor version that the spec wants, while the pod template has the later
 /// version.
-pub(in crate::controller) fn downgrade_target(observed: &Derived) -> Option<Minor> {
+pub(crate) fn downgrade_target(observed: &Derived) -> Option<Minor> {
     let before = Minor::of_image(observed.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // While a voter has the earlier version, so has the cluster: the spec only reverts an update.

@@ -15,7 +15,7 @@ mod image;
 mod needed_claims;
 mod objects;
 pub(crate) mod operation;
-pub(super) mod record;
+pub(crate) mod record;
 mod restart;
 mod returning;
 mod revocation;

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::template::keep_template;
+use crate::base::member::ClusterRecord;
 use crate::controller::diff::{Difference, differences, with_hash};
 use crate::controller::kind::Kind;
 use crate::controller::observe::namesake::was_created_for;
@@ -15,7 +16,6 @@ use crate::controller::render::{
 };
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::at;
-use crate::member::ClusterRecord;
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let mut problems = Vec::new();

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::operation::has_discarded;
+use crate::base::member::succession::write_former;
+use crate::base::member::{ClusterId, ClusterRecord, FORMER_CLUSTERS};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::succession::Succession;
@@ -12,8 +14,6 @@ use crate::controller::observe::{Derived, Join, Observed, clusters};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels};
 use crate::etcd::{FormerCluster, OwnedStatus};
-use crate::member::succession::write_former;
-use crate::member::{ClusterId, ClusterRecord, FORMER_CLUSTERS};
 
 /// How many former clusters are remembered after their data was discarded. A volume that wasn't
 /// mounted may still have such data.
@@ -41,10 +41,7 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
 }
 
 /// Returns the write that brings the record of the status up to date.
-pub(in crate::controller) fn record_status(
-    observed: &Derived,
-    status: &OwnedStatus,
-) -> Option<Write> {
+pub(crate) fn record_status(observed: &Derived, status: &OwnedStatus) -> Option<Write> {
     let text = observed.next_status_record(status, observed.cluster())?;
     Some(Write::RecordStatus { uid: observed.config_map()?.uid.clone(), text })
 }
@@ -54,7 +51,7 @@ fn is_former(etcd: &Etcd, cluster: ClusterId) -> bool {
 }
 
 /// Returns the ConfigMap that records a cluster.
-pub(in crate::controller) fn record_object(etcd: &Etcd, cluster: ClusterId) -> Value {
+pub(crate) fn record_object(etcd: &Etcd, cluster: ClusterId) -> Value {
     let mut data = ClusterRecord { cluster }.data();
     let former = etcd.status.former_clusters.iter().filter_map(|former| former.id.parse().ok());
     let former = write_former(former.filter(|former| *former != cluster));
@@ -71,10 +68,7 @@ pub(in crate::controller) fn record_object(etcd: &Etcd, cluster: ClusterId) -> V
 }
 
 /// Returns `status.formerClusters`.
-pub(in crate::controller) fn former_clusters(
-    observed: &Observed,
-    next: &OwnedStatus,
-) -> Vec<FormerCluster> {
+pub(crate) fn former_clusters(observed: &Observed, next: &OwnedStatus) -> Vec<FormerCluster> {
     let status = &observed.etcd.status;
     let mut all = status.former_clusters.clone();
     if let Some(cluster) = observed.cluster() {

@@ -3,12 +3,12 @@
 
 use super::snapshot_first::awaited_snapshot;
 use super::tls::failed_handshake;
+use crate::base::member::{Listed, Role};
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::Minor;
-use crate::member::{Listed, Role};
 
 /// Checks that a pod which is deleted now would be created again, and that no other pod is being
 /// replaced.

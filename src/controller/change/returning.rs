@@ -3,13 +3,13 @@
 
 use super::operation::Remedy;
 use super::size::advise_size;
+use crate::base::member::{Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_lost_quorum, has_quorum};
 use crate::controller::observe::node::{CHECK_REQUESTS, command_to_delete};
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
 use crate::controller::safeguard::Safeguard;
-use crate::member::{Volume, WaitReason, quorum};
 
 pub(super) fn next(observed: &Observed) -> Progress {
     let present = observed.pods.len();

@@ -1,10 +1,10 @@
 //! Revokes the requests in pods' annotations that are of no use any more.
 
 use super::departure::{DueEviction, evictions, is_evicting};
+use crate::base::member::MemberId;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Need, Plan, Write};
 use crate::etcd::OwnedStatus;
-use crate::member::MemberId;
 
 /// Revokes the requests that were carried out, or whose member is wanted again.
 pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {

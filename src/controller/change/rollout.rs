@@ -5,12 +5,12 @@ use jiff::Timestamp;
 
 use super::restart::{check_replaceable, next_pod, propose};
 use super::upgrade::awaits_turn;
+use crate::base::member::Role;
 use crate::controller::observe::resize::{RESIZING, Resize, resize};
 use crate::controller::observe::{NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::controller::render::{CONFIG_HASH, POD_HASH, current_revision};
 use crate::etcd::{ConditionStatus, ConditionType};
-use crate::member::Role;
 
 /// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a
 /// kubelet syncs a pod about once a minute, and reads the Secret from a cache.

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use crate::base::member::{MemberId, Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
 use crate::controller::observe::{Claim, Derived, LiveObject, Pod, ReportState};
 use crate::etcd::MemberNames;
 use crate::etcd::raw::at;
-use crate::member::{MemberId, Volume, WaitReason, quorum};
 
 pub(super) fn shape(observed: &mut Derived) {
     if observed.target.members > 0 && observed.held_pods().is_none() {
@@ -103,19 +103,19 @@ pub(super) fn earlier_claims(observed: &Derived) -> impl Iterator<Item = (u32, &
 }
 
 /// Another `spec.replicas`, without which the cluster can't return with all its data.
-pub(in crate::controller) struct SizeAdvice {
-    pub(in crate::controller) action: String,
-    pub(in crate::controller) evidence: &'static str,
-    pub(in crate::controller) command: String,
+pub(crate) struct SizeAdvice {
+    pub(crate) action: String,
+    pub(crate) evidence: &'static str,
+    pub(crate) command: String,
 }
 
 impl SizeAdvice {
-    pub(in crate::controller) fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> String {
         format!("Since {}, {}: {}", self.evidence, self.action, self.command)
     }
 }
 
-pub(in crate::controller) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
+pub(crate) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
     let etcd = &observed.etcd;
     let remaining = || observed.pods.iter().filter(|pod| pod.ordinal < etcd.spec.replicas);
     if etcd.spec.replicas == 0

@@ -1,6 +1,7 @@
 //! The full snapshot that precedes a hibernation, and a change of etcd's minor version. The change
 //! waits for the snapshot for a limited time, and not at all if no member can take a snapshot.
 
+use crate::base::member::Volume;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::ops_task::{OpsTask, snapshot_time};
@@ -8,7 +9,6 @@ use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::Destination;
 use crate::etcd::Minor;
-use crate::member::Volume;
 
 /// A full snapshot that is taken before a change.
 struct SnapshotFirst {
@@ -72,7 +72,7 @@ impl SnapshotFirst {
 }
 
 /// Names the task for a snapshot on an occasion.
-pub(in crate::controller) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
+pub(crate) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
     // With the generation and the UID, a later hibernation and a later Etcd each get a snapshot of
     // their own.
     let uid = etcd.uid.split('-').next().unwrap_or_default();

@@ -4,6 +4,7 @@
 use serde_json::json;
 
 use super::departure::evictions;
+use crate::base::member::Role;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
@@ -12,7 +13,6 @@ use crate::controller::plan::{
     Cost, Draft, Mechanism, MergePatch, Priority, Progress, Proposal, Write,
 };
 use crate::etcd::OwnedSourceMember;
-use crate::member::Role;
 
 /// A transfer of leadership to this Etcd. Otherwise a stopping leader would hand over just when its
 /// clients connect to other members, and a login that fails at that moment ends the client's

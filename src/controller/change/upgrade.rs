@@ -6,6 +6,7 @@ use jiff::SignedDuration;
 use serde_json::Value;
 
 use super::template::keep_template;
+use crate::base::text::sha256;
 use crate::controller::kind::Kind;
 use crate::controller::observe::attendance::{absences, absences_elsewhere};
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -14,11 +15,10 @@ use crate::controller::render::{POD_HASH, Rendered, agent_image, annotation, has
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{ConditionType, MemberReadiness, Upgrade};
-use crate::text::sha256;
 
 /// `status.upgrade.state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
-pub(in crate::controller) enum UpgradeState {
+pub(crate) enum UpgradeState {
     Waiting,
     Running,
     /// A member hasn't returned, and no other Etcd begins.
@@ -26,7 +26,7 @@ pub(in crate::controller) enum UpgradeState {
 }
 
 impl UpgradeState {
-    pub(in crate::controller) fn from_upgrade(upgrade: Option<&Upgrade>) -> Option<Self> {
+    pub(crate) fn from_upgrade(upgrade: Option<&Upgrade>) -> Option<Self> {
         upgrade?.state.parse().ok()
     }
 }

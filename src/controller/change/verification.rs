@@ -51,12 +51,12 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     Progress::Done
 }
 
-pub(in crate::controller) fn is_verifying(inputs: &Inputs) -> bool {
+pub(crate) fn is_verifying(inputs: &Inputs) -> bool {
     own_job(inputs).is_some_and(|job| job.pointer("/status/active/0").is_some())
 }
 
 /// Returns when the last run began, if that run has failed.
-pub(in crate::controller) fn failed_verification(inputs: &Inputs) -> Option<Timestamp> {
+pub(crate) fn failed_verification(inputs: &Inputs) -> Option<Timestamp> {
     let time = |field: &str| at(own_job(inputs)?, field).as_str()?.parse::<Timestamp>().ok();
     let began = time("status.lastScheduleTime")?;
     let has_succeeded =

@@ -8,17 +8,17 @@ use crate::controller::etcd::Etcd;
 
 /// A member that the cluster can't count on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) struct Absence {
+pub(crate) struct Absence {
     /// The member's name. Empty if the name isn't known.
-    pub(in crate::controller) member: String,
+    pub(crate) member: String,
     /// Why the member is absent, for a person.
-    pub(in crate::controller) why: String,
-    pub(in crate::controller) cause: Indication,
+    pub(crate) why: String,
+    pub(crate) cause: Indication,
 }
 
 /// What shows that a member is absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Indication {
+pub(crate) enum Indication {
     /// A request of the controller has no result yet.
     Request,
     /// The member's pod, or the member's own report.
@@ -28,7 +28,7 @@ pub(in crate::controller) enum Indication {
 }
 
 impl Absence {
-    pub(in crate::controller) const fn new(member: String, cause: Indication, why: String) -> Self {
+    pub(crate) const fn new(member: String, cause: Indication, why: String) -> Self {
         Self { member, why, cause }
     }
 }

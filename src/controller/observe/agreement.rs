@@ -6,12 +6,12 @@ use super::membership::{is_dead, is_down, is_own, listed};
 use super::pod::Pod;
 use super::source_set::{SourceSet, leaving};
 use super::stored_clearances::read_clearances;
+use crate::base::member::comparison::{Comparison, SEE_PAGE, Scope, Verdict};
+use crate::base::member::{Listed, MemberId};
 use crate::controller::render::{Clearance, Clearances, Cleared};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, member_names};
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
-use crate::member::comparison::{Comparison, SEE_PAGE, Scope, Verdict};
-use crate::member::{Listed, MemberId};
 
 impl Derived {
     fn listed_members(&self) -> impl Iterator<Item = &Listed> {
@@ -31,7 +31,7 @@ impl Derived {
 
     /// Returns the occasion of the comparison that is needed now. A known difference is checked
     /// again until the members agree.
-    pub(in crate::controller) fn comparison_occasion(&self) -> Option<String> {
+    pub(crate) fn comparison_occasion(&self) -> Option<String> {
         let had_difference = self.is_joined() && self.recorded_difference().is_some();
         let is_needed = had_difference
             || self.wished_comparison().is_some()
@@ -46,7 +46,7 @@ impl Derived {
     }
 
     /// Returns the value of the annotation with which a person requests a comparison.
-    pub(in crate::controller) fn wished_comparison(&self) -> Option<&str> {
+    pub(crate) fn wished_comparison(&self) -> Option<&str> {
         if !self.is_joined() || (self.etcd.sources() == 0 && self.recorded_difference().is_none()) {
             return None;
         }
@@ -54,7 +54,7 @@ impl Derived {
     }
 
     /// Returns the pod that was asked for the needed comparison, if the pod can still answer.
-    pub(in crate::controller) fn comparing_pod(&self) -> Option<&Pod> {
+    pub(crate) fn comparing_pod(&self) -> Option<&Pod> {
         let occasion = self.comparison_occasion()?;
         // A comparison can make the comparing member unready for a moment.
         let mut able = self
@@ -64,7 +64,7 @@ impl Derived {
         able.find(|pod| pod.comparison_requested.as_ref() == Some(&occasion))
     }
 
-    pub(in crate::controller) fn requested_comparison(&self) -> Option<&Comparison> {
+    pub(crate) fn requested_comparison(&self) -> Option<&Comparison> {
         let pod = self.comparing_pod()?;
         pod.stamp()
             .keys
@@ -75,7 +75,7 @@ impl Derived {
 
     /// Returns the comparison that a pod reports for the present members. During a join, a learner
     /// has made the comparison. Later, the controller has requested it.
-    pub(in crate::controller) fn latest_comparison(&self) -> Option<&Comparison> {
+    pub(crate) fn latest_comparison(&self) -> Option<&Comparison> {
         if !self.is_joining() {
             return self
                 .requested_comparison()
@@ -99,7 +99,7 @@ impl Derived {
 
     /// Says which members differ. A difference in the status stands until a comparison finds the
     /// members equal.
-    pub(in crate::controller) fn difference(&self) -> Option<String> {
+    pub(crate) fn difference(&self) -> Option<String> {
         if let Some(reported) = self.reported_difference() {
             return Some(reported);
         }
@@ -110,7 +110,7 @@ impl Derived {
     }
 
     /// Says which members differ according to a comparison that a pod still reports.
-    pub(in crate::controller) fn reported_difference(&self) -> Option<String> {
+    pub(crate) fn reported_difference(&self) -> Option<String> {
         let Comparison { verdict, message, .. } =
             self.latest_comparison().or_else(|| self.requested_difference())?;
         if *verdict != Verdict::Different {
@@ -149,7 +149,7 @@ impl Derived {
     }
 
     /// Whether the known difference may be invisible in the present keys.
-    pub(in crate::controller) fn has_difference_in_hashes(&self) -> bool {
+    pub(crate) fn has_difference_in_hashes(&self) -> bool {
         let is_reported = self
             .requested_difference()
             .is_some_and(|comparison| comparison.scope == Some(Scope::History));
@@ -210,12 +210,12 @@ impl Derived {
 
     /// Names the source members that would leave, if their data were known to be on the other
     /// members.
-    pub(in crate::controller) fn held_sources(&self) -> Vec<&str> {
+    pub(crate) fn held_sources(&self) -> Vec<&str> {
         self.retired_voters_with(None).map(|source| source.name.as_str()).collect()
     }
 
     /// Names the held source members that are down, and so can't be compared.
-    pub(in crate::controller) fn held_and_down_sources(&self) -> Vec<&str> {
+    pub(crate) fn held_and_down_sources(&self) -> Vec<&str> {
         let down = self
             .retired_voters_with(None)
             .filter(|source| source.unhealthy && is_down(self, source.id));
@@ -224,14 +224,14 @@ impl Derived {
 
     /// Whether a source member that the spec no longer lists is down, even if the member may not
     /// leave yet.
-    pub(in crate::controller) fn is_retired_and_down(&self, name: &str) -> bool {
+    pub(crate) fn is_retired_and_down(&self, name: &str) -> bool {
         self.listed_members().any(|member| {
             member.name == name && self.is_retired(member) && is_down(self, member.id)
         })
     }
 
     /// Names the source members that leave by a person's annotation.
-    pub(in crate::controller) fn named_sources(&self) -> Vec<&str> {
+    pub(crate) fn named_sources(&self) -> Vec<&str> {
         self.retired_voters_with(Some(Clearance::Named))
             .map(|source| source.name.as_str())
             .collect()
@@ -239,7 +239,7 @@ impl Derived {
 
     /// Names the source members that leave or have left without a comparison, and without a
     /// person's consent.
-    pub(in crate::controller) fn uncompared_sources(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn uncompared_sources(&self) -> impl Iterator<Item = &str> {
         let is_uncompared = |(name, cleared): &(&String, &Cleared)| {
             let entry = self.retired_voters().find(|source| source.name == **name);
             let now = entry.map_or(Some(cleared.why), |source| self.clearance(source));

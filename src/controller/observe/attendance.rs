@@ -12,7 +12,7 @@ use crate::controller::render::agent_of_pod;
 use crate::controller::safeguard::Safeguard;
 
 /// Lists the absent members of an Etcd's cluster, according to the Etcd's own objects.
-pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
+pub(crate) fn absences(observed: &Derived) -> Vec<Absence> {
     let etcd = &observed.etcd;
     let is_gone = |pod: &Pod| has_departed(observed, pod);
     let mut all = requested_members(etcd, &observed.pods, observed.target.members, &is_gone);
@@ -65,16 +65,14 @@ fn unready_voters(observed: &Derived) -> Vec<Absence> {
 }
 
 /// Lists the absent members of the other Etcds in the cluster.
-pub(in crate::controller) fn absences_elsewhere(
-    observed: &Derived,
-) -> impl Iterator<Item = Absence> {
+pub(crate) fn absences_elsewhere(observed: &Derived) -> impl Iterator<Item = Absence> {
     observed.related_etcds.iter().flat_map(|related| related.absences.clone())
 }
 
 /// Counts all voters, and the voters of other owners that are known to be present. Each pod of this
 /// Etcd counts as a voter, since a joining member may get its vote at any moment. Returns `None`
 /// unless the cluster has both own and other voters.
-pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<VoterCount> {
+pub(crate) fn count_other_voters(observed: &Derived) -> Option<VoterCount> {
     let mut others = other_voters(observed);
     if others.is_empty() && observed.is_joining() {
         others

@@ -3,23 +3,23 @@
 use super::inputs::Inputs;
 use super::node::Placement;
 use super::pod::Pod;
+use crate::base::member::{Volume, WaitReason};
 use crate::controller::safeguard::Safeguard;
-use crate::member::{Volume, WaitReason};
 
 impl Pod {
     /// Whether the pod's volume is read-only, or returns I/O errors.
-    pub(in crate::controller) fn has_failing_disk(&self) -> bool {
+    pub(crate) fn has_failing_disk(&self) -> bool {
         self.runs_no_etcd() && self.stamp().volume.disk_fails
     }
 
     /// Whether the pod's volume fails, or has too little space for the member.
-    pub(in crate::controller) fn has_unusable_volume(&self) -> bool {
+    pub(crate) fn has_unusable_volume(&self) -> bool {
         let is_too_small = self.runs_no_etcd() && self.wait_reason() == Some(WaitReason::Space);
         self.has_failing_disk() || is_too_small
     }
 
     /// Whether the pod's agent may never carry out a request.
-    pub(in crate::controller) fn is_unresponsive(&self) -> bool {
+    pub(crate) fn is_unresponsive(&self) -> bool {
         let is_unreadable =
             self.report().is_some_and(|report| matches!(report.volume, Volume::Unreadable(_)));
         let is_locked_out = is_unreadable && self.wait_reason() == Some(WaitReason::Configuration);
@@ -32,7 +32,7 @@ impl Pod {
 
 impl Inputs {
     /// Whether a member stays down until its node or its volume is repaired or replaced.
-    pub(in crate::controller) fn is_broken(&self, pod: &Pod) -> bool {
+    pub(crate) fn is_broken(&self, pod: &Pod) -> bool {
         self.is_stranded(pod) || pod.has_unusable_volume()
     }
 }

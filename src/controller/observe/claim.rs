@@ -49,7 +49,7 @@ pub(crate) struct Claim {
 
 impl Claim {
     /// Names the command that shows why the PVC has no volume.
-    pub(in crate::controller) fn hint(&self, namespace: &str) -> String {
+    pub(crate) fn hint(&self, namespace: &str) -> String {
         format!("see kubectl describe pvc {} -n {namespace}", self.name)
     }
 
@@ -93,7 +93,7 @@ impl Claim {
     }
 
     /// Whether the PVC has a volume, or will get one that isn't empty.
-    pub(in crate::controller) const fn may_have_data(&self) -> bool {
+    pub(crate) const fn may_have_data(&self) -> bool {
         (self.capacity.is_some() || self.has_origin) && !self.is_deleted
     }
 

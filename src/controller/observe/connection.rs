@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 
 use super::pod::Pod;
+use crate::base::member::{MemberId, WaitReason};
 use crate::controller::etcd::Etcd;
-use crate::member::{MemberId, WaitReason};
 
 /// The ids of an Etcd's members, and the ids that the Etcd's agents see in their cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::controller) struct MemberIds {
+pub(crate) struct MemberIds {
     own: BTreeSet<MemberId>,
     /// The ids in the member lists that aren't the Etcd's own.
     listed: BTreeSet<MemberId>,
@@ -22,7 +22,7 @@ pub(in crate::controller) struct MemberIds {
 }
 
 impl MemberIds {
-    pub(in crate::controller) fn new(etcd: &Etcd, pods: &[Pod]) -> Self {
+    pub(crate) fn new(etcd: &Etcd, pods: &[Pod]) -> Self {
         let is_inside = |pod: &&Pod| {
             !pod.membership().is_removed() && pod.wait_reason() != Some(WaitReason::ForeignData)
         };

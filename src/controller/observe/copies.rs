@@ -4,14 +4,14 @@
 use super::derived::Derived;
 use super::membership::{has_quorum, is_own, listed};
 use super::pod::Pod;
+use crate::base::member::{Listed, MemberId, quorum};
 use crate::controller::render::{RETENTION, claim_name};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::at;
-use crate::member::{Listed, MemberId, quorum};
 
 /// What a step takes away from a cluster.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::controller) enum LostCopies<'a> {
+pub(crate) enum LostCopies<'a> {
     /// The pod with this name. The pod's member stays in the cluster, and counts on the volume.
     Pod(&'a str),
     /// All pods of the Etcd. The members stay in the cluster, and count on their volumes.
@@ -25,7 +25,7 @@ pub(in crate::controller) enum LostCopies<'a> {
 
 /// Why a step could lose data.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::controller) enum DataRisk {
+pub(crate) enum DataRisk {
     #[error(
         "the StatefulSet {set} would delete the PVCs by its {RETENTION}: exempt it from whatever \
          sets that field"
@@ -50,7 +50,7 @@ const REMOVE_OWNERS: &str = r#"{"metadata":{"ownerReferences":null}}"#;
 impl Derived {
     /// Checks that the data outlasts a step. The error names the endangered volumes, and how to
     /// save the data.
-    pub(in crate::controller) fn check_copies(&self, loss: LostCopies<'_>) -> Result<(), DataRisk> {
+    pub(crate) fn check_copies(&self, loss: LostCopies<'_>) -> Result<(), DataRisk> {
         if matches!(loss, LostCopies::AllPods | LostCopies::Cluster) {
             self.check_retention()?;
         }
@@ -76,7 +76,7 @@ impl Derived {
     }
 
     /// Checks that Kubernetes keeps the PVCs when the StatefulSet is scaled down or deleted.
-    pub(in crate::controller) fn check_retention(&self) -> Result<(), DataRisk> {
+    pub(crate) fn check_retention(&self) -> Result<(), DataRisk> {
         let Some(set) = self.stateful_set() else { return Ok(()) };
         let policy = at(at(&set.object, "spec"), RETENTION);
         let deletes = at(policy, "whenScaled") == "Delete" || at(policy, "whenDeleted") == "Delete";
@@ -98,7 +98,7 @@ impl Derived {
     }
 
     /// Lists the pods that alone keep a deleted PVC with a member's data.
-    pub(in crate::controller) fn on_deleted_claims(&self) -> impl Iterator<Item = &Pod> {
+    pub(crate) fn on_deleted_claims(&self) -> impl Iterator<Item = &Pod> {
         self.pods.iter().filter(|pod| {
             self.has_members && pod.keeps_deleted_claim() && !self.membership(pod).is_departed()
         })
@@ -106,7 +106,7 @@ impl Derived {
 
     /// Lists the pods on deleted PVCs that must not terminate, because the voters on other volumes
     /// are no quorum.
-    pub(in crate::controller) fn irreplaceable_pods(&self) -> Vec<&Pod> {
+    pub(crate) fn irreplaceable_pods(&self) -> Vec<&Pod> {
         let pods: Vec<&Pod> = self.on_deleted_claims().collect();
         if pods.is_empty() || self.has_lasting_quorum(None) { Vec::new() } else { pods }
     }
@@ -153,7 +153,7 @@ impl Derived {
 
     /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is
     /// deleted.
-    pub(in crate::controller) fn explain_deleted_claims(&self) -> Option<String> {
+    pub(crate) fn explain_deleted_claims(&self) -> Option<String> {
         let claims: Vec<String> =
             self.on_deleted_claims().map(|pod| claim_name(&self.etcd, &pod.name)).collect();
         let fact = match &claims[..] {

@@ -11,11 +11,11 @@ use jiff::{SignedDuration, Timestamp};
 const MILESTONES_MAX: usize = 32;
 /// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image,
 /// passes sooner.
-pub(in crate::controller) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
+pub(crate) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
 /// What an Etcd waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Wait {
+pub(crate) enum Wait {
     /// The next step of Kubernetes or of a member. A node may have to be provisioned first.
     Step,
     /// Work that takes longer with more data.
@@ -25,7 +25,7 @@ pub(in crate::controller) enum Wait {
 }
 
 impl Wait {
-    pub(in crate::controller) const fn deadline(self) -> SignedDuration {
+    pub(crate) const fn deadline(self) -> SignedDuration {
         match self {
             Self::Step => SignedDuration::from_mins(10),
             Self::Data => SignedDuration::from_hours(6),
@@ -36,11 +36,11 @@ impl Wait {
 
 /// Since when each kind of wait has lasted without a new milestone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::controller) struct Waits {
+pub(crate) struct Waits {
     since: BTreeMap<Wait, Timestamp>,
     milestones: VecDeque<u64>,
     /// Since when a member has had a request without a result.
-    pub(in crate::controller) requested_since: Option<Timestamp>,
+    pub(crate) requested_since: Option<Timestamp>,
     failures: Option<Failures>,
 }
 
@@ -53,12 +53,7 @@ struct Failures {
 
 impl Waits {
     /// Returns the next times, given the open waits and the present milestone.
-    pub(in crate::controller) fn next(
-        &self,
-        open: &[Wait],
-        milestone: u64,
-        now: Timestamp,
-    ) -> Self {
+    pub(crate) fn next(&self, open: &[Wait], milestone: u64, now: Timestamp) -> Self {
         let mut next = if open.is_empty() { Self::default() } else { self.clone() };
         if !next.milestones.contains(&milestone) {
             next.since.clear();
@@ -76,7 +71,7 @@ impl Waits {
 
     /// Notes whether a member fails now. Earlier failures count until an attempt has lasted for
     /// [`PATIENCE`].
-    pub(in crate::controller) fn note_attempt(&mut self, fails: bool, now: Timestamp) {
+    pub(crate) fn note_attempt(&mut self, fails: bool, now: Timestamp) {
         self.failures.take_if(|failures| now.duration_since(failures.last) > PATIENCE);
         if fails {
             self.failures.get_or_insert(Failures { first: now, last: now }).last = now;
@@ -84,22 +79,22 @@ impl Waits {
     }
 
     /// Whether one attempt after another has failed for [`PATIENCE`].
-    pub(in crate::controller) fn keeps_failing(&self) -> bool {
+    pub(crate) fn keeps_failing(&self) -> bool {
         self.failures
             .is_some_and(|failures| failures.last.duration_since(failures.first) >= PATIENCE)
     }
 
-    pub(in crate::controller) fn expire_shortest(&mut self) {
+    pub(crate) fn expire_shortest(&mut self) {
         if let Some(since) = self.since.values_mut().next() {
             *since = Timestamp::UNIX_EPOCH;
         }
     }
 
-    pub(in crate::controller) fn is_overdue(&self, wait: Wait, now: Timestamp) -> bool {
+    pub(crate) fn is_overdue(&self, wait: Wait, now: Timestamp) -> bool {
         self.since.get(&wait).is_some_and(|since| now.duration_since(*since) >= wait.deadline())
     }
 
-    pub(in crate::controller) fn time_to_deadline(&self, now: Timestamp) -> Option<Duration> {
+    pub(crate) fn time_to_deadline(&self, now: Timestamp) -> Option<Duration> {
         let left =
             self.since.iter().map(|(wait, since)| wait.deadline() - now.duration_since(*since));
         left.filter_map(|left| left.try_into().ok()).min()

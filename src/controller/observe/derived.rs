@@ -11,6 +11,7 @@ use super::node::Placement;
 use super::pod::{Membership, Pod};
 use super::source_set::SourceSet;
 use super::succession::Succession;
+use crate::base::member::{ClusterId, ClusterRecord, Config, MemberId, Starts};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::render::{
@@ -19,30 +20,29 @@ use crate::controller::render::{
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::RESTORE;
 use crate::etcd::raw::{at, items_of};
-use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts};
 
 /// The inputs, the facts that are derived from them, and the target that the mechanisms shape.
 /// Dereferences to [`Inputs`].
 #[derive(Clone, Debug)]
-pub(in crate::controller) struct Derived {
+pub(crate) struct Derived {
     inputs: Inputs,
     /// The recorded cluster. `None` before a cluster is recorded, and an error if the record can't
     /// be read.
-    pub(in crate::controller) record: Option<Result<ClusterRecord, RecordError>>,
+    pub(crate) record: Option<Result<ClusterRecord, RecordError>>,
     /// Whether a succeeding cluster has just been recorded, so that all knowledge about members is
     /// obsolete.
-    pub(in crate::controller) is_new: bool,
+    pub(crate) is_new: bool,
     /// Whether there are, or were, members of this Etcd.
-    pub(in crate::controller) has_members: bool,
+    pub(crate) has_members: bool,
     /// Why the members' present configuration can't be read. Rendering without that configuration
     /// could change the peer URLs of running members.
-    pub(in crate::controller) unreadable_config: Option<UnreadableConfig>,
-    pub(in crate::controller) target: Target,
+    pub(crate) unreadable_config: Option<UnreadableConfig>,
+    pub(crate) target: Target,
 }
 
 /// Why the record of the cluster can't be used.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(in crate::controller) enum RecordError {
+pub(crate) enum RecordError {
     #[error("it isn't this Etcd's; it is that of an earlier Etcd of this name")]
     Namesake,
     #[error(
@@ -59,7 +59,7 @@ pub(in crate::controller) enum RecordError {
     "ConfigMap {name} can't be read ({cause}), and it says how the members are registered: no \
      object is changed. If a later release wrote it, use that one"
 )]
-pub(in crate::controller) struct UnreadableConfig {
+pub(crate) struct UnreadableConfig {
     name: String,
     cause: String,
 }
@@ -74,7 +74,7 @@ impl Deref for Derived {
 
 impl Derived {
     /// Derives what follows from the inputs alone. The mechanisms shape the rest.
-    pub(in crate::controller) fn new(mut inputs: Inputs) -> Self {
+    pub(crate) fn new(mut inputs: Inputs) -> Self {
         for pod in &mut inputs.pods {
             if Safeguard::ReportsExpire.is_on() {
                 pod.expire_report(inputs.now);
@@ -122,32 +122,29 @@ impl Derived {
         derived
     }
 
-    pub(in crate::controller) fn into_etcd(self) -> Etcd {
+    pub(crate) fn into_etcd(self) -> Etcd {
         self.inputs.etcd
     }
 
     /// Returns the recorded cluster, if the record can be read.
-    pub(in crate::controller) fn cluster(&self) -> Option<ClusterId> {
+    pub(crate) fn cluster(&self) -> Option<ClusterId> {
         Some(self.record.as_ref()?.as_ref().ok()?.cluster)
     }
 
     /// Returns the ordinal of the first pod that is needed and doesn't exist.
-    pub(in crate::controller) fn missing_pod(&self) -> Option<u32> {
+    pub(crate) fn missing_pod(&self) -> Option<u32> {
         (0..self.target.pods).find(|ordinal| self.pod(*ordinal).is_none())
     }
 
     /// Whether no member runs, because `spec.replicas` is 0.
-    pub(in crate::controller) fn is_hibernated(&self) -> bool {
+    pub(crate) fn is_hibernated(&self) -> bool {
         self.etcd.spec.replicas == 0 && self.target.pods == 0
     }
 
     /// Lists who waits for what: each wanted member without a pod, and each member for whose pod
     /// `reason` returns a message. If a pod is missing or hasn't reported, adds the command that
     /// shows more.
-    pub(in crate::controller) fn waits(
-        &self,
-        reason: impl Fn(&Pod) -> Option<String>,
-    ) -> Vec<String> {
+    pub(crate) fn waits(&self, reason: impl Fn(&Pod) -> Option<String>) -> Vec<String> {
         let Etcd { namespace, name, .. } = &self.etcd;
         let wait_of = |ordinal| {
             self.pod(ordinal)
@@ -164,7 +161,7 @@ impl Derived {
 
     /// Returns the id under which the cluster lists a member whose pod reports no id: the pod may
     /// have just got another volume. The id is the last id that any pod of this name reported.
-    pub(in crate::controller) fn listed_id(&self, ordinal: u32) -> Option<MemberId> {
+    pub(crate) fn listed_id(&self, ordinal: u32) -> Option<MemberId> {
         let name = self.etcd.member(ordinal);
         let pod = self.etcd.pod_name(ordinal);
         if self
@@ -187,12 +184,12 @@ impl Derived {
     }
 
     /// Finds the StatefulSet of a source member that has to leave.
-    pub(in crate::controller) fn source_set(&self, member: &str) -> Option<&SourceSet> {
+    pub(crate) fn source_set(&self, member: &str) -> Option<&SourceSet> {
         self.source_sets.iter().find(|set| set.member == member)
     }
 
     /// Whether the member of a pod has to leave its cluster.
-    pub(in crate::controller) fn is_to_leave(&self, pod: &Pod) -> bool {
+    pub(crate) fn is_to_leave(&self, pod: &Pod) -> bool {
         let is_too_many =
             self.target.members < self.target.pods && pod.ordinal >= self.target.members;
         self.etcd.is_terminating || is_too_many
@@ -256,7 +253,7 @@ fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
 
     let unreadable = |cause| UnreadableConfig { name: name.clone(), cause };
     let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
-    crate::member::format::check_version(starts.unwrap_or_default())
+    crate::base::member::format::check_version(starts.unwrap_or_default())
         .map_err(|later| unreadable(later.to_string()))?;
     Frozen::of(&config.object, set).map(Some).map_err(unreadable)
 }

@@ -16,6 +16,7 @@ use super::related_etcd::RelatedEtcd;
 use super::setback::Setback;
 use super::source_set::SourceSet;
 use super::succession::Succession;
+use crate::base::member::{ClusterId, ClusterRecord, Config, MemberId, Report, SeenStarts};
 use crate::controller::diff::Adjustments;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
@@ -25,95 +26,94 @@ use crate::controller::render::{ETCD_IMAGE, Installation, annotation, current_re
 use crate::controller::safeguard::Safeguard;
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
-use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Report, SeenStarts};
 
 /// Begins the hint to `etcd-warden status` in a condition's message. The output of that command
 /// omits the hint.
-pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
+pub(crate) const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
 
 /// All that a decision depends on: what the API server has about an Etcd, what the administrator
 /// has set, and what became of the last writes.
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
-pub(in crate::controller) struct Inputs {
-    pub(in crate::controller) etcd: Etcd,
-    pub(in crate::controller) installation: Installation,
+pub(crate) struct Inputs {
+    pub(crate) etcd: Etcd,
+    pub(crate) installation: Installation,
     /// Every object that has a name of one of the Etcd's objects.
-    pub(in crate::controller) objects: Vec<LiveObject>,
-    pub(in crate::controller) pods: Vec<Pod>,
+    pub(crate) objects: Vec<LiveObject>,
+    pub(crate) pods: Vec<Pod>,
     /// The PVCs, by pod. The PVC of a spare member, and during a deletion every member's PVC, is
     /// listed even without a pod.
-    pub(in crate::controller) claims: BTreeMap<String, Claim>,
+    pub(crate) claims: BTreeMap<String, Claim>,
     /// The bound PVCs of all possible members, by ordinal. Looked up until the cluster is recorded.
-    pub(in crate::controller) bound_claims: BTreeMap<u32, Claim>,
+    pub(crate) bound_claims: BTreeMap<u32, Claim>,
     /// The last reports of pods that are gone, by pod.
-    pub(in crate::controller) last_reports: Vec<(String, SeenStarts)>,
+    pub(crate) last_reports: Vec<(String, SeenStarts)>,
     /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible
     /// write.
-    pub(in crate::controller) namespace_ends: bool,
+    pub(crate) namespace_ends: bool,
     /// Whether the CRD is being deleted without a confirmation. Looked up for a deletion.
-    pub(in crate::controller) definition_ends: bool,
+    pub(crate) definition_ends: bool,
     /// The `EtcdOpsTasks` about the Etcd. `None` if their CRD isn't installed.
-    pub(in crate::controller) tasks: Option<Vec<OpsTask>>,
+    pub(crate) tasks: Option<Vec<OpsTask>>,
     /// Etcds with members in the same cluster, or that join the same cluster.
-    pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
+    pub(crate) related_etcds: Vec<RelatedEtcd>,
     /// The `StatefulSets` that run source members which have to leave.
-    pub(in crate::controller) source_sets: Vec<SourceSet>,
+    pub(crate) source_sets: Vec<SourceSet>,
     /// Why a new Etcd doesn't join its source yet.
-    pub(in crate::controller) awaited_source: Option<String>,
+    pub(crate) awaited_source: Option<String>,
     /// The existing Secrets that the Etcd names or gets. `None` if the Secrets can't be read.
-    pub(in crate::controller) secrets: Option<Vec<Secret>>,
+    pub(crate) secrets: Option<Vec<Secret>>,
     /// The Etcd's Certificates of cert-manager, by name.
-    pub(in crate::controller) certificates: BTreeMap<String, Value>,
+    pub(crate) certificates: BTreeMap<String, Value>,
     /// Why a Secret or a Certificate can't be read or written.
-    pub(in crate::controller) secrets_fault: Option<String>,
+    pub(crate) secrets_fault: Option<String>,
     /// The `CronJob` of any owner that has the name of the verification job.
-    pub(in crate::controller) verification: Option<Value>,
+    pub(crate) verification: Option<Value>,
     /// Why the verification job can't be read or written.
-    pub(in crate::controller) verification_fault: Option<String>,
+    pub(crate) verification_fault: Option<String>,
     /// Whether the `ServiceAccount` that the spec names doesn't exist.
-    pub(in crate::controller) lacks_account: bool,
+    pub(crate) lacks_account: bool,
     /// Why the administrator forbids the store in the spec.
-    pub(in crate::controller) refused_store: Option<String>,
+    pub(crate) refused_store: Option<String>,
     /// Why the Etcd has no turn yet to restart members after an upgrade of etcd-warden.
-    pub(in crate::controller) upgrade_waits: Option<String>,
+    pub(crate) upgrade_waits: Option<String>,
     /// The namespace's `ResourceQuotas`. Read for autoscaling, and before an irreversible write.
-    pub(in crate::controller) quotas: Vec<Value>,
+    pub(crate) quotas: Vec<Value>,
     /// The pod templates that were tried, each with its result.
-    pub(in crate::controller) trials: Vec<(Value, Trial)>,
+    pub(crate) trials: Vec<(Value, Trial)>,
     /// The pods and PVCs of any manager, if the Etcd is or was etcd-druid's.
-    pub(in crate::controller) inventory: Option<Inventory>,
+    pub(crate) inventory: Option<Inventory>,
     /// What failed when the last decision was applied.
-    pub(in crate::controller) failures: Vec<Problem>,
-    pub(in crate::controller) setback: Option<Setback>,
-    pub(in crate::controller) waits: Waits,
-    pub(in crate::controller) adjustments: Adjustments,
-    pub(in crate::controller) now: Timestamp,
+    pub(crate) failures: Vec<Problem>,
+    pub(crate) setback: Option<Setback>,
+    pub(crate) waits: Waits,
+    pub(crate) adjustments: Adjustments,
+    pub(crate) now: Timestamp,
 }
 
 /// What exists for an Etcd, of any manager.
 #[derive(Clone, Debug, Default)]
-pub(in crate::controller) struct Inventory {
-    pub(in crate::controller) pods: Vec<Value>,
-    pub(in crate::controller) claims: Vec<Value>,
+pub(crate) struct Inventory {
+    pub(crate) pods: Vec<Value>,
+    pub(crate) claims: Vec<Value>,
     /// A pod of etcd-druid's controller.
-    pub(in crate::controller) druid: Option<String>,
+    pub(crate) druid: Option<String>,
 }
 
 impl Inputs {
     /// Returns the image of etcd that the spec, or else the administrator, names.
-    pub(in crate::controller) fn wanted_image(&self) -> Option<&str> {
+    pub(crate) fn wanted_image(&self) -> Option<&str> {
         self.installation.image(&self.etcd)
     }
 
     /// Returns the pod template of the Etcd's StatefulSet.
-    pub(in crate::controller) fn template(&self) -> Option<&Value> {
+    pub(crate) fn template(&self) -> Option<&Value> {
         Some(at(&self.stateful_set()?.object, "spec.template"))
     }
 
     /// Returns the StatefulSet. While the StatefulSet is missing, returns a substitute with the
     /// first pod as the template.
-    pub(in crate::controller) fn last_set(&self) -> Option<Cow<'_, Value>> {
+    pub(crate) fn last_set(&self) -> Option<Cow<'_, Value>> {
         if let Some(set) = self.stateful_set() {
             return Some(Cow::Borrowed(&set.object));
         }
@@ -123,18 +123,18 @@ impl Inputs {
 
     /// Returns the revision of the pod template, once the StatefulSet's controller has seen the
     /// template.
-    pub(in crate::controller) fn revision(&self) -> Option<&str> {
+    pub(crate) fn revision(&self) -> Option<&str> {
         current_revision(&self.stateful_set()?.object)
     }
 
     /// Whether a pod is of the StatefulSet's present revision.
-    pub(in crate::controller) fn is_current(&self, pod: &Pod) -> bool {
+    pub(crate) fn is_current(&self, pod: &Pod) -> bool {
         Some(pod.revision.as_str()) == self.revision()
     }
 
     /// Returns the StatefulSet's present image of etcd. If the StatefulSet was deleted, returns the
     /// image that the ConfigMap records.
-    pub(in crate::controller) fn present_image(&self) -> Option<&str> {
+    pub(crate) fn present_image(&self) -> Option<&str> {
         if let Some(set) = self.stateful_set() {
             return image(&set.object);
         }
@@ -145,27 +145,27 @@ impl Inputs {
     }
 
     /// Whether a pod has another hash in this annotation than the template.
-    pub(in crate::controller) fn differs_in(&self, pod: &Pod, hash: &str) -> bool {
+    pub(crate) fn differs_in(&self, pod: &Pod, hash: &str) -> bool {
         let Some(pod) = &pod.outdated else { return false };
         let Some(template) = self.template() else { return false };
         annotation(pod, hash) != annotation(template, hash)
     }
 
     /// Returns the node of a pod, if the node doesn't answer.
-    pub(in crate::controller) fn lost_node<'p>(&self, pod: &'p Pod) -> Option<&'p str> {
+    pub(crate) fn lost_node<'p>(&self, pod: &'p Pod) -> Option<&'p str> {
         if pod.placement.is_lost(self.now) { pod.node.as_deref() } else { None }
     }
 
     /// Checks that all pods can terminate. A pod on a lost node never terminates, and its etcd
     /// could still run.
-    pub(in crate::controller) fn check_nodes(&self) -> Result<(), LostNodes> {
+    pub(crate) fn check_nodes(&self) -> Result<(), LostNodes> {
         let nodes: BTreeSet<String> =
             self.pods.iter().filter_map(|pod| self.lost_node(pod)).map(str::to_owned).collect();
         if nodes.is_empty() { Ok(()) } else { Err(LostNodes { nodes }) }
     }
 
     /// Whether a pod is on a lost node, or can't be scheduled on a node that has the pod's volume.
-    pub(in crate::controller) fn is_stranded(&self, pod: &Pod) -> bool {
+    pub(crate) fn is_stranded(&self, pod: &Pod) -> bool {
         let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
         let finds_no_node = pod.placement == Placement::Unschedulable
             && has_volume
@@ -175,102 +175,102 @@ impl Inputs {
 
     /// Whether a stranded pod may only request too many resources. No advice may delete the volume
     /// of such a pod.
-    pub(in crate::controller) fn may_only_lack_room(&self, pod: &Pod) -> bool {
+    pub(crate) fn may_only_lack_room(&self, pod: &Pod) -> bool {
         self.is_stranded(pod)
             && pod.placement == Placement::Unschedulable
             && pod.trouble.as_deref().map(Blame::from_message) == Some(Blame::Unclear)
     }
 
     /// Returns why the last write of a kind has failed.
-    pub(in crate::controller) fn failure(&self, code: ProblemCode) -> Option<&String> {
+    pub(crate) fn failure(&self, code: ProblemCode) -> Option<&String> {
         self.failures.iter().find(|problem| problem.code == code).map(|problem| &problem.message)
     }
 
     /// Whether a time in the status lies at least `span` back.
-    pub(in crate::controller) fn is_older(&self, time: &str, span: SignedDuration) -> bool {
+    pub(crate) fn is_older(&self, time: &str, span: SignedDuration) -> bool {
         time.parse().is_ok_and(|time| self.now.duration_since(time) >= span)
     }
 
     /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a
     /// finished migration doesn't count.
-    pub(in crate::controller) fn sharing_etcd(&self) -> Option<&RelatedEtcd> {
+    pub(crate) fn sharing_etcd(&self) -> Option<&RelatedEtcd> {
         self.related_etcds.iter().find(|related| !related.has_left)
     }
 
     /// Whether a member reports this alarm.
-    pub(in crate::controller) fn has_alarm(&self, kind: &str) -> bool {
+    pub(crate) fn has_alarm(&self, kind: &str) -> bool {
         self.reports().flat_map(|report| &report.alarms).any(|alarm| alarm.kind == kind)
     }
 
     /// Lists the reports that count.
-    pub(in crate::controller) fn reports(&self) -> impl Iterator<Item = &Report> {
+    pub(crate) fn reports(&self) -> impl Iterator<Item = &Report> {
         self.pods.iter().filter_map(Pod::report)
     }
 
-    pub(in crate::controller) fn succession(&self) -> Option<Succession<'_>> {
+    pub(crate) fn succession(&self) -> Option<Succession<'_>> {
         Succession::from_etcd(&self.etcd)
     }
 
     /// Returns the number of pods, if a succession decides that number.
-    pub(in crate::controller) fn held_pods(&self) -> Option<u32> {
+    pub(crate) fn held_pods(&self) -> Option<u32> {
         self.succession()?.pods(&self.etcd)
     }
 
     /// Finds a member's pod by the member's name.
-    pub(in crate::controller) fn pod_of(&self, member: &str) -> Option<&Pod> {
+    pub(crate) fn pod_of(&self, member: &str) -> Option<&Pod> {
         self.pods.iter().find(|pod| self.etcd.member(pod.ordinal) == member)
     }
 
     /// Finds a pod by its ordinal.
-    pub(in crate::controller) fn pod(&self, ordinal: u32) -> Option<&Pod> {
+    pub(crate) fn pod(&self, ordinal: u32) -> Option<&Pod> {
         self.pods.iter().find(|pod| pod.ordinal == ordinal)
     }
 
     /// Finds an object of any owner.
-    pub(in crate::controller) fn object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
+    pub(crate) fn object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
         self.objects.iter().find(|object| object.kind == kind && object.name == name)
     }
 
     /// Finds an object of this Etcd.
-    pub(in crate::controller) fn own_object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
+    pub(crate) fn own_object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
         self.object(kind, name).filter(|object| self.owns(object))
     }
 
     /// Returns the members' present configuration. `None` if the ConfigMap is missing or can't be
     /// parsed.
-    pub(in crate::controller) fn config(&self) -> Option<Config> {
+    pub(crate) fn config(&self) -> Option<Config> {
         let found = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
         Config::read(found.object.get("data")?.get(Config::KEY)?.as_str()?).ok()
     }
 
     /// Whether a disruption may begin that nobody has requested, and that can wait.
-    pub(in crate::controller) fn is_maintenance_time(&self) -> bool {
+    pub(crate) fn is_maintenance_time(&self) -> bool {
         self.etcd.spec.maintenance_window.as_ref().is_none_or(|window| window.is_open(self.now))
     }
 
     /// Finds the record of the cluster, of any owner.
-    pub(in crate::controller) fn cluster_record(&self) -> Option<&LiveObject> {
+    pub(crate) fn cluster_record(&self) -> Option<&LiveObject> {
         self.object(Kind::ConfigMap, &ClusterRecord::name(&self.etcd.name))
     }
 
     /// Returns the cluster id in the record of any owner.
-    pub(in crate::controller) fn recorded_cluster(&self) -> Option<ClusterId> {
+    pub(crate) fn recorded_cluster(&self) -> Option<ClusterId> {
         at(&self.cluster_record()?.object, "data").get(ClusterRecord::KEY)?.as_str()?.parse().ok()
     }
 
     /// Finds the Etcd's own ConfigMap for its members.
-    pub(in crate::controller) fn config_map(&self) -> Option<&LiveObject> {
+    pub(crate) fn config_map(&self) -> Option<&LiveObject> {
         self.own_object(Kind::ConfigMap, &Config::name(&self.etcd.name))
     }
 
     /// Finds the Etcd's own StatefulSet.
-    pub(in crate::controller) fn stateful_set(&self) -> Option<&LiveObject> {
+    pub(crate) fn stateful_set(&self) -> Option<&LiveObject> {
         self.own_object(Kind::StatefulSet, &self.etcd.name)
     }
 
     /// Returns how many pods are kept although `spec.replicas` is 0, unless an operation needs the
     /// pods.
-    pub(in crate::controller) fn pods_to_stop(&self) -> Option<u32> {
+    pub(crate) fn pods_to_stop(&self) -> Option<u32> {
         if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
             return None;
         }
@@ -289,13 +289,13 @@ impl Inputs {
     }
 
     /// Whether the status lists the member of a pod.
-    pub(in crate::controller) fn lists(&self, pod: &Pod) -> bool {
+    pub(crate) fn lists(&self, pod: &Pod) -> bool {
         let name = self.etcd.member(pod.ordinal);
         self.etcd.status.members.iter().any(|member| member.name == name)
     }
 
     /// Returns what all reports and the status show about a pod's member.
-    pub(in crate::controller) fn membership(&self, pod: &Pod) -> Membership {
+    pub(crate) fn membership(&self, pod: &Pod) -> Membership {
         let is_evicted = self.member_id(pod.ordinal).is_some_and(|id| self.is_evicted(id));
         match pod.membership() {
             Membership::Left => Membership::Left,
@@ -306,7 +306,7 @@ impl Inputs {
     }
 
     /// Returns the id that a member's pod reports, or else the id in the status.
-    pub(in crate::controller) fn member_id(&self, ordinal: u32) -> Option<MemberId> {
+    pub(crate) fn member_id(&self, ordinal: u32) -> Option<MemberId> {
         self.pod(ordinal).and_then(Pod::member_id).or_else(|| self.known_id(ordinal))
     }
 
@@ -318,7 +318,7 @@ impl Inputs {
     }
 
     /// Whether another member has removed `member` at the controller's request.
-    pub(in crate::controller) fn is_evicted(&self, member: MemberId) -> bool {
+    pub(crate) fn is_evicted(&self, member: MemberId) -> bool {
         self.pods.iter().any(|pod| pod.has_evicted(member))
     }
 }

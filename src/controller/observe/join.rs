@@ -15,14 +15,14 @@ use super::derived::Derived;
 use super::inputs::Inputs;
 use super::membership::{has_only_own_members, lists_no_source_member};
 use super::pod::Pod;
+use crate::base::member::{ClusterId, Config, Report, SOURCES_LEFT_KEY, Volume};
 use crate::controller::kind::Kind;
 use crate::controller::render::source_endpoints;
 use crate::etcd::{ConditionType, OwnedBootstrap, OwnedSnapshot};
-use crate::member::{ClusterId, Config, Report, SOURCES_LEFT_KEY, Volume};
 
 /// How far a join is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Join {
+pub(crate) enum Join {
     /// Not every member is a started voter of the source's cluster yet.
     Waits {
         /// Own members that vote.
@@ -50,26 +50,26 @@ enum IncompleteJoin {
 
 impl Inputs {
     /// Whether the join is done. Only the snapshot shows that, since it is written on proof.
-    pub(in crate::controller) const fn is_joined(&self) -> bool {
+    pub(crate) const fn is_joined(&self) -> bool {
         self.etcd.status.bootstrap_with_existing_cluster.is_some()
     }
 }
 
 impl Derived {
     /// Whether the members have yet to join the source cluster that the spec names.
-    pub(in crate::controller) fn is_joining(&self) -> bool {
+    pub(crate) fn is_joining(&self) -> bool {
         self.etcd.spec.source().is_some() && !self.is_joined()
     }
 
     /// Whether the source has left. A member that joins the cluster later doesn't belong to it.
-    pub(in crate::controller) fn has_source_left(&self) -> bool {
+    pub(crate) fn has_source_left(&self) -> bool {
         self.etcd.status.holds(ConditionType::SourcesLeft)
             || (self.is_joined() && has_only_own_members(self))
     }
 
     /// Decides which source the pods are configured with. Until the join is done, that is the one
     /// in the spec.
-    pub(in crate::controller) fn shape_join(&mut self) {
+    pub(crate) fn shape_join(&mut self) {
         let in_pods = self.last_set().as_deref().and_then(source_endpoints);
         // A restored Etcd may have no status that would show a completed migration.
         let may_have_moved =
@@ -97,7 +97,7 @@ impl Derived {
     }
 
     /// Returns how far the join is. `None` if the Etcd has no source.
-    pub(in crate::controller) fn join(&self) -> Option<Join> {
+    pub(crate) fn join(&self) -> Option<Join> {
         if self.is_joined() {
             return Some(Join::Done);
         }
@@ -129,7 +129,7 @@ impl Derived {
     }
 
     /// Returns `status.bootstrapWithExistingCluster`, which is written once.
-    pub(in crate::controller) fn snapshot(&self, now: String) -> Option<OwnedSnapshot> {
+    pub(crate) fn snapshot(&self, now: String) -> Option<OwnedSnapshot> {
         match self.join()? {
             Join::Waits { .. } | Join::Unrecorded(_) => None,
             Join::Proved => {
@@ -143,12 +143,12 @@ impl Derived {
 
 impl Join {
     /// Whether the condition `BootstrappedWithExistingCluster` is `True`.
-    pub(in crate::controller) const fn is_complete(&self) -> bool {
+    pub(crate) const fn is_complete(&self) -> bool {
         matches!(self, Self::Proved | Self::Done)
     }
 
     /// Returns `status.join`, for so many wanted members.
-    pub(in crate::controller) fn summary(&self, wanted: u32) -> String {
+    pub(crate) fn summary(&self, wanted: u32) -> String {
         match self {
             Self::Waits { joined, .. } => format!("{joined}/{wanted} joined"),
             Self::Unrecorded(_) => format!("{wanted}/{wanted} joined"),
@@ -157,7 +157,7 @@ impl Join {
     }
 
     /// Returns the message of the condition.
-    pub(in crate::controller) fn message(&self, wanted: u32) -> String {
+    pub(crate) fn message(&self, wanted: u32) -> String {
         let summary = self.summary(wanted);
         match self {
             Self::Waits { why, .. } => format!("{summary}; {}", why.join("; ")),
@@ -204,7 +204,7 @@ fn joined_cluster(
 
 /// Lists the clusters that a report names: the running etcd's and the volume's, which are normally
 /// equal.
-pub fn clusters(report: &Report) -> impl Iterator<Item = ClusterId> {
+pub(crate) fn clusters(report: &Report) -> impl Iterator<Item = ClusterId> {
     let data = match report.volume {
         Volume::Data { cluster, .. } => Some(cluster),
         Volume::Empty | Volume::Unreadable(_) => None,

@@ -5,8 +5,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::inputs::Inputs;
 use super::pod::Pod;
+use crate::base::member::Listed;
 use crate::controller::safeguard::Safeguard;
-use crate::member::Listed;
 
 /// An agent checks twice in this time, so a single timeout is no partition.
 const CONFIRMED_AFTER: SignedDuration = SignedDuration::from_secs(15);
@@ -14,21 +14,21 @@ const CONFIRMED_AFTER: SignedDuration = SignedDuration::from_secs(15);
 const FOUND_WITHIN: SignedDuration = SignedDuration::from_secs(45);
 
 /// A serving member can't reach another running member.
-pub(in crate::controller) struct BrokenLink {
-    pub(in crate::controller) from: String,
-    pub(in crate::controller) to: String,
+pub(crate) struct BrokenLink {
+    pub(crate) from: String,
+    pub(crate) to: String,
     /// Whether the link has been broken for longer than a timeout or a restart explains.
-    pub(in crate::controller) is_confirmed: bool,
+    pub(crate) is_confirmed: bool,
 }
 
 impl BrokenLink {
-    pub(in crate::controller) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         format!("{} can't reach {}", self.from, self.to)
     }
 }
 
 impl Inputs {
-    pub(in crate::controller) fn broken_links(&self) -> Vec<BrokenLink> {
+    pub(crate) fn broken_links(&self) -> Vec<BrokenLink> {
         let mut links = Vec::new();
         if !Safeguard::CountLinks.is_on() {
             return links;
@@ -67,7 +67,7 @@ impl Inputs {
     }
 
     /// Names the links that have stayed broken, and their consequence.
-    pub(in crate::controller) fn explain_partition(&self) -> Option<String> {
+    pub(crate) fn explain_partition(&self) -> Option<String> {
         let links = self.broken_links();
         let confirmed: Vec<String> =
             links.iter().filter(|link| link.is_confirmed).map(BrokenLink::describe).collect();
@@ -84,7 +84,7 @@ impl Inputs {
 
     /// Whether a member is at one end of each broken link, so that all other members reach each
     /// other.
-    pub(in crate::controller) fn is_in_every_broken_link(&self, member: &str) -> bool {
+    pub(crate) fn is_in_every_broken_link(&self, member: &str) -> bool {
         let links = self.broken_links();
         !links.is_empty()
             && links

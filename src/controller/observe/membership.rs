@@ -7,28 +7,28 @@ use jiff::SignedDuration;
 
 use super::derived::Derived;
 use super::pod::Pod;
+use crate::base::member::{Listed, MemberId, quorum};
 use crate::controller::render::Others;
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::{ConditionType, OwnedMemberStatus, Reason};
-use crate::member::{Listed, MemberId, quorum};
 
 /// The role, in status, of a member that has no vote.
-pub(in crate::controller) const LEARNER: &str = "Learner";
+pub(crate) const LEARNER: &str = "Learner";
 
 /// How many voters a cluster has, and how many of the voters are available.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::controller) struct VoterCount {
-    pub(in crate::controller) available: usize,
-    pub(in crate::controller) all: usize,
+pub(crate) struct VoterCount {
+    pub(crate) available: usize,
+    pub(crate) all: usize,
 }
 
 /// Whether a member has a vote, by its role in status.
-pub(in crate::controller) fn has_vote(member: &OwnedMemberStatus) -> bool {
+pub(crate) fn has_vote(member: &OwnedMemberStatus) -> bool {
     member.role.as_deref().is_some_and(|role| role != LEARNER)
 }
 
 /// Names the wanted members that have no vote yet.
-pub(in crate::controller) fn new_members(observed: &Derived) -> impl Iterator<Item = String> + '_ {
+pub(crate) fn new_members(observed: &Derived) -> impl Iterator<Item = String> + '_ {
     let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     let listed = listed(observed);
 
@@ -54,7 +54,7 @@ fn counts_as_voter(member: &OwnedMemberStatus, listed: Option<&[Listed]>) -> boo
 
 /// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no
 /// voter reports a member list.
-pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
+pub(crate) fn other_voters(observed: &Derived) -> Vec<String> {
     if has_left_completely(observed) {
         return Vec::new();
     }
@@ -73,7 +73,7 @@ pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
 
 /// Counts the cluster's voters that don't belong to this Etcd, and how many of these voters are
 /// unhealthy.
-pub(in crate::controller) fn others(observed: &Derived) -> Others {
+pub(crate) fn others(observed: &Derived) -> Others {
     let all = match listed(observed) {
         Some(listed) if Safeguard::CountListedVoters.is_on() => {
             listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count()
@@ -86,7 +86,7 @@ pub(in crate::controller) fn others(observed: &Derived) -> Others {
 
 /// Lists the members that belong to no known Etcd, and that the join didn't name, learners first.
 /// The source's owner has added or renamed such a member since, so no change of the spec removes it.
-pub(in crate::controller) fn unnamed_members(observed: &Derived) -> Vec<&Listed> {
+pub(crate) fn unnamed_members(observed: &Derived) -> Vec<&Listed> {
     if !observed.is_joined() || observed.has_source_left() {
         return Vec::new();
     }
@@ -106,7 +106,7 @@ pub(in crate::controller) fn unnamed_members(observed: &Derived) -> Vec<&Listed>
 }
 
 /// Whether a quorum lists only members of this Etcd, and of other Etcds that weren't its source.
-pub(in crate::controller) fn lists_no_source_member(observed: &Derived) -> bool {
+pub(crate) fn lists_no_source_member(observed: &Derived) -> bool {
     let is_no_source = |member: &Listed| {
         is_own(observed, member)
             || (is_of_related_etcd(observed, member) && !is_named_by_join(observed, member))
@@ -125,7 +125,7 @@ fn is_of_related_etcd(observed: &Derived, member: &Listed) -> bool {
 
 /// Returns the names, by id, of the voters of other owners that any voter of this Etcd finds
 /// unhealthy.
-pub(in crate::controller) fn unhealthy_others(observed: &Derived) -> BTreeMap<MemberId, String> {
+pub(crate) fn unhealthy_others(observed: &Derived) -> BTreeMap<MemberId, String> {
     let unhealthy = lists(observed).flatten().filter(|member| member.unhealthy && !member.learner);
     let others = unhealthy.filter(|member| !is_own(observed, member));
     others.map(|member| (member.id, member.name.clone())).collect()
@@ -133,20 +133,20 @@ pub(in crate::controller) fn unhealthy_others(observed: &Derived) -> BTreeMap<Me
 
 /// Whether a member is down: at least one member of this Etcd has a quorum, and no such observer
 /// finds the member healthy. A member that is only busy still answers at its peer port.
-pub(in crate::controller) fn is_down(observed: &Derived, id: MemberId) -> bool {
+pub(crate) fn is_down(observed: &Derived, id: MemberId) -> bool {
     seen_in_cluster(observed).next().is_some()
         && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
 }
 
 /// Whether a member list lacks this member. etcd raises an alarm for the id 0 if it can't tell the
 /// member.
-pub(in crate::controller) fn has_departed(observed: &Derived, id: MemberId) -> bool {
+pub(crate) fn has_departed(observed: &Derived, id: MemberId) -> bool {
     id != MemberId(0) && listed(observed).is_some_and(|list| list.iter().all(|it| it.id != id))
 }
 
 /// Whether a member is dead: every voter of this Etcd has missed the member for longer than a
 /// machine needs to restart, or has itself been down for that long.
-pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
+pub(crate) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
     let has_missed = |pod: &Pod, id: MemberId| {
@@ -182,7 +182,7 @@ fn has_left_completely(observed: &Derived) -> bool {
 
 /// Whether at least one voter of this Etcd reports a member list, and all such lists have only
 /// members of this Etcd.
-pub(in crate::controller) fn has_only_own_members(observed: &Derived) -> bool {
+pub(crate) fn has_only_own_members(observed: &Derived) -> bool {
     listed(observed).is_some() && lists(observed).flatten().all(|member| is_own(observed, member))
 }
 
@@ -193,25 +193,20 @@ fn lists(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
 }
 
 /// Returns the member lists of the members that answer linearizable reads.
-pub(in crate::controller) fn seen_in_cluster(
-    observed: &Derived,
-) -> impl Iterator<Item = &[Listed]> {
+pub(crate) fn seen_in_cluster(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
     let answering = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
     answering.map(|report| report.members.as_slice())
 }
 
 /// Returns the cluster's members. The list of a voter without a quorum may be old, so it counts only
 /// if no other voter reports a list.
-pub(in crate::controller) fn listed(observed: &Derived) -> Option<&[Listed]> {
+pub(crate) fn listed(observed: &Derived) -> Option<&[Listed]> {
     seen_in_cluster(observed).find(|list| !list.is_empty()).or_else(|| lists(observed).next())
 }
 
 /// Counts all voters, and the available voters apart from `without`. An own voter counts by its
 /// pod, since the other members take a while to notice that a pod is gone.
-pub(in crate::controller) fn count_voters(
-    observed: &Derived,
-    without: Option<&str>,
-) -> Option<VoterCount> {
+pub(crate) fn count_voters(observed: &Derived, without: Option<&str>) -> Option<VoterCount> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
     let is_there = |voter: &&Listed| match observed.pod_of(&voter.name) {
         _ if !is_own(observed, voter) => !voter.unhealthy,
@@ -224,16 +219,16 @@ pub(in crate::controller) fn count_voters(
 }
 
 /// Counts the voters, if too few voters are available for a quorum.
-pub(in crate::controller) fn missing_quorum(observed: &Derived) -> Option<VoterCount> {
+pub(crate) fn missing_quorum(observed: &Derived) -> Option<VoterCount> {
     count_voters(observed, None).filter(|voters| voters.available < quorum(voters.all))
 }
 
 /// Whether a member answers linearizable reads, and enough voters are available for a quorum.
-pub(in crate::controller) fn has_quorum(observed: &Derived) -> bool {
+pub(crate) fn has_quorum(observed: &Derived) -> bool {
     observed.pods.iter().any(Pod::proves_quorum) && missing_quorum(observed).is_none()
 }
 
-pub(in crate::controller) fn is_own(observed: &Derived, listed: &Listed) -> bool {
+pub(crate) fn is_own(observed: &Derived, listed: &Listed) -> bool {
     let is_id = |id: &str| id == listed.id.to_string();
     let mut known = observed.etcd.status.members.iter();
     let mut reported = observed.pods.iter().filter_map(Pod::member_id);
@@ -244,7 +239,7 @@ pub(in crate::controller) fn is_own(observed: &Derived, listed: &Listed) -> bool
 }
 
 /// Whether the pods have had no quorum for longer than a restart or an election takes.
-pub(in crate::controller) fn has_lost_quorum(observed: &Derived) -> bool {
+pub(crate) fn has_lost_quorum(observed: &Derived) -> bool {
     let Some(ready) = observed.etcd.status.find(ConditionType::Ready) else { return false };
     let had_no_quorum = ready.reason == Reason::QuorumLost || ready.reason == Reason::NotQuorateYet;
     had_no_quorum

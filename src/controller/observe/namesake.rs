@@ -14,7 +14,7 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::{at, items_of};
 
 /// Whether the controller has created an object for an Etcd of this name, with any UID.
-pub(in crate::controller) fn was_created_for(object: &Value, etcd: &Etcd) -> bool {
+pub(crate) fn was_created_for(object: &Value, etcd: &Etcd) -> bool {
     let label = |key: &str| at(object, "metadata.labels").get(key).and_then(Value::as_str);
     match annotation(object, BELONGS_TO) {
         Some(uid) if uid == etcd.uid => true,
@@ -25,7 +25,7 @@ pub(in crate::controller) fn was_created_for(object: &Value, etcd: &Etcd) -> boo
 
 impl Inputs {
     /// Whether an object is this Etcd's, or is about to be adopted.
-    pub(in crate::controller) fn owns(&self, live: &LiveObject) -> bool {
+    pub(crate) fn owns(&self, live: &LiveObject) -> bool {
         if live.belongs_to(&self.etcd.uid) {
             return true;
         }
@@ -36,7 +36,7 @@ impl Inputs {
 
     /// Names an immutable field in which the earlier Etcd differed. With this spec, the earlier
     /// members would get other names, or other volumes.
-    pub(in crate::controller) fn difference_from_namesake(&self) -> Option<String> {
+    pub(crate) fn difference_from_namesake(&self) -> Option<String> {
         if let Some(config) = self.config()
             && config.owner.member_name_prefix != self.etcd.spec.member_name_prefix
         {

@@ -14,7 +14,7 @@ const REMOVED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
 /// Where a pod is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::controller) enum Placement {
+pub(crate) enum Placement {
     #[default]
     Usual,
     /// The pod's node has stopped reporting.
@@ -90,14 +90,14 @@ impl Blame {
 }
 
 /// The advice for a pod that may be unschedulable only because of its spec.
-pub(in crate::controller) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the \
+pub(crate) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the \
     memory or CPU request in spec.etcd.resources, or check spec.schedulingConstraints. If its node \
     is lost, see docs/lost-nodes.md";
 
 /// Nodes that don't answer, and whose pods can't end until a person fences the nodes.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", how_to_fence(.nodes.iter().map(String::as_str)))]
-pub(in crate::controller) struct LostNodes {
+pub(crate) struct LostNodes {
     pub(super) nodes: BTreeSet<String>,
 }
 
@@ -111,7 +111,7 @@ pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Stri
 }
 
 /// Returns the command that gives a member a new volume.
-pub(in crate::controller) fn command_to_replace(etcd: &Etcd, member: &str) -> String {
+pub(crate) fn command_to_replace(etcd: &Etcd, member: &str) -> String {
     format!(
         "etcd-warden replace-member {} {member} -n {} --delete-volume",
         etcd.name, etcd.namespace
@@ -120,11 +120,7 @@ pub(in crate::controller) fn command_to_replace(etcd: &Etcd, member: &str) -> St
 
 /// Returns the command that deletes a member's PVC and its pod. A pod on a lost node ends only by
 /// force.
-pub(in crate::controller) fn command_to_delete(
-    etcd: &Etcd,
-    pod: &str,
-    placement: Placement,
-) -> String {
+pub(crate) fn command_to_delete(etcd: &Etcd, pod: &str, placement: Placement) -> String {
     let force = if placement == Placement::Lost { " --force" } else { "" };
     format!("kubectl delete pvc/{} pod/{pod} -n {}{force}", claim_name(etcd, pod), etcd.namespace)
 }

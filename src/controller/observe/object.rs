@@ -11,7 +11,7 @@ use crate::etcd::raw::at;
 
 /// An object that exists in the API server.
 #[derive(Clone, Debug, PartialEq)]
-pub struct LiveObject {
+pub(crate) struct LiveObject {
     /// The object's kind.
     pub kind: Kind,
     /// The object's name.
@@ -25,7 +25,7 @@ pub struct LiveObject {
 }
 
 impl LiveObject {
-    pub(in crate::controller) fn read(kind: Kind, object: DynamicObject) -> Self {
+    pub(crate) fn read(kind: Kind, object: DynamicObject) -> Self {
         // The objects in a list don't name their kind.
         let types =
             TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
@@ -41,24 +41,24 @@ impl LiveObject {
     }
 
     /// Returns `spec.replicas` of a StatefulSet.
-    pub(in crate::controller) fn replicas(&self) -> Option<u32> {
+    pub(crate) fn replicas(&self) -> Option<u32> {
         // Unlike the whole spec, the part that a Scale has is quick to read.
         ScaleSpec::deserialize(self.object.get("spec")?).ok()?.replicas?.try_into().ok()
     }
 
     /// Returns how many pods a StatefulSet keeps. The StatefulSet is about to delete any further
     /// pods.
-    pub(in crate::controller) fn kept_pods(&self) -> u32 {
+    pub(crate) fn kept_pods(&self) -> u32 {
         if self.is_terminating { 0 } else { self.replicas().unwrap_or_default() }
     }
 
     /// Whether a ConfigMap has this key.
-    pub(in crate::controller) fn has_key(&self, key: &str) -> bool {
+    pub(crate) fn has_key(&self, key: &str) -> bool {
         at(&self.object, "data").get(key).is_some()
     }
 
     /// Whether the object was created for the Etcd with this UID.
-    pub fn belongs_to(&self, uid: &str) -> bool {
+    pub(crate) fn belongs_to(&self, uid: &str) -> bool {
         annotation(&self.object, BELONGS_TO) == Some(uid)
     }
 }

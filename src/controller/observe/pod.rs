@@ -8,16 +8,16 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::node::Placement;
-use crate::controller::observe::claim::Claim;
-use crate::controller::safeguard::Safeguard;
-use crate::member::stamp::Stamp;
-use crate::member::{
+use crate::base::member::stamp::Stamp;
+use crate::base::member::{
     BackupReport, BootstrapPermit, MemberId, Report, Role, SecurityReport, TaskResult, Usage,
     Volume, WaitReason,
 };
+use crate::controller::observe::claim::Claim;
+use crate::controller::safeguard::Safeguard;
 
 /// Label with the revision of a StatefulSet that a pod is of.
-pub(in crate::controller) const REVISION: &str = "controller-revision-hash";
+pub(crate) const REVISION: &str = "controller-revision-hash";
 
 /// A member's pod.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -39,9 +39,9 @@ pub(crate) struct Pod {
     /// The revision of the StatefulSet from which the pod was created.
     pub(crate) revision: String,
     /// The pod's PVC, once the PVC is observed.
-    pub(in crate::controller) claim: Option<Claim>,
+    pub(crate) claim: Option<Claim>,
     /// A time by which the pod had mounted its volume. `None` until the volume is mounted.
-    pub(in crate::controller) mounted_by: Option<Timestamp>,
+    pub(crate) mounted_by: Option<Timestamp>,
     /// The whole pod object, if the pod isn't of the StatefulSet's present revision.
     pub(crate) outdated: Option<Value>,
     /// The bootstrap permit in the pod's annotation.
@@ -54,7 +54,7 @@ pub(crate) struct Pod {
     pub(crate) task_requested: Option<String>,
     /// The occasion on which the agent is to compare the members. Unlike a task, a comparison keeps
     /// nothing else waiting.
-    pub(in crate::controller) comparison_requested: Option<String>,
+    pub(crate) comparison_requested: Option<String>,
     /// The occasion of the last snapshot that was requested of the backup process.
     pub(crate) snapshot_requested: Option<String>,
     pub(crate) created: Option<Timestamp>,
@@ -63,20 +63,20 @@ pub(crate) struct Pod {
     /// The report of the backup process.
     pub(crate) backup: Option<BackupReport>,
     /// The names in etcd of the members that the report lists under an alias.
-    pub(in crate::controller) real_names: BTreeMap<MemberId, String>,
-    pub(in crate::controller) node: Option<String>,
-    pub(in crate::controller) placement: Placement,
+    pub(crate) real_names: BTreeMap<MemberId, String>,
+    pub(crate) node: Option<String>,
+    pub(crate) placement: Placement,
     /// When the pod last became ready, by the node's clock.
-    pub(in crate::controller) ready_since: Option<Timestamp>,
+    pub(crate) ready_since: Option<Timestamp>,
     /// The whole pod, with what admission has added to the template.
-    pub(in crate::controller) whole: Arc<Value>,
+    pub(crate) whole: Arc<Value>,
     /// Whether a `VerticalPodAutoscaler` decides the pod's requests.
-    pub(in crate::controller) has_vertical_autoscaler: bool,
+    pub(crate) has_vertical_autoscaler: bool,
 }
 
 /// The bootstrap permit in a pod's annotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HeldPermit {
+pub(crate) enum HeldPermit {
     /// A permit.
     Valid(BootstrapPermit),
     /// An annotation that can't be parsed as a permit.
@@ -85,7 +85,7 @@ pub enum HeldPermit {
 
 /// The report in a pod's annotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum ReportState {
+pub(crate) enum ReportState {
     /// The agent hasn't reported yet.
     #[default]
     Missing,
@@ -106,7 +106,7 @@ pub enum ReportState {
 
 impl ReportState {
     /// Whether the present container has written a report that doesn't count.
-    pub(in crate::controller) const fn is_rejected(&self) -> bool {
+    pub(crate) const fn is_rejected(&self) -> bool {
         matches!(self, Self::Invalid(_) | Self::Expired { .. })
     }
 }
@@ -144,7 +144,7 @@ impl Membership {
 impl Pod {
     /// Whether the pod is ready, and its report is invalid. The cluster may well have a quorum
     /// then.
-    pub(in crate::controller) const fn serves_without_report(&self) -> bool {
+    pub(crate) const fn serves_without_report(&self) -> bool {
         self.is_ready && self.report_state.is_rejected()
     }
 
@@ -172,7 +172,7 @@ impl Pod {
     }
 
     /// Whether the mounted PVC is being deleted, or is gone.
-    pub(in crate::controller) fn has_deleted_claim(&self) -> bool {
+    pub(crate) fn has_deleted_claim(&self) -> bool {
         let is_deleted = match &self.claim {
             Some(claim) => claim.is_deleted,
             None => self.mounted_by.is_some(),
@@ -181,7 +181,7 @@ impl Pod {
     }
 
     /// Whether a member's data exists only as long as this pod does.
-    pub(in crate::controller) fn keeps_deleted_claim(&self) -> bool {
+    pub(crate) fn keeps_deleted_claim(&self) -> bool {
         let stays = !self.is_terminating && self.placement != Placement::Unschedulable;
         let is_empty = self
             .report()
@@ -206,17 +206,17 @@ impl Pod {
     }
 
     /// Returns what the agent reports about TLS and authentication.
-    pub(in crate::controller) fn security(&self) -> Option<&SecurityReport> {
+    pub(crate) fn security(&self) -> Option<&SecurityReport> {
         Some(&self.report()?.security)
     }
 
     /// Returns what the member uses. All values are unknown without a current report.
-    pub(in crate::controller) fn usage(&self) -> Usage {
+    pub(crate) fn usage(&self) -> Usage {
         self.report().map(|report| report.usage).unwrap_or_default()
     }
 
     /// Returns the stamp of a current or an expired report, or else an empty stamp.
-    pub(in crate::controller) fn stamp(&self) -> &Stamp {
+    pub(crate) fn stamp(&self) -> &Stamp {
         static EMPTY: LazyLock<Stamp> = LazyLock::new(Stamp::default);
 
         match &self.report_state {
@@ -227,18 +227,18 @@ impl Pod {
     }
 
     /// Says why the member doesn't use the certificates in the Secrets.
-    pub(in crate::controller) fn rejected_certificates(&self) -> Option<String> {
+    pub(crate) fn rejected_certificates(&self) -> Option<String> {
         let why = self.security()?.rejected.as_ref()?;
         Some(format!("{} keeps its former certificates: {why}", self.name))
     }
 
     /// Says with which peer the member has no TLS handshake.
-    pub(in crate::controller) fn failed_handshake(&self) -> Option<&String> {
+    pub(crate) fn failed_handshake(&self) -> Option<&String> {
         self.security()?.handshake.as_ref()
     }
 
     /// Returns the member's reported id.
-    pub(in crate::controller) fn member_id(&self) -> Option<MemberId> {
+    pub(crate) fn member_id(&self) -> Option<MemberId> {
         self.report()?.id
     }
 
@@ -248,7 +248,7 @@ impl Pod {
     }
 
     /// Returns the reported minor version of etcd.
-    pub(in crate::controller) fn minor(&self) -> Option<crate::etcd::Minor> {
+    pub(crate) fn minor(&self) -> Option<crate::etcd::Minor> {
         crate::etcd::Minor::of_version(self.report()?.etcd_version.as_deref()?)
     }
 
@@ -305,13 +305,13 @@ impl Pod {
     }
 
     /// Returns the occasion of a task for which the agent has reported no result yet.
-    pub(in crate::controller) fn open_task(&self) -> Option<&str> {
+    pub(crate) fn open_task(&self) -> Option<&str> {
         self.task_requested.as_deref().filter(|occasion| self.result_of(occasion).is_none())
     }
 
     /// Whether the pod runs no etcd because an alarm, or the size of the database, keeps the member
     /// from joining.
-    pub(in crate::controller) fn awaits_alarm(&self) -> bool {
+    pub(crate) fn awaits_alarm(&self) -> bool {
         let is_blocked =
             matches!(self.wait_reason(), Some(WaitReason::Unhealthy | WaitReason::Space));
         !self.is_ready && self.role().is_none() && is_blocked
@@ -350,7 +350,7 @@ impl Pod {
     }
 
     /// Whether the agent reports a member's data on the pod's volume.
-    pub(in crate::controller) fn has_data(&self) -> bool {
+    pub(crate) fn has_data(&self) -> bool {
         self.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }))
     }
 
@@ -414,7 +414,7 @@ impl Pod {
     }
 
     /// Explains why the member isn't a ready voter.
-    pub(in crate::controller) fn explain_unready(&self) -> String {
+    pub(crate) fn explain_unready(&self) -> String {
         self.waits_for().unwrap_or_else(|| format!("{} is not ready", self.name))
     }
 }

@@ -10,7 +10,7 @@ use crate::etcd::raw::{at, items_of};
 
 /// Amounts in thousandths, by a quota's name for the resource, such as `requests.cpu`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::controller) struct QuotaDemand(pub(super) BTreeMap<String, u64>);
+pub(crate) struct QuotaDemand(pub(super) BTreeMap<String, u64>);
 
 impl<'a> FromIterator<(&'a str, &'a str)> for QuotaDemand {
     fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(all: I) -> Self {
@@ -40,7 +40,7 @@ fn entries(list: &Value) -> impl Iterator<Item = (&str, &str)> {
 
 impl QuotaDemand {
     /// Returns the demand of a pod, or of a pod template.
-    pub(in crate::controller) fn from_pod(pod: &Value) -> Self {
+    pub(crate) fn from_pod(pod: &Value) -> Self {
         let mut running = Self::from_iter([("pods", "1")]);
         let mut peak = Self::default();
         for container in items_of(at(pod, "spec.initContainers")) {
@@ -72,7 +72,7 @@ impl QuotaDemand {
         Self(amounts)
     }
 
-    pub(in crate::controller) fn get(&self, name: &str) -> u64 {
+    pub(crate) fn get(&self, name: &str) -> u64 {
         self.0.get(name).copied().unwrap_or_default()
     }
 
@@ -89,21 +89,17 @@ impl QuotaDemand {
 }
 
 /// What a quota leaves of one resource.
-pub(in crate::controller) struct QuotaRoom<'a> {
-    pub(in crate::controller) quota: &'a str,
-    pub(in crate::controller) resource: String,
+pub(crate) struct QuotaRoom<'a> {
+    pub(crate) quota: &'a str,
+    pub(crate) resource: String,
     /// In thousandths.
-    pub(in crate::controller) free: u64,
+    pub(crate) free: u64,
     /// Whether the quota applies to the next pods, and to no present pod.
     pub(super) is_new: bool,
 }
 
 /// Lists what the quotas leave for an admitted pod, once the pods in `gone` are deleted.
-pub(in crate::controller) fn rooms<'a>(
-    quotas: &'a [Value],
-    pod: &Value,
-    gone: &[&Value],
-) -> Vec<QuotaRoom<'a>> {
+pub(crate) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &[&Value]) -> Vec<QuotaRoom<'a>> {
     let mut all = Vec::new();
     for quota in quotas.iter().filter(|quota| covers(quota, pod)) {
         let counted: Vec<&Value> = gone.iter().copied().filter(|pod| covers(quota, pod)).collect();
@@ -165,7 +161,7 @@ fn crosses_namespaces(pod: &Value) -> bool {
 
 /// A quota's rejection of a pod, which names only the exceeded resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) struct QuotaRejection {
+pub(crate) struct QuotaRejection {
     quota: String,
     pub(super) requested: QuotaDemand,
     used: QuotaDemand,
@@ -174,7 +170,7 @@ pub(in crate::controller) struct QuotaRejection {
 
 impl QuotaRejection {
     /// Parses the API server's message. The API server has no structured form of the rejection.
-    pub(in crate::controller) fn read(error: &str) -> Option<Self> {
+    pub(crate) fn read(error: &str) -> Option<Self> {
         let (_, rest) = error.split_once("exceeded quota: ")?;
         let (quota, rest) = rest.split_once(", requested: ")?;
         let (requested, rest) = rest.split_once(", used: ")?;
@@ -211,7 +207,7 @@ impl QuotaRejection {
 
 /// What the API server has said about a pod that nothing but a quota hinders.
 #[derive(Clone, Debug, PartialEq)]
-pub(in crate::controller) enum PodVerdict {
+pub(crate) enum PodVerdict {
     /// The pod would be created in this form.
     Admitted(Value),
     /// A quota rejects the pod, which may change when the replaced pod is gone.
@@ -223,7 +219,7 @@ pub(in crate::controller) enum PodVerdict {
 /// Why a tried pod can't be created or started. `title` is the kind and name of a Secret or a
 /// ConfigMap.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub(in crate::controller) enum TrialError {
+pub(crate) enum TrialError {
     #[error("{title} doesn't exist")]
     MissingObject { title: String },
     #[error("{title} has no key {key}")]
@@ -237,10 +233,10 @@ pub(in crate::controller) enum TrialError {
 }
 
 /// The result of trying a pod.
-pub(in crate::controller) type Trial = Result<PodVerdict, TrialError>;
+pub(crate) type Trial = Result<PodVerdict, TrialError>;
 
 /// Writes bytes as a quantity, in the largest unit that is exact.
-pub(in crate::controller) fn quantity(bytes: u64) -> String {
+pub(crate) fn quantity(bytes: u64) -> String {
     for (bits, unit) in [(30, "Gi"), (20, "Mi"), (10, "Ki")] {
         if bytes.trailing_zeros() >= bits {
             return format!("{}{unit}", bytes >> bits);

@@ -12,16 +12,16 @@ use serde_json::Value;
 
 use super::node::{Placement, condition};
 use super::pod::{HeldPermit, Pod, REVISION, ReportState};
-use crate::controller::etcd::Etcd;
-use crate::controller::observe::claim::Claim;
-use crate::etcd::desired::CONTAINER;
-use crate::member::format::decode;
-use crate::member::stamp::VALID;
-use crate::member::{
+use crate::base::member::format::decode;
+use crate::base::member::stamp::VALID;
+use crate::base::member::{
     BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, EVICTION_REQUEST, EvictionRequest,
     MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SnapshotRequest,
     TASK_REQUEST, TaskRequest, WaitReason, Waiting,
 };
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::claim::Claim;
+use crate::etcd::desired::CONTAINER;
 
 impl ReportState {
     /// An agent that reports under the former annotation can't read a permit. Such a pod is
@@ -45,7 +45,7 @@ impl Pod {
 
     /// Reads a pod with the controller's labels. While the StatefulSet is recreated, the pods have
     /// the former owner, no owner, or the next owner.
-    pub(in crate::controller) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
+    pub(crate) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
         Self::read_if(whole, etcd, |owner| {
             owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
         })
@@ -69,7 +69,7 @@ impl Pod {
         let ordinal =
             crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
         let annotation =
-            |key: &str| crate::member::find_annotation(metadata.annotations.as_ref(), key);
+            |key: &str| crate::base::member::find_annotation(metadata.annotations.as_ref(), key);
         let present_report = pod.annotations().get(MEMBER_REPORT);
         let started = container(pod).and_then(running_since);
 
@@ -127,14 +127,14 @@ impl Pod {
         Some(read)
     }
 
-    pub(in crate::controller) fn set_task(&mut self, mut request: Option<TaskRequest>) {
+    pub(crate) fn set_task(&mut self, mut request: Option<TaskRequest>) {
         let comparison = request.take_if(|request| request.task.is_comparison());
         self.comparison_requested = comparison.map(|request| request.occasion);
         self.task_requested = request.map(|request| request.occasion);
     }
 
     /// Renames the source members in the report to their names in the spec.
-    pub(in crate::controller) fn use_aliases(&mut self, etcd: &Etcd) {
+    pub(crate) fn use_aliases(&mut self, etcd: &Etcd) {
         let ReportState::Current(report) = &mut self.report_state else { return };
         let recorded = etcd
             .status
@@ -157,7 +157,7 @@ impl Pod {
 
     /// Returns how much longer the report counts. `None` if there is no current report, or the
     /// report has no time.
-    pub(in crate::controller) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
+    pub(crate) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
         Some(VALID - now.duration_since(self.report()?.stamp.time()?))
     }
 
@@ -180,7 +180,7 @@ impl Pod {
 
     /// Forgets what a pod on a lost node has reported about the cluster. etcd may still run on that
     /// node.
-    pub(in crate::controller) fn lose_node(&mut self, node: &str) {
+    pub(crate) fn lose_node(&mut self, node: &str) {
         self.trouble = Some(format!("is on the node {node}, which doesn't answer"));
         if let ReportState::Current(report) = &mut self.report_state {
             report.role = None;
@@ -194,7 +194,7 @@ impl Pod {
 
     /// Sets the PVC that the pod's spec names, unless the PVC was created after the pod had mounted
     /// an earlier PVC.
-    pub(in crate::controller) fn set_claim(&mut self, claim: Option<Claim>) {
+    pub(crate) fn set_claim(&mut self, claim: Option<Claim>) {
         self.claim =
             claim.filter(|claim| self.mounted_by.is_none() || claim.created <= self.mounted_by);
     }

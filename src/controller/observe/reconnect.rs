@@ -10,7 +10,7 @@ use super::{Inputs, Pod};
 impl Inputs {
     /// Returns how much longer clients may need to find a ready member. A node whose clock is far
     /// ahead delays nothing.
-    pub(in crate::controller) fn time_to_reconnect(&self, pod: &Pod) -> Option<Duration> {
+    pub(crate) fn time_to_reconnect(&self, pod: &Pod) -> Option<Duration> {
         let passed = self.now.duration_since(pod.ready_since?).unsigned_abs();
         let left = self.installation.platform.reconnect_time.saturating_sub(passed);
         (!left.is_zero() && self.pods.len() > 1).then_some(left)
@@ -18,7 +18,7 @@ impl Inputs {
 
     /// Whether a serving cluster has got a pod, at most `within` ago, that clients may not have
     /// found yet.
-    pub(in crate::controller) fn has_unfound_pod(&self, within: SignedDuration) -> bool {
+    pub(crate) fn has_unfound_pod(&self, within: SignedDuration) -> bool {
         if self.installation.platform.reconnect_time.is_zero() {
             return false;
         }

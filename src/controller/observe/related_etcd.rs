@@ -8,48 +8,48 @@ use super::absence::{Absence, absences_of_other_etcd};
 use super::connection::MemberIds;
 use super::object::LiveObject;
 use super::pod::Pod;
+use crate::base::member::Config;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::ConditionType;
-use crate::member::Config;
 
 /// Another Etcd whose members are in the same cluster, or join that cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::controller) struct RelatedEtcd {
+pub(crate) struct RelatedEtcd {
     /// Namespace and name, for messages.
-    pub(in crate::controller) etcd: String,
+    pub(crate) etcd: String,
     /// The peer URLs of the members that have an id, by name.
-    pub(in crate::controller) members: BTreeMap<String, Vec<String>>,
-    pub(in crate::controller) absences: Vec<Absence>,
+    pub(crate) members: BTreeMap<String, Vec<String>>,
+    pub(crate) absences: Vec<Absence>,
     /// The members that can't join while an alarm is raised.
-    pub(in crate::controller) await_alarm: Vec<String>,
+    pub(crate) await_alarm: Vec<String>,
     /// Whether the Etcd holds evictions back. `None` if the Etcd can't, or if no eviction could
     /// take a voter.
-    pub(in crate::controller) hold: Option<Hold>,
+    pub(crate) hold: Option<Hold>,
     /// Whether the Etcd runs no member, and no member is about to join: the state of the old Etcd
     /// after a migration.
-    pub(in crate::controller) has_left: bool,
+    pub(crate) has_left: bool,
     /// `None` if the Etcd can't be read.
-    pub(in crate::controller) ids: Option<MemberIds>,
+    pub(crate) ids: Option<MemberIds>,
     /// The names of the members in the Etcd's status.
-    pub(in crate::controller) names: Vec<String>,
+    pub(crate) names: Vec<String>,
     /// The members in the status for which the Etcd runs no pod any more.
-    pub(in crate::controller) stopped: Vec<String>,
+    pub(crate) stopped: Vec<String>,
     /// The members whose PVCs are deleted.
-    pub(in crate::controller) endangered: Vec<String>,
+    pub(crate) endangered: Vec<String>,
     /// The members that answer linearizable reads.
-    pub(in crate::controller) serving: Vec<String>,
-    pub(in crate::controller) namespace: String,
-    pub(in crate::controller) is_terminating: bool,
+    pub(crate) serving: Vec<String>,
+    pub(crate) namespace: String,
+    pub(crate) is_terminating: bool,
     /// Whether the Etcd has members that leave the cluster when the Etcd is deleted.
-    pub(in crate::controller) is_joiner: bool,
+    pub(crate) is_joiner: bool,
 }
 
 impl RelatedEtcd {
     /// Derives the facts from the Etcd's pods, `PodDisruptionBudget` and StatefulSet. The pods must
     /// have been read last.
-    pub(in crate::controller) fn new(
+    pub(crate) fn new(
         etcd: &Etcd,
         config: Option<&Config>,
         pods: &[Pod],
@@ -99,7 +99,7 @@ fn effective_hold(etcd: &Etcd, pods: &[Pod], budget: &Value) -> Option<Hold> {
 }
 
 /// Returns the candidates that are in an Etcd's cluster, or join that cluster.
-pub(in crate::controller) fn connected(
+pub(crate) fn connected(
     etcd: &Etcd,
     pods: &[Pod],
     mut candidates: Vec<RelatedEtcd>,

@@ -6,27 +6,27 @@ use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
 
 /// The kind of operation for volumes of another class or size.
-pub(in crate::controller) const REPLACE_VOLUMES: &str = "replaceVolumes";
+pub(crate) const REPLACE_VOLUMES: &str = "replaceVolumes";
 /// The kind of operation for deleted PVCs.
-pub(in crate::controller) const RESCUE_VOLUMES: &str = "rescueVolumes";
+pub(crate) const RESCUE_VOLUMES: &str = "rescueVolumes";
 
-pub(in crate::controller) fn is_under_way(operation: &Operation) -> bool {
+pub(crate) fn is_under_way(operation: &Operation) -> bool {
     operation.is_active() && [REPLACE_VOLUMES, RESCUE_VOLUMES].contains(&operation.kind.as_str())
 }
 
 /// Returns the first `replaceVolumes` or `rescueVolumes` that hasn't ended.
-pub(in crate::controller) fn find_replacement(etcd: &Etcd) -> Option<&Operation> {
+pub(crate) fn find_replacement(etcd: &Etcd) -> Option<&Operation> {
     etcd.status.operations.iter().find(|operation| is_under_way(operation))
 }
 
 /// Whether a spare member joins first. A rescue must also work where no further pod finds a node,
 /// so a rescue avoids the spare member if possible.
-pub(in crate::controller) fn needs_spare(etcd: &Etcd, operation: &Operation) -> bool {
+pub(crate) fn needs_spare(etcd: &Etcd, operation: &Operation) -> bool {
     operation.kind == REPLACE_VOLUMES || (1..3).contains(&etcd.spec.replicas)
 }
 
 /// Returns the ordinal of the spare member while that member leaves.
-pub(in crate::controller) fn spare_member(etcd: &Etcd) -> Option<u32> {
+pub(crate) fn spare_member(etcd: &Etcd) -> Option<u32> {
     let operation = find_replacement(etcd)?;
     if !operation.is_at(&[OpStage::Retire]) {
         return None;

@@ -20,11 +20,11 @@ const RESIZE_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 /// The revision of a pod that is being resized. If the spec returns to the pod's original revision,
 /// the pod must not count as updated.
-pub(in crate::controller) const RESIZING: &str = "resizing";
+pub(crate) const RESIZING: &str = "resizing";
 
 /// What a pod needs to match the present template.
 #[derive(Clone, Debug, PartialEq)]
-pub(in crate::controller) enum Resize {
+pub(crate) enum Resize {
     /// The pod has to be replaced.
     Impossible,
     /// These containers need other resources. Each entry has a name and resources, in the form of a
@@ -40,7 +40,7 @@ pub(in crate::controller) enum Resize {
 type Sizes<'a> = BTreeMap<(&'static str, &'static str), &'a str>;
 
 /// Compares a pod of an earlier revision with the present template of its StatefulSet.
-pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) -> Resize {
+pub(crate) fn resize(observed: &Derived, pod: &Pod, set: &Value) -> Resize {
     let Some(live) = &pod.outdated else { return Resize::Impossible };
     let Some(template) = set.pointer("/spec/template") else { return Resize::Impossible };
     if pod.is_terminating || observed.failure(ProblemCode::ResizeUnsupported).is_some() {
@@ -81,7 +81,7 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
 }
 
 /// Whether the node of a ready pod has yet to resize the pod.
-pub(in crate::controller) fn is_being_resized(observed: &Derived, pod: &Pod) -> bool {
+pub(crate) fn is_being_resized(observed: &Derived, pod: &Pod) -> bool {
     if !pod.is_ready || pod.revision != RESIZING {
         return false;
     }

@@ -8,6 +8,14 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::inputs::Inputs;
+use crate::base::member::security::UnusablePassword;
+use crate::base::member::security::{ROOT, TOKEN_KEY, without_line_end};
+use crate::base::member::users::Users;
+use crate::base::member::{Config, PasswordRef};
+use crate::base::pki::check::{Flaw, KeyMaterial};
+use crate::base::pki::cluster::ClusterCa;
+use crate::base::pki::fingerprints;
+use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Protection, Side, binding_host, overlapping_cas};
 use crate::controller::render::users::InvalidUser;
@@ -15,21 +23,13 @@ use crate::controller::render::users::{binding_of_source, wanted_users};
 use crate::controller::secret::Secret;
 use crate::etcd::MemberUrl;
 use crate::etcd::desired::{Holder, Issuer, OwnSecret, Port, SecretNames};
-use crate::member::security::UnusablePassword;
-use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
-use crate::member::users::Users;
-use crate::member::{Config, PasswordRef};
-use crate::pki::check::{Flaw, KeyMaterial};
-use crate::pki::cluster::ClusterCa;
-use crate::pki::fingerprints;
-use crate::text::sha256;
 
-pub(in crate::controller) const CERTIFICATE: &str = "tls.crt";
-pub(in crate::controller) const KEY: &str = "tls.key";
+pub(crate) const CERTIFICATE: &str = "tls.crt";
+pub(crate) const KEY: &str = "tls.key";
 
 /// Why the members can't use a Secret.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(in crate::controller) enum SecretError {
+pub(crate) enum SecretError {
     #[error("the Secrets can't be read")]
     Unreadable,
     #[error("the Secret {secret} doesn't exist")]
@@ -75,10 +75,7 @@ impl SecretError {
 }
 
 /// Names the Secrets that a decision depends on. `present` is what the pods have.
-pub(in crate::controller) fn secret_names(
-    etcd: &Etcd,
-    present: Option<&Protection>,
-) -> BTreeSet<String> {
+pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSet<String> {
     let desired = etcd.desired();
     let wanted = Protection::wanted(etcd);
     let mut names = BTreeSet::new();
@@ -138,18 +135,18 @@ fn matches_no_pod(hosts: &[String], pod: &str) -> bool {
 
 /// The Secrets of an Etcd.
 #[derive(Clone, Copy)]
-pub(in crate::controller) struct Secrets<'a> {
-    pub(in crate::controller) inputs: &'a Inputs,
-    pub(in crate::controller) all: &'a [Secret],
+pub(crate) struct Secrets<'a> {
+    pub(crate) inputs: &'a Inputs,
+    pub(crate) all: &'a [Secret],
 }
 
 impl<'a> Secrets<'a> {
     /// Returns `None` if the Secrets couldn't be read.
-    pub(in crate::controller) fn from_inputs(inputs: &'a Inputs) -> Option<Self> {
+    pub(crate) fn from_inputs(inputs: &'a Inputs) -> Option<Self> {
         inputs.secrets.as_deref().map(|all| Self { inputs, all })
     }
 
-    pub(in crate::controller) fn find(self, name: &str) -> Option<&'a Secret> {
+    pub(crate) fn find(self, name: &str) -> Option<&'a Secret> {
         self.all.iter().find(|secret| secret.name == name)
     }
 
@@ -174,7 +171,7 @@ impl<'a> Secrets<'a> {
     }
 
     /// Checks that every member can use the Secrets of a port.
-    pub(in crate::controller) fn check(
+    pub(crate) fn check(
         self,
         port: Port,
         names: &SecretNames,
@@ -213,7 +210,7 @@ impl<'a> Secrets<'a> {
 
     /// Says why applications with a binding would reject the certificate of the client port,
     /// although the members can use the certificate.
-    pub(in crate::controller) fn rejected_by_bindings(self, clients: &Side) -> Option<SecretError> {
+    pub(crate) fn rejected_by_bindings(self, clients: &Side) -> Option<SecretError> {
         let Inputs { etcd, now, .. } = self.inputs;
         let names = clients.secrets()?;
         if etcd.status.binding.is_some()
@@ -229,7 +226,7 @@ impl<'a> Secrets<'a> {
 
     /// Says why JSON requests fail. etcd's gateway calls its own member, with the server's
     /// certificate.
-    pub(in crate::controller) fn rejected_from_gateway(self, clients: &Side) -> Option<String> {
+    pub(crate) fn rejected_from_gateway(self, clients: &Side) -> Option<String> {
         if !self.inputs.etcd.spec.etcd.enable_grpc_gateway {
             return None;
         }
@@ -245,7 +242,7 @@ impl<'a> Secrets<'a> {
 
     /// Checks that members with the Secrets `one` and members with the Secrets `other` accept each
     /// other.
-    pub(in crate::controller) fn check_mutual(
+    pub(crate) fn check_mutual(
         self,
         one: &SecretNames,
         other: &SecretNames,
@@ -264,7 +261,7 @@ impl<'a> Secrets<'a> {
 
     /// Whether a member that has read the CAs with these fingerprints rejects the certificate of a
     /// port.
-    pub(in crate::controller) fn is_distrusted(self, names: &SecretNames, read: &[String]) -> bool {
+    pub(crate) fn is_distrusted(self, names: &SecretNames, read: &[String]) -> bool {
         let Ok(pair) = self.pair(&names.server, names) else { return false };
         let all = String::from_utf8_lossy(pair.authorities);
         let (known, new): (Vec<_>, Vec<_>) =
@@ -276,28 +273,22 @@ impl<'a> Secrets<'a> {
 
     /// Returns a text that changes with the CAs of a port, and with the issuer of the port's
     /// certificate.
-    pub(in crate::controller) fn revision_of_authorities(
-        self,
-        names: &SecretNames,
-    ) -> Option<String> {
+    pub(crate) fn revision_of_authorities(self, names: &SecretNames) -> Option<String> {
         let pair = self.pair(&names.server, names).ok()?;
         Some(format!(
             "{:.16}",
-            sha256(&[pair.authorities, &crate::pki::issuer(pair.certificate)].concat())
+            sha256(&[pair.authorities, &crate::base::pki::issuer(pair.certificate)].concat())
         ))
     }
 
     /// Returns a text that changes with the key that signs tokens.
-    pub(in crate::controller) fn revision_of_token_key(self) -> Result<String, SecretError> {
+    pub(crate) fn revision_of_token_key(self) -> Result<String, SecretError> {
         self.keyed_hash(&[b"key"])
     }
 
     /// Returns a text that changes with the users and their passwords. Without the key that signs
     /// tokens, the text reveals nothing about the passwords.
-    pub(in crate::controller) fn revision_of_passwords(
-        self,
-        root: &PasswordRef,
-    ) -> Result<String, SecretError> {
+    pub(crate) fn revision_of_passwords(self, root: &PasswordRef) -> Result<String, SecretError> {
         let user = without_line_end(self.existing(&root.secret)?.text("username"));
         if !user.is_empty() && user != ROOT {
             return Err(SecretError::OtherUsername { secret: root.secret.clone() });
@@ -339,12 +330,12 @@ impl<'a> Secrets<'a> {
 }
 
 /// Returns the Secret's keys for a CA: certificate, private key, links, and former CAs.
-pub(in crate::controller) fn authority_keys(port: Port) -> [String; 4] {
+pub(crate) fn authority_keys(port: Port) -> [String; 4] {
     [".crt", ".key", "-links.crt", "-former.crt"].map(|end| format!("{}{end}", port.name()))
 }
 
 /// Reads the CA of a port, if the Secret has a usable CA with a private key.
-pub(in crate::controller) fn authority(secret: &Secret, port: Port) -> Option<ClusterCa> {
+pub(crate) fn authority(secret: &Secret, port: Port) -> Option<ClusterCa> {
     let [certificate, key, links, former] =
         authority_keys(port).map(|key| secret.text(&key).to_owned());
     Some(ClusterCa { certificate, key: key.into(), links, former }).filter(ClusterCa::is_usable)

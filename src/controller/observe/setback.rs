@@ -8,12 +8,12 @@ use crate::controller::problem::{Problem, ProblemCode};
 /// How long a write is repeated before the first pause.
 const PATIENCE: SignedDuration = SignedDuration::from_secs(20);
 /// `kubectl drain` tries an eviction every five seconds.
-pub(in crate::controller) const PAUSE: SignedDuration = SignedDuration::from_secs(30);
+pub(crate) const PAUSE: SignedDuration = SignedDuration::from_secs(30);
 /// A write that hasn't been tried for this long isn't wanted any more.
 const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_mins(2);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) struct Setback {
+pub(crate) struct Setback {
     problem: Problem,
     /// When the write first failed, or when the last pause began.
     since: Timestamp,
@@ -22,11 +22,7 @@ pub(in crate::controller) struct Setback {
 
 impl Setback {
     /// Returns the setback after another failure.
-    pub(in crate::controller) fn after(
-        before: Option<Self>,
-        problem: Problem,
-        now: Timestamp,
-    ) -> Self {
+    pub(crate) fn after(before: Option<Self>, problem: Problem, now: Timestamp) -> Self {
         match before.filter(|before| before.problem.code == problem.code && before.is_recent(now)) {
             None => Self { problem, since: now, has_paused: false },
             Some(before) if now.duration_since(before.since) < PATIENCE => before,
@@ -38,16 +34,16 @@ impl Setback {
         now.duration_since(self.since) < FORGOTTEN_AFTER
     }
 
-    pub(in crate::controller) fn is_about(&self, code: Option<ProblemCode>) -> bool {
+    pub(crate) fn is_about(&self, code: Option<ProblemCode>) -> bool {
         Some(self.problem.code) == code
     }
 
-    pub(in crate::controller) fn is_pausing(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_pausing(&self, now: Timestamp) -> bool {
         self.has_paused && now.duration_since(self.since) < PAUSE
     }
 
     /// Quotes the error, once the failures have caused a pause.
-    pub(in crate::controller) fn explain(&self, now: Timestamp) -> Option<String> {
+    pub(crate) fn explain(&self, now: Timestamp) -> Option<String> {
         if !self.has_paused || !self.is_recent(now) {
             return None;
         }

@@ -12,18 +12,18 @@ use crate::etcd::{ConditionType, MemberUrl, OwnedSourceMember};
 
 /// Annotation of a StatefulSet that names the Etcd, as `NAMESPACE/NAME`, whose controller may scale
 /// the StatefulSet down.
-pub(in crate::controller) const REPLACED_BY: &str = "etcd-warden.dev/replaced-by";
+pub(crate) const REPLACED_BY: &str = "etcd-warden.dev/replaced-by";
 
 /// The StatefulSet of a source member.
 #[derive(Clone, Debug)]
-pub(in crate::controller) struct SourceSet {
-    pub(in crate::controller) member: String,
-    pub(in crate::controller) ordinal: u64,
-    pub(in crate::controller) object: Value,
+pub(crate) struct SourceSet {
+    pub(crate) member: String,
+    pub(crate) ordinal: u64,
+    pub(crate) object: Value,
 }
 
 /// Lists the members of the source that the spec no longer lists.
-pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
+pub(crate) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
     let Some(joined) = &etcd.status.bootstrap_with_existing_cluster else { return Vec::new() };
     if etcd.status.holds(ConditionType::SourcesLeft) {
         return Vec::new();
@@ -41,15 +41,15 @@ pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
 }
 
 /// The pod of a source member.
-pub(in crate::controller) struct SourcePod {
-    pub(in crate::controller) namespace: String,
+pub(crate) struct SourcePod {
+    pub(crate) namespace: String,
     /// The name of the pod's StatefulSet.
-    pub(in crate::controller) set: String,
-    pub(in crate::controller) ordinal: u64,
+    pub(crate) set: String,
+    pub(crate) ordinal: u64,
 }
 
 /// Returns the pod that a member's peer URL names.
-pub(in crate::controller) fn find_pod(member: &OwnedSourceMember) -> Option<SourcePod> {
+pub(crate) fn find_pod(member: &OwnedSourceMember) -> Option<SourcePod> {
     member.peer_urls.iter().find_map(|url| {
         let host = MemberUrl::read(url).host();
         let [pod, _, namespace, "svc", ..] = host.split('.').collect::<Vec<_>>()[..] else {
@@ -67,14 +67,14 @@ impl SourceSet {
     }
 
     /// Returns the StatefulSet's name and namespace, as arguments for kubectl.
-    pub(in crate::controller) fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         let name = at(&self.object, "metadata.name").as_str().unwrap_or_default();
         let namespace = at(&self.object, "metadata.namespace").as_str().unwrap_or_default();
         format!("{name} -n {namespace}")
     }
 
     /// Whether the StatefulSet's owner lets this Etcd scale the StatefulSet down.
-    pub(in crate::controller) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
+    pub(crate) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
         let named =
             at(&self.object, "metadata.annotations").get(REPLACED_BY).and_then(Value::as_str);
         named.and_then(|named| named.split_once('/')) == Some((&etcd.namespace, &etcd.name))
@@ -83,7 +83,7 @@ impl SourceSet {
 
     /// Whether the StatefulSet's members add themselves again. Copies of Bitnami's image have other
     /// names, and the same variable.
-    pub(in crate::controller) fn rejoins(&self) -> bool {
+    pub(crate) fn rejoins(&self) -> bool {
         let containers = items_of(at(&self.object, "spec.template.spec.containers"));
         let mut variables = containers.iter().flat_map(|container| items_of(at(container, "env")));
         self.label(MANAGED_BY) == DRUID
@@ -91,7 +91,7 @@ impl SourceSet {
     }
 
     /// Whether the StatefulSet is scaled below the member's ordinal.
-    pub(in crate::controller) fn has_dropped(&self) -> bool {
+    pub(crate) fn has_dropped(&self) -> bool {
         at(&self.object, "spec.replicas").as_u64().is_some_and(|replicas| replicas <= self.ordinal)
     }
 }

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::inputs::Inputs;
+use crate::base::member::ClusterId;
+use crate::base::member::format::{decode, encode};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::annotation;
 use crate::controller::safeguard::Safeguard;
@@ -16,11 +18,9 @@ use crate::etcd::{
     BOOTSTRAPPED, ConditionStatus, ConditionType, MemberReadiness, Operation, OwnedCondition,
     OwnedMemberStatus, OwnedStatus, SOURCES_LEFT, Upgrade,
 };
-use crate::member::ClusterId;
-use crate::member::format::{decode, encode};
 
 /// The annotation that holds the record.
-pub(in crate::controller) const STATUS_RECORD: &str = "etcd-warden.dev/status-record";
+pub(crate) const STATUS_RECORD: &str = "etcd-warden.dev/status-record";
 
 #[derive(Debug, Serialize, Deserialize)]
 struct StatusRecord {
@@ -42,12 +42,12 @@ impl Inputs {
     }
 
     /// Returns the cluster that this very Etcd has recorded last.
-    pub(in crate::controller) fn recall_cluster(&self) -> Option<ClusterId> {
+    pub(crate) fn recall_cluster(&self) -> Option<ClusterId> {
         self.status_record().filter(|record| record.etcd == self.etcd.uid)?.cluster
     }
 
     /// Returns the annotation for a status, unless the ConfigMap has the same annotation already.
-    pub(in crate::controller) fn next_status_record(
+    pub(crate) fn next_status_record(
         &self,
         status: &OwnedStatus,
         cluster: Option<ClusterId>,
@@ -68,7 +68,7 @@ impl Inputs {
     }
 
     /// Returns the recorded status, if the Etcd has lost its status.
-    pub(in crate::controller) fn recall_status(&self) -> Option<OwnedStatus> {
+    pub(crate) fn recall_status(&self) -> Option<OwnedStatus> {
         let etcd = &self.etcd;
         if etcd.status.phase.is_some() || lasting_status(&etcd.status) != OwnedStatus::default() {
             return None;

@@ -4,11 +4,10 @@ use crate::controller::render::{Clearance, Clearances, Cleared};
 use crate::etcd::{ConditionType, OwnedStatus};
 
 /// Follows the name of a dead source member in the message of `MembersAgree`.
-pub(in crate::controller) const UNCOMPARED: &str =
-    " was down for five minutes, and wasn't compared";
+pub(crate) const UNCOMPARED: &str = " was down for five minutes, and wasn't compared";
 /// Separates the dead source members from the result of the comparison in the message of
 /// `MembersAgree`.
-pub(in crate::controller) const OF_THE_OTHERS: &str = ". The others: ";
+pub(crate) const OF_THE_OTHERS: &str = ". The others: ";
 
 /// Returns the source members that `MembersAgree` names as not compared.
 pub(super) fn read_clearances(status: &OwnedStatus) -> Clearances {

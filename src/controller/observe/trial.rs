@@ -19,7 +19,7 @@ use crate::etcd::raw::{at, items_of};
 
 /// Returns the pod that the StatefulSet would create from a template, under a name that no member
 /// has.
-pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: &Value) -> Value {
+pub(crate) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: &Value) -> Value {
     let name = &etcd.name;
     let first = etcd.pod_name(0);
     let data = json!({
@@ -48,14 +48,14 @@ pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: 
 
 /// A Secret or a ConfigMap without which a pod can't start, with the required keys.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::controller) struct PodReference<'a> {
-    pub(in crate::controller) resource: Resource,
-    pub(in crate::controller) name: &'a str,
-    pub(in crate::controller) keys: Vec<&'a str>,
+pub(crate) struct PodReference<'a> {
+    pub(crate) resource: Resource,
+    pub(crate) name: &'a str,
+    pub(crate) keys: Vec<&'a str>,
 }
 
 /// Lists the required Secrets and `ConfigMaps` in the volumes and variables of a pod's spec.
-pub(in crate::controller) fn references(value: &Value) -> Vec<PodReference<'_>> {
+pub(crate) fn references(value: &Value) -> Vec<PodReference<'_>> {
     let mut all: Vec<PodReference<'_>> = items_of(value).iter().flat_map(references).collect();
     for (field, source) in value.as_object().into_iter().flatten() {
         let resource = match field.as_str() {
@@ -82,7 +82,7 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<PodReference<'_>> 
 
 /// Why a pod couldn't be created or started.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::controller) enum PodRefusal {
+pub(crate) enum PodRefusal {
     #[error("the StatefulSet {name} is being deleted, and is created again once it is gone. If \
              that lasts, remove its finalizers: {}", .finalizers.join(", "))]
     TerminatingSet { name: String, finalizers: Vec<String> },
@@ -96,20 +96,20 @@ pub(in crate::controller) enum PodRefusal {
 /// A pod must stay, because its successor couldn't start.
 #[derive(Debug, thiserror::Error)]
 #[error("{pod} isn't deleted, since it wouldn't return: {refusal}")]
-pub(in crate::controller) struct NoSuccessor {
+pub(crate) struct NoSuccessor {
     pod: String,
     refusal: PodRefusal,
 }
 
 impl Inputs {
     /// Lists the whole pod objects.
-    pub(in crate::controller) fn whole_pods(&self) -> Vec<&Value> {
+    pub(crate) fn whole_pods(&self) -> Vec<&Value> {
         self.pods.iter().map(|pod| &*pod.whole).collect()
     }
 
     /// Checks that the present template can give a member its next pod, once the pod with this name
     /// is gone.
-    pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), PodRefusal> {
+    pub(crate) fn check_successor(&self, pod: &str) -> Result<(), PodRefusal> {
         self.check_set_stays()?;
         let Some(template) = self.template() else { return Ok(()) };
         let gone: Vec<&Value> =
@@ -119,7 +119,7 @@ impl Inputs {
 
     /// Checks that the StatefulSet isn't being deleted. A terminating StatefulSet creates no pods,
     /// and can't be replaced yet.
-    pub(in crate::controller) fn check_set_stays(&self) -> Result<(), PodRefusal> {
+    pub(crate) fn check_set_stays(&self) -> Result<(), PodRefusal> {
         let Some(set) = self.stateful_set().filter(|set| set.is_terminating) else { return Ok(()) };
         let finalizers =
             items_of(at(&set.object, "metadata.finalizers")).iter().filter_map(Value::as_str);
@@ -130,13 +130,13 @@ impl Inputs {
     }
 
     /// Checks that a pod which is about to be deleted can have a successor.
-    pub(in crate::controller) fn check_deletion(&self, pod: &str) -> Result<(), NoSuccessor> {
+    pub(crate) fn check_deletion(&self, pod: &str) -> Result<(), NoSuccessor> {
         self.check_successor(pod).map_err(|refusal| NoSuccessor { pod: pod.to_owned(), refusal })
     }
 
     /// Checks that all members can get pods of another template. A quota that is exceeded already
     /// is no reason to refuse a template that demands no more than the present template.
-    pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), PodRefusal> {
+    pub(crate) fn check_template(&self, template: &Value) -> Result<(), PodRefusal> {
         let present = self.template().map(|present| self.estimate(present)).unwrap_or_default();
         let count = self.pods.len().max(self.etcd.status.members.len());
         self.check_pods(template, &self.whole_pods(), count, &present)
@@ -188,11 +188,7 @@ impl Inputs {
 
     /// Lists what the quotas leave for pods of a template. A template without a `PriorityClass`
     /// gets the default class, which the present pods show.
-    pub(in crate::controller) fn expected_rooms(
-        &self,
-        template: &Value,
-        gone: &[&Value],
-    ) -> Vec<QuotaRoom<'_>> {
+    pub(crate) fn expected_rooms(&self, template: &Value, gone: &[&Value]) -> Vec<QuotaRoom<'_>> {
         let class = |pod: &Value| {
             Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null())
         };

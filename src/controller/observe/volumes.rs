@@ -18,7 +18,7 @@ impl Derived {
 
     /// Returns the PVC of a pod if the PVC is to be replaced. Without a class in the spec, every
     /// class fits.
-    pub(in crate::controller) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
+    pub(crate) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
         if !self.etcd.spec.replace_volumes {
             return None;
         }
@@ -32,7 +32,7 @@ impl Derived {
 
     /// Whether a StatefulSet would create claims of another class, or of a size for which `differs`
     /// holds.
-    pub(in crate::controller) fn creates_other_claims(
+    pub(crate) fn creates_other_claims(
         &self,
         set: &Value,
         differs: fn(&Quantity, &Quantity) -> bool,
@@ -45,7 +45,7 @@ impl Derived {
     }
 
     /// Whether the spec asks for other volumes than the members have, or would get.
-    pub(in crate::controller) fn wants_other_volumes(&self) -> bool {
+    pub(crate) fn wants_other_volumes(&self) -> bool {
         if !self.etcd.spec.replace_volumes || self.target.members == 0 {
             return false;
         }

@@ -11,7 +11,7 @@ use crate::etcd::Operation;
 
 /// A plan with the proposals that the gate has yet to answer. Dereferences to [`Plan`].
 #[derive(Debug)]
-pub(in crate::controller) struct Draft {
+pub(crate) struct Draft {
     plan: Plan,
     proposals: Vec<(Proposer, Proposal)>,
 }
@@ -39,12 +39,12 @@ impl DerefMut for Draft {
 }
 
 impl Draft {
-    pub(in crate::controller) fn new(observed: &Observed) -> Self {
+    pub(crate) fn new(observed: &Observed) -> Self {
         Self { plan: Plan::new(observed), proposals: Vec::new() }
     }
 
     /// Asks the gate for a disruption. Returns the progress with a grant, which a refusal replaces.
-    pub(in crate::controller) fn propose(
+    pub(crate) fn propose(
         &mut self,
         mechanism: Mechanism,
         proposal: Proposal,
@@ -56,12 +56,12 @@ impl Draft {
 
     /// Asks the gate for an operation's disruption. With a grant, `entered` becomes the operation's
     /// record.
-    pub(in crate::controller) fn propose_stage(&mut self, entered: Operation, proposal: Proposal) {
+    pub(crate) fn propose_stage(&mut self, entered: Operation, proposal: Proposal) {
         self.proposals.push((Proposer::Operation(entered.into()), proposal));
     }
 
     /// Lets the gate choose among all proposals, and records the answers.
-    pub(in crate::controller) fn pass_gate(self, observed: &Observed) -> Plan {
+    pub(crate) fn pass_gate(self, observed: &Observed) -> Plan {
         let Self { mut plan, proposals } = self;
         // A deletion acts alone, and doesn't change the PodDisruptionBudget.
         if observed.etcd.is_terminating {

@@ -27,6 +27,7 @@ use jiff::SignedDuration;
 use super::progress::Progress;
 use super::proposal::{Cost, Priority, Proposal};
 use super::write::{Need, Write};
+use crate::base::member::quorum;
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
@@ -37,7 +38,6 @@ use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Hold, Rendered};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::{ALLOW_QUORUM_LOSS, MemberReadiness};
-use crate::member::quorum;
 
 /// How long evictions are held back for a member that is expected to return. Afterwards, the budget
 /// counts the member as failed.
@@ -70,7 +70,7 @@ pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i
 }
 
 /// Checks that the voters of other owners are a quorum without this Etcd's voters.
-pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
+pub(crate) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
     let Some(VoterCount { available: remaining, all }) = count_other_voters(observed) else {
         return Ok(());
     };

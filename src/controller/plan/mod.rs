@@ -13,20 +13,19 @@ use std::collections::BTreeMap;
 use super::observe::deadline::Waits;
 use super::observe::{Derived, Inputs};
 use super::problem::Problem;
+use crate::base::member::comparison::Verdict;
 use crate::etcd::OwnedStatus;
-use crate::member::comparison::Verdict;
 
 pub(super) use draft::Draft;
 use gate::Gate;
 pub(super) use gate::check_other_votes;
-pub(super) use progress::{Mechanism, Progress};
+pub(crate) use progress::{Mechanism, Progress};
 pub(super) use proposal::{Cost, Priority, Proposal};
-pub use write::VersionedRef;
-pub(super) use write::{MergePatch, Need, Risk, Write};
+pub(crate) use write::{MergePatch, Need, Risk, VersionedRef, Write};
 
 /// What is to be done about an Etcd.
 #[derive(Debug, Default)]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     writes: Vec<Write>,
     /// The needs that aren't met yet, each with the error if the write that provides the need
     /// fails.
@@ -55,7 +54,7 @@ pub(super) struct Plan {
 
 /// What keeps autoscaling from acting, with a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Limit {
+pub(crate) enum Limit {
     UpperBound(String),
     Volume(String),
     /// A `LimitRange` or a `ResourceQuota`.

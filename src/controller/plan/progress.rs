@@ -4,7 +4,7 @@
 /// What changes a cluster. Each mechanism has a file in `change`. The mechanisms decide in this
 /// order, before or after the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
-pub(in crate::controller) enum Mechanism {
+pub(crate) enum Mechanism {
     /// A cluster passes from etcd-druid to the controller, or back. Nothing else happens meanwhile.
     Takeover,
     /// Certificates, CAs and passwords are created and renewed.
@@ -52,7 +52,7 @@ pub(in crate::controller) enum Mechanism {
 
 /// How far a mechanism is, with a message for a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Progress {
+pub(crate) enum Progress {
     Done,
     Working(String),
     /// The mechanism waits for something that normally happens by itself.
@@ -63,24 +63,24 @@ pub(in crate::controller) enum Progress {
 
 impl Progress {
     /// Returns a stall with the cause as its message.
-    pub(in crate::controller) fn stalled(cause: &impl std::fmt::Display) -> Self {
+    pub(crate) fn stalled(cause: &impl std::fmt::Display) -> Self {
         Self::Stalled(cause.to_string())
     }
 
     /// Returns `None` if the mechanism is done.
-    pub(in crate::controller) fn message(&self) -> Option<&str> {
+    pub(crate) fn message(&self) -> Option<&str> {
         match self {
             Self::Done => None,
             Self::Working(message) | Self::Waits(message) | Self::Stalled(message) => Some(message),
         }
     }
 
-    pub(in crate::controller) const fn is_stalled(&self) -> bool {
+    pub(crate) const fn is_stalled(&self) -> bool {
         matches!(self, Self::Stalled(_))
     }
 
     /// Puts a text before the message.
-    pub(in crate::controller) fn after(mut self, preface: &str) -> Self {
+    pub(crate) fn after(mut self, preface: &str) -> Self {
         if let Self::Working(message) | Self::Waits(message) | Self::Stalled(message) = &mut self {
             message.insert_str(0, preface);
         }
@@ -88,7 +88,7 @@ impl Progress {
     }
 
     /// Appends a text to the message.
-    pub(in crate::controller) fn followed_by(mut self, suffix: &str) -> Self {
+    pub(crate) fn followed_by(mut self, suffix: &str) -> Self {
         if let Self::Working(message) | Self::Waits(message) | Self::Stalled(message) = &mut self {
             message.push_str(suffix);
         }

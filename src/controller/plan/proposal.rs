@@ -4,20 +4,20 @@ use super::write::Write;
 
 /// A disruption that a mechanism wants.
 #[derive(Clone, Debug)]
-pub(in crate::controller) struct Proposal {
-    pub(in crate::controller) write: Write,
-    pub(in crate::controller) cost: Cost,
-    pub(in crate::controller) priority: Priority,
+pub(crate) struct Proposal {
+    pub(crate) write: Write,
+    pub(crate) cost: Cost,
+    pub(crate) priority: Priority,
     /// The members that needn't be healthy, since the disruption repairs or removes these members.
-    pub(in crate::controller) excused: Vec<String>,
+    pub(crate) excused: Vec<String>,
     /// The pod that is deleted by the write or afterwards. The pod's successor must be possible.
-    pub(in crate::controller) replaces: Option<String>,
+    pub(crate) replaces: Option<String>,
     /// Precedes the gate's reason if the proposal has to wait.
-    pub(in crate::controller) preface: String,
+    pub(crate) preface: String,
 }
 
 impl Proposal {
-    pub(in crate::controller) fn new(write: Write, cost: Cost, priority: Priority) -> Self {
+    pub(crate) fn new(write: Write, cost: Cost, priority: Priority) -> Self {
         let replaces =
             if let Write::ReplacePod { pod, .. } = &write { Some(pod.name.clone()) } else { None };
         Self { write, cost, priority, excused: Vec::new(), replaces, preface: String::new() }
@@ -26,7 +26,7 @@ impl Proposal {
 
 /// The priorities, from the highest. A proposal that has to wait keeps no other proposal waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Priority {
+pub(crate) enum Priority {
     /// Prepares a cluster that succeeds the present cluster. Nothing else is granted until the new
     /// cluster has started.
     Succession,
@@ -46,7 +46,7 @@ pub(in crate::controller) enum Priority {
 
 /// What a disruption costs the cluster, and so what the disruption waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Cost {
+pub(crate) enum Cost {
     /// No vote. The proposal waits for nothing.
     Nothing,
     /// Load on all members. The proposal waits until no request is open.

@@ -4,13 +4,13 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use super::{Mechanism, Plan};
+use crate::base::member::WaitReason;
 use crate::controller::observe::absence::Indication;
 use crate::controller::observe::attendance::absences;
 use crate::controller::observe::deadline::{Wait, Waits};
 use crate::controller::observe::{Derived, Membership, Pod};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
-use crate::member::WaitReason;
 
 impl Mechanism {
     const fn wait(self) -> Wait {
@@ -51,11 +51,7 @@ struct OpenWait<'a> {
 impl Plan {
     /// Records since when the open waits have lasted, and explains the first overdue wait. With
     /// `changes_client_ca`, clients are being given time to change their certificates.
-    pub(in crate::controller) fn time_waits(
-        &mut self,
-        observed: &Derived,
-        changes_client_ca: bool,
-    ) {
+    pub(crate) fn time_waits(&mut self, observed: &Derived, changes_client_ca: bool) {
         let open = self.open_waits(observed, changes_client_ca);
         let kinds: Vec<Wait> = open.iter().map(|wait| wait.kind).collect();
         let mut waits = observed.waits.next(&kinds, milestone(observed), observed.now);

@@ -2,6 +2,9 @@
 
 use serde_json::Value;
 
+use crate::base::member::{
+    BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, SnapshotRequest, Task, TaskRequest,
+};
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
@@ -11,15 +14,12 @@ use crate::controller::problem::ProblemCode;
 use crate::controller::render::Rendered;
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
-use crate::member::{
-    BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, SnapshotRequest, Task, TaskRequest,
-};
 
 /// One write to the API server. A write to an existing object fails if the object has changed since
 /// it was observed.
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(strum::IntoStaticStr, strum::VariantNames))]
-pub(in crate::controller) enum Write {
+pub(crate) enum Write {
     /// Lets the Etcd's deletion wait for its members.
     AddFinalizer,
     RemoveFinalizer,
@@ -111,7 +111,7 @@ pub(in crate::controller) enum Write {
 
 /// How much care a write takes, from the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Risk {
+pub(crate) enum Risk {
     /// The next reconciliation can correct the write.
     Reversible,
     /// The write must be decided by a fresh read of everything.
@@ -123,7 +123,7 @@ pub(in crate::controller) enum Risk {
 
 /// The objects that must be as rendered before a dependent write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::controller) enum Need {
+pub(crate) enum Need {
     /// The StatefulSet.
     Template,
     /// The members' ConfigMap, and the record of the cluster.
@@ -137,7 +137,7 @@ pub(in crate::controller) enum Need {
 }
 
 impl Need {
-    pub(in crate::controller) const ALL: [Self; 5] =
+    pub(crate) const ALL: [Self; 5] =
         [Self::Template, Self::Configuration, Self::Access, Self::Addresses, Self::Requests];
 }
 
@@ -158,20 +158,20 @@ pub(super) struct GatedWrite {
 }
 
 impl Write {
-    pub(in crate::controller) fn restart(pod: &Pod, because: &'static str) -> Self {
+    pub(crate) fn restart(pod: &Pod, because: &'static str) -> Self {
         Self::ReplacePod { pod: pod.into(), because }
     }
 
-    pub(in crate::controller) fn task(pod: &Pod, occasion: String, task: Task) -> Self {
+    pub(crate) fn task(pod: &Pod, occasion: String, task: Task) -> Self {
         Self::RequestTask(pod.into(), TaskRequest { occasion, task })
     }
 
-    pub(in crate::controller) fn delete(object: &LiveObject) -> Self {
+    pub(crate) fn delete(object: &LiveObject) -> Self {
         Self::Delete { kind: object.kind, name: object.name.clone(), uid: object.uid.clone() }
     }
 
     /// Returns the write that an object needs, even if the existing object has another owner.
-    pub(in crate::controller) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
+    pub(crate) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
         let live = inputs.object(wanted.kind, &wanted.name);
         if let Some(live) = live {
             // Any other terminating object keeps its effect for as long as a finalizer holds the
@@ -238,15 +238,15 @@ impl Write {
         WriteClass { risk, code: Some(code) }
     }
 
-    pub(in crate::controller) const fn risk(&self) -> Risk {
+    pub(crate) const fn risk(&self) -> Risk {
         self.class().risk
     }
 
-    pub(in crate::controller) const fn code(&self) -> Option<ProblemCode> {
+    pub(crate) const fn code(&self) -> Option<ProblemCode> {
         self.class().code
     }
 
-    pub(in crate::controller) fn needs_grant(&self) -> bool {
+    pub(crate) fn needs_grant(&self) -> bool {
         self.at_gate().is_some()
     }
 
@@ -347,20 +347,16 @@ impl Write {
 /// A merge patch of an object that the controller doesn't render. The patch fails if the object has
 /// changed since it was observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::controller) struct MergePatch {
-    pub(in crate::controller) resource: Resource,
-    pub(in crate::controller) namespace: String,
-    pub(in crate::controller) object: VersionedRef,
-    pub(in crate::controller) patch: Value,
+pub(crate) struct MergePatch {
+    pub(crate) resource: Resource,
+    pub(crate) namespace: String,
+    pub(crate) object: VersionedRef,
+    pub(crate) patch: Value,
 }
 
 impl MergePatch {
     /// Creates a patch for the observed version of an object.
-    pub(in crate::controller) fn for_object(
-        resource: Resource,
-        object: &Value,
-        patch: Value,
-    ) -> Self {
+    pub(crate) fn for_object(resource: Resource, object: &Value, patch: Value) -> Self {
         let field = |name| at(at(object, "metadata"), name).as_str().unwrap_or_default().to_owned();
         let object = VersionedRef {
             name: field("name"),
@@ -373,7 +369,7 @@ impl MergePatch {
 
 /// A pod or a PVC in the observed version. A write fails if the object has changed since.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VersionedRef {
+pub(crate) struct VersionedRef {
     /// The object's name.
     pub name: String,
     /// The object's UID.

@@ -12,6 +12,9 @@ use k8s_openapi::api::core::v1::{
 };
 use serde_json::Value;
 
+use crate::base::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
+use crate::base::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
+use crate::base::util::moment::{Moment, Target};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::container::{
     DATA_DIRECTORY, base_container, environment, read_only_mount, writable_mount,
@@ -24,9 +27,6 @@ use crate::controller::render::{Render, platform};
 use crate::etcd::desired::{self, BACKUP_CONTAINER, Certificates};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
-use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
-use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
-use crate::util::moment::{Moment, Target};
 
 /// Where the credentials are mounted.
 pub(super) const CREDENTIALS_DIRECTORY: &str = "/var/etcd/backup-credentials";
@@ -56,7 +56,7 @@ const fn url_scheme(store: StoreType) -> Option<&'static str> {
 
 /// Where an Etcd is backed up.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::controller) enum Destination<'a> {
+pub(crate) enum Destination<'a> {
     /// Nowhere.
     None,
     /// To a store of a type that isn't supported.
@@ -68,7 +68,7 @@ pub(in crate::controller) enum Destination<'a> {
 impl<'a> Destination<'a> {
     /// Returns where an Etcd is backed up. As with etcd-druid, a store without a provider counts as
     /// absent.
-    pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Self {
+    pub(crate) fn from_etcd(etcd: &'a Etcd) -> Self {
         let Some(store) = &etcd.spec.backup.store else { return Self::None };
         let provider = store.provider.as_deref().unwrap_or_default();
         if provider.is_empty() {
@@ -83,7 +83,7 @@ impl<'a> Destination<'a> {
 }
 
 /// Whether an Etcd is backed up to a directory of its nodes.
-pub(in crate::controller) fn has_local_store(etcd: &Etcd) -> bool {
+pub(crate) fn has_local_store(etcd: &Etcd) -> bool {
     matches!(Destination::from_etcd(etcd), Destination::Store(_, "file"))
 }
 
@@ -113,7 +113,7 @@ fn restored_prefix<'a>(etcd: &'a Etcd, store: &'a OwnedStore) -> &'a str {
 
 /// The store that an Etcd is backed up to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BackupStore {
+pub(crate) struct BackupStore {
     /// The store's URL, in the form that `etcd-warden backup` takes.
     pub url: String,
     /// URL of the store's server, unless that is the provider's own server.
@@ -128,12 +128,12 @@ pub struct BackupStore {
     "spec.backup.store of {etcd} names no store of aws, azure, gcp or Local: write where the \
      backup is"
 )]
-pub(in crate::controller) struct NoSupportedStore {
+pub(crate) struct NoSupportedStore {
     etcd: String,
 }
 
 /// Returns the store that an Etcd is backed up to. The error says what to write.
-pub fn backup_store(etcd: &Etcd) -> Result<BackupStore, String> {
+pub(crate) fn backup_store(etcd: &Etcd) -> Result<BackupStore, String> {
     find_store(etcd).map_err(|error| error.to_string())
 }
 
@@ -157,7 +157,7 @@ fn store_with_prefix(
 
 /// Why the restore that an Etcd's annotation requests is impossible.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::controller) enum RestoreError {
+pub(crate) enum RestoreError {
     #[error("its annotation {RESTORE} is {moment:?}: {cause}")]
     InvalidMoment { moment: String, cause: <Moment as std::str::FromStr>::Err },
     #[error(transparent)]
@@ -165,9 +165,7 @@ pub(in crate::controller) enum RestoreError {
 }
 
 /// Returns the request to restore a new cluster, if the Etcd has the annotation for that.
-pub(in crate::controller) fn restore_request(
-    etcd: &Etcd,
-) -> Result<Option<RestoreRequest>, RestoreError> {
+pub(crate) fn restore_request(etcd: &Etcd) -> Result<Option<RestoreRequest>, RestoreError> {
     let Some(moment) = etcd.annotations.get(RESTORE) else { return Ok(None) };
     if let Err(cause) = moment.parse::<Moment>() {
         return Err(RestoreError::InvalidMoment { moment: moment.clone(), cause });
@@ -179,7 +177,7 @@ pub(in crate::controller) fn restore_request(
 
 impl BackupStore {
     /// Returns the request to a member to restore a point in time from this store.
-    pub(in crate::controller) fn request(self, moment: &str) -> RestoreRequest {
+    pub(crate) fn request(self, moment: &str) -> RestoreRequest {
         let credentials = self.secret.map(|_| CREDENTIALS_DIRECTORY.to_owned());
         RestoreRequest {
             store: self.url,
@@ -314,7 +312,7 @@ fn client_flags(render: Render<'_>) -> Vec<String> {
 }
 
 /// Whether the container of etcd in a StatefulSet can read a backup.
-pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
+pub(crate) fn can_restore(stateful_set: &Value) -> bool {
     let mounts = items_of(&etcd_container(at(stateful_set, "spec.template"))["volumeMounts"]);
     mounts.iter().any(|mount| {
         mount["mountPath"] == CREDENTIALS_DIRECTORY || mount["mountPath"] == LOCAL_STORE_DIRECTORY

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::member::MemberId;
-use crate::member::format::{decode, encode};
+use crate::base::member::MemberId;
+use crate::base::member::format::{decode, encode};
 
 /// Why a source voter may leave after its removal from the spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ impl Clearances {
     pub(super) const KEY: &str = "source-clearances";
 
     /// Reads the clearances from the members' ConfigMap, if it has any.
-    pub(in crate::controller) fn read(config_map: &Value) -> Option<Self> {
+    pub(crate) fn read(config_map: &Value) -> Option<Self> {
         decode(config_map.get("data")?.get(Self::KEY)?.as_str()?).ok()
     }
 

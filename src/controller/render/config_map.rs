@@ -7,18 +7,18 @@ use serde_json::json;
 
 use super::names::template;
 use super::target::Target;
+use crate::base::member::format::encode_pretty;
+use crate::base::member::users::Users;
+use crate::base::member::{
+    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, SOURCES_LEFT_KEY,
+    Scheme, Source, Starts,
+};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Protection, Side, TlsLevel};
 use crate::controller::render::{Clearances, ETCD_IMAGE, Kind, ObjectPart, Render, RenderError};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
-use crate::member::format::encode_pretty;
-use crate::member::users::Users;
-use crate::member::{
-    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, SOURCES_LEFT_KEY,
-    Scheme, Source, Starts,
-};
 
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before the
 /// source's members.
@@ -69,7 +69,7 @@ fn initial_cluster(config: &Config) -> String {
 
 /// Returns the configuration of the pods in the template. A port with certificates has the scheme
 /// `https`.
-pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError> {
+pub(crate) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError> {
     let spec = &etcd.spec;
     Ok(Config {
         owner: Owner {

@@ -3,16 +3,16 @@
 
 use serde_json::{Value, json};
 
+use crate::base::member::quorum;
 use crate::controller::render::{Kind, ObjectPart, Others, Render, Rendered, common_labels};
 use crate::etcd::raw::at;
-use crate::member::quorum;
 
 /// Annotation of a budget that allows no eviction for now, with the reason.
 const HELD_ANNOTATION: &str = "etcd-warden.dev/evictions-held";
 
 /// Whether a budget holds all evictions back, since the controller takes a voter away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Hold {
+pub(crate) enum Hold {
     /// The budget allows as many evictions as the cluster survives.
     None,
     /// The voter is a member of another Etcd in the same cluster.
@@ -26,7 +26,7 @@ impl Hold {
         [(Self::Own, "own-member"), (Self::ForNeighbour, "member-of-another-etcd")];
 
     /// Reads the hold from a budget's annotation.
-    pub(in crate::controller) fn from_budget(budget: &Value) -> Self {
+    pub(crate) fn from_budget(budget: &Value) -> Self {
         let reason = budget
             .pointer("/metadata/annotations")
             .and_then(|all| all.get(HELD_ANNOTATION)?.as_str());
@@ -37,7 +37,7 @@ impl Hold {
     }
 
     /// Writes the hold into a rendered budget for `replicas` pods.
-    pub(in crate::controller) fn apply(self, budget: &mut Rendered, replicas: u32) {
+    pub(crate) fn apply(self, budget: &mut Rendered, replicas: u32) {
         let Some((_, reason)) = Self::REASONS.iter().find(|(hold, _)| *hold == self) else {
             return;
         };

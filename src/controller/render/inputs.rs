@@ -7,15 +7,15 @@ use crate::etcd::raw::{at, items_of};
 
 /// Annotations of the StatefulSet with the images as they were rendered. A webhook may rewrite the
 /// images in the template.
-pub(in crate::controller) const AGENT_IMAGE: &str = "etcd-warden.dev/agent-image";
-pub(in crate::controller) const ETCD_IMAGE: &str = "etcd-warden.dev/etcd-image";
+pub(crate) const AGENT_IMAGE: &str = "etcd-warden.dev/agent-image";
+pub(crate) const ETCD_IMAGE: &str = "etcd-warden.dev/etcd-image";
 
-pub(in crate::controller) fn annotation<'v>(object: &'v Value, name: &str) -> Option<&'v str> {
+pub(crate) fn annotation<'v>(object: &'v Value, name: &str) -> Option<&'v str> {
     object.get("metadata")?.get("annotations")?.get(name)?.as_str()
 }
 
 /// Returns the size of the volumes in a StatefulSet.
-pub(in crate::controller) fn storage(stateful_set: &Value) -> Option<String> {
+pub(crate) fn storage(stateful_set: &Value) -> Option<String> {
     stateful_set
         .pointer("/spec/volumeClaimTemplates/0/spec/resources/requests/storage")?
         .as_str()
@@ -23,17 +23,17 @@ pub(in crate::controller) fn storage(stateful_set: &Value) -> Option<String> {
 }
 
 /// Returns the class of the volumes in a StatefulSet, or `None` for the default class.
-pub(in crate::controller) fn storage_class(stateful_set: &Value) -> Option<&str> {
+pub(crate) fn storage_class(stateful_set: &Value) -> Option<&str> {
     stateful_set.pointer("/spec/volumeClaimTemplates/0/spec/storageClassName")?.as_str()
 }
 
 /// Returns the image from which the pods of a StatefulSet copy their agent.
-pub(in crate::controller) fn agent_image(stateful_set: &Value) -> Option<&str> {
+pub(crate) fn agent_image(stateful_set: &Value) -> Option<&str> {
     annotation(stateful_set, AGENT_IMAGE)
         .or_else(|| agent_of_pod(at(stateful_set, "spec.template")))
 }
 
-pub(in crate::controller) fn agent_of_pod(pod: &Value) -> Option<&str> {
+pub(crate) fn agent_of_pod(pod: &Value) -> Option<&str> {
     named(at(pod, "spec.initContainers"), COPY_AGENT)["image"].as_str()
 }
 
@@ -41,7 +41,7 @@ pub(in crate::controller) fn agent_of_pod(pod: &Value) -> Option<&str> {
 pub(super) const SERVICE_ENDPOINTS: &str = "--service-endpoints";
 
 /// Returns the image of etcd in a StatefulSet.
-pub(in crate::controller) fn image(stateful_set: &Value) -> Option<&str> {
+pub(crate) fn image(stateful_set: &Value) -> Option<&str> {
     annotation(stateful_set, ETCD_IMAGE)
         .or_else(|| etcd_container(at(stateful_set, "spec.template"))["image"].as_str())
 }
@@ -62,7 +62,7 @@ pub(super) fn command(pod: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the client endpoints of the source cluster that a StatefulSet passes to its pods.
-pub(in crate::controller) fn source_endpoints(stateful_set: &Value) -> Option<Vec<String>> {
+pub(crate) fn source_endpoints(stateful_set: &Value) -> Option<Vec<String>> {
     let endpoints = command(at(stateful_set, "spec.template"))
         .skip_while(|word| *word != SERVICE_ENDPOINTS)
         .nth(1)?;
@@ -71,7 +71,7 @@ pub(in crate::controller) fn source_endpoints(stateful_set: &Value) -> Option<Ve
 
 /// Returns the revision of a StatefulSet's present template, once Kubernetes' StatefulSet
 /// controller has seen that template.
-pub(in crate::controller) fn current_revision(set: &Value) -> Option<&str> {
+pub(crate) fn current_revision(set: &Value) -> Option<&str> {
     let generation = set.pointer("/metadata/generation")?;
     let observed = set.pointer("/status/observedGeneration")?;
     if generation != observed {

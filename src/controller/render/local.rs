@@ -42,7 +42,7 @@ fn mounted_directories(spec: &Value) -> Vec<NodeDirectory> {
 impl LocalStores {
     /// Returns why an Etcd must not mount its store. `sets` has namespace, name and spec of each
     /// StatefulSet.
-    pub(in crate::controller) fn why_refused<'s>(
+    pub(crate) fn why_refused<'s>(
         self,
         etcd: &Etcd,
         sets: impl Iterator<Item = (&'s str, &'s str, &'s Value)>,

@@ -27,6 +27,6 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
 }
 
 /// Returns the Service's name. Members don't need this Service.
-pub(in crate::controller) fn members_service(etcd: &str) -> String {
+pub(crate) fn members_service(etcd: &str) -> String {
     format!("{etcd}-members")
 }

@@ -39,45 +39,46 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference}
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
+use crate::base::member::{ClusterRecord, Config};
+use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::etcd::desired::{COMPONENT, MEMBERS, NAME};
 use crate::etcd::{GROUP, KIND, Operator, VERSION};
-use crate::member::{ClusterRecord, Config};
-use crate::text::sha256;
 
-pub use crate::etcd::desired::{MANAGED_BY, PART_OF};
+pub(crate) use crate::etcd::desired::{MANAGED_BY, PART_OF};
 pub(super) use backup::has_local_store;
-pub use backup::{BackupStore, backup_store};
+pub(crate) use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, can_restore, restore_request};
 pub(crate) use clearances::{Clearance, Clearances, Cleared};
 pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
-pub(super) use inputs::{
+pub(crate) use inputs::{
     AGENT_IMAGE, ETCD_IMAGE, agent_image, agent_of_pod, annotation, current_revision, image,
     source_endpoints, storage, storage_class,
 };
 pub(super) use members_service::members_service;
-pub use names::{claim_name, template as claim_template};
+pub(crate) use names::claim_name;
+pub(crate) use names::template as claim_template;
 pub(crate) use needed_objects::NeededClaims;
 pub(crate) use platform::Platform;
 pub(super) use pod::is_spread;
-pub(in crate::controller) use protection::wanted_root_password;
-pub(crate) use protection::{client_secrets, root_password};
-pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RETENTION};
-pub use target::{Frozen, Others, Target};
-pub(super) use tuning::settings_of_pod;
+pub(crate) use protection::{client_secrets, root_password, wanted_root_password};
+pub(crate) use stateful_set::{CONFIG_HASH, POD_HASH, RETENTION};
+pub use target::Target;
+pub(crate) use target::{Frozen, Others};
+pub(crate) use tuning::settings_of_pod;
 pub(super) use verification::verification;
 pub(crate) use verification::verification_name;
 pub(crate) use volumes::PROGRAM_DIRECTORY;
 
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
-pub const MANAGER: &str = Operator::Warden.name();
+pub(crate) const MANAGER: &str = Operator::Warden.name();
 /// Value of the label [`MANAGED_BY`] on etcd-druid's objects.
 pub(crate) const DRUID: &str = Operator::Druid.name();
 /// Annotation with the UID of the Etcd that an object belongs to. An Etcd that is deleted and
 /// created again has another UID.
-pub const BELONGS_TO: &str = "etcd-warden.dev/etcd-uid";
+pub(crate) const BELONGS_TO: &str = "etcd-warden.dev/etcd-uid";
 
 /// Settings of the administrator, from the program's flags.
 #[derive(Clone, Debug, Default)]
@@ -97,7 +98,7 @@ pub struct Installation {
 impl Installation {
     /// Returns the image of etcd that an Etcd should run. Returns `None` if neither the Etcd nor
     /// the settings name one.
-    pub fn image<'a>(&'a self, etcd: &'a Etcd) -> Option<&'a str> {
+    pub(crate) fn image<'a>(&'a self, etcd: &'a Etcd) -> Option<&'a str> {
         etcd.spec.etcd.image.as_deref().or(self.etcd_image.as_deref())
     }
 }
@@ -186,7 +187,7 @@ pub fn render_for(
 }
 
 /// Returns kind and name of every object of an Etcd, including the record of its cluster.
-pub fn names(etcd: &str) -> Vec<(Kind, String)> {
+pub(crate) fn names(etcd: &str) -> Vec<(Kind, String)> {
     vec![
         (Kind::ServiceAccount, etcd.to_owned()),
         (Kind::Role, role_name(etcd)),
@@ -202,7 +203,7 @@ pub fn names(etcd: &str) -> Vec<(Kind, String)> {
 }
 
 /// Returns the labels that all objects of an Etcd share.
-pub fn common_labels(etcd: &str) -> Map<String, Value> {
+pub(crate) fn common_labels(etcd: &str) -> Map<String, Value> {
     ownership_labels(etcd).into_iter().map(|(key, value)| (key, value.into())).collect()
 }
 
@@ -212,7 +213,7 @@ fn ownership_labels(etcd: &str) -> BTreeMap<String, String> {
 }
 
 /// Returns [`common_labels`] as a label selector.
-pub fn selector(etcd: &str) -> String {
+pub(crate) fn selector(etcd: &str) -> String {
     format!("{MANAGED_BY}={MANAGER},{PART_OF}={etcd}")
 }
 

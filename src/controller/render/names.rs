@@ -4,12 +4,12 @@ use crate::controller::etcd::Etcd;
 use crate::controller::render::Render;
 
 /// Returns the name of the volume claim template.
-pub fn template(etcd: &Etcd) -> &str {
+pub(crate) fn template(etcd: &Etcd) -> &str {
     etcd.spec.volume_claim_template.as_deref().unwrap_or(&etcd.name)
 }
 
 /// Returns the name of a pod's PVC.
-pub fn claim_name(etcd: &Etcd, pod: &str) -> String {
+pub(crate) fn claim_name(etcd: &Etcd, pod: &str) -> String {
     format!("{}-{pod}", template(etcd))
 }
 

@@ -8,12 +8,12 @@ use serde_json::Value;
 
 use super::names::volume_name;
 use super::{Render, non_empty, with};
+use crate::base::text::phrase::Phrase;
+use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
 use crate::etcd::allowances::Allowances;
 use crate::etcd::desired;
 use crate::etcd::raw::at;
-use crate::text::phrase::Phrase;
-use crate::text::sha256;
 
 /// The administrator's settings for pods.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ fn entry_name(entry: &Value) -> &str {
 
 impl Platform {
     /// Returns the `ServiceAccount` that the spec names, if the administrator allows that account.
-    pub(in crate::controller) fn own_account<'a>(&self, etcd: &'a Etcd) -> Option<&'a str> {
+    pub(crate) fn own_account<'a>(&self, etcd: &'a Etcd) -> Option<&'a str> {
         if self.refuse_account(etcd).is_some() {
             return None;
         }
@@ -49,7 +49,7 @@ impl Platform {
     }
 
     /// Lists what a spec asks for, and the administrator doesn't allow.
-    pub(in crate::controller) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
+    pub(crate) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
         let volumes =
             etcd.desired().volumes().filter_map(|volume| self.allowances.refuse_volume(&volume));
         self.refuse_account(etcd).into_iter().chain(volumes).map(|why| why.to_string()).collect()

@@ -97,7 +97,7 @@ fn avoid_members(etcd: &str, topology_key: &str, weight: i32) -> WeightedPodAffi
 }
 
 /// Whether a pod of an Etcd, or a pod template, has the default anti-affinity.
-pub(in crate::controller) fn is_spread(etcd: &str, pod: &Value) -> bool {
+pub(crate) fn is_spread(etcd: &str, pod: &Value) -> bool {
     pod.pointer("/spec/affinity") == Some(&json!(default_affinity(etcd)))
 }
 

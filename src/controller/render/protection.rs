@@ -6,60 +6,60 @@ use serde_json::{Value, json};
 
 use super::hash;
 use super::inputs::{etcd_container, named};
+use crate::base::member::{Config, PasswordRef, Scheme, TlsFiles, format};
 use crate::controller::etcd::Etcd;
 use crate::etcd::ConditionType;
 use crate::etcd::desired::{CA_KEY, Certificates, OwnSecret, Port, SecretNames};
 use crate::etcd::raw::{at, items_of};
-use crate::member::{Config, PasswordRef, Scheme, TlsFiles, format};
 
 /// Annotation of the pods with a hash of their protection.
-pub(in crate::controller) const SECURITY_HASH: &str = "checksum/security";
+pub(crate) const SECURITY_HASH: &str = "checksum/security";
 
 /// The TLS and authentication settings of the pod template. The members' ConfigMap stores this
 /// value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Protection {
-    pub(in crate::controller) peers: Side,
-    pub(in crate::controller) clients: Side,
-    pub(in crate::controller) authentication: Option<PodCredentials>,
+    pub(crate) peers: Side,
+    pub(crate) clients: Side,
+    pub(crate) authentication: Option<PodCredentials>,
     /// Whether `authSecretRef` stays without effect: the field was set while releases still ignored
     /// it, and clients may have no user.
     #[serde(rename = "dormantAuthSecret", skip_serializing_if = "std::ops::Not::not")]
-    pub(in crate::controller) is_dormant: bool,
+    pub(crate) is_dormant: bool,
 }
 
 /// The TLS settings of the peer port or of the client port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(in crate::controller) struct Side {
-    pub(in crate::controller) level: TlsLevel,
+pub(crate) struct Side {
+    pub(crate) level: TlsLevel,
     /// The level that pods may still have. The two levels are never more than one step apart.
-    pub(in crate::controller) before: TlsLevel,
+    pub(crate) before: TlsLevel,
     /// `None` at the level `Plain`.
-    pub(in crate::controller) certificates: Option<Certificates>,
+    pub(crate) certificates: Option<Certificates>,
     /// Changes with the issued CAs, which etcd reads only when it starts.
-    pub(in crate::controller) revision: String,
+    pub(crate) revision: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::controller) overlap: Option<Overlap>,
+    pub(crate) overlap: Option<Overlap>,
 }
 
 /// The record of a change to another CA, during which the client port trusts both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(in crate::controller) struct Overlap {
+pub(crate) struct Overlap {
     /// A hash of the CA with which the change began.
-    pub(in crate::controller) origin: String,
+    pub(crate) origin: String,
     /// A hash of the new CA.
-    pub(in crate::controller) target: String,
+    pub(crate) target: String,
     /// Since when all members trust the new CA, in seconds since 1970.
-    pub(in crate::controller) since: Option<i64>,
+    pub(crate) since: Option<i64>,
 }
 
 /// How far a port uses TLS. Members whose levels are next to each other can work together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(in crate::controller) enum TlsLevel {
+pub(crate) enum TlsLevel {
     #[default]
     Plain,
     /// The member has certificates and uses TLS to connect to others, but still listens without
@@ -70,11 +70,11 @@ pub(in crate::controller) enum TlsLevel {
 
 /// What pods need for authentication.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::controller) struct PodCredentials {
-    pub(in crate::controller) root: PasswordRef,
+pub(crate) struct PodCredentials {
+    pub(crate) root: PasswordRef,
     /// Changes with the key that signs tokens, which etcd reads only when it starts.
     #[serde(default)]
-    pub(in crate::controller) revision: String,
+    pub(crate) revision: String,
 }
 
 /// Returns where the password of root is, if a client in a member's pod needs that password. The
@@ -88,7 +88,7 @@ pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
 }
 
 /// Returns where root's password is, if the spec wants authentication.
-pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<PasswordRef> {
+pub(crate) fn wanted_root_password(etcd: &Etcd) -> Option<PasswordRef> {
     etcd.desired().root_password().map(|(secret, key)| PasswordRef::new(secret, key))
 }
 
@@ -110,12 +110,12 @@ pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3
 }
 
 /// Returns where the former and the new CA of the client port are while the port trusts both CAs.
-pub(in crate::controller) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
+pub(crate) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
     PasswordRef::new(OwnSecret::ClientBundle.name(&etcd.name), CA_KEY)
 }
 
 /// Returns the host that the bindings give to applications.
-pub(in crate::controller) fn binding_host(etcd: &Etcd) -> String {
+pub(crate) fn binding_host(etcd: &Etcd) -> String {
     format!("{}-client.{}.svc", etcd.name, etcd.namespace)
 }
 
@@ -126,7 +126,7 @@ impl Side {
         Self { level, before: level, certificates, ..Self::default() }
     }
 
-    pub(in crate::controller) const fn secrets(&self) -> Option<&SecretNames> {
+    pub(crate) const fn secrets(&self) -> Option<&SecretNames> {
         match &self.certificates {
             Some(Certificates::Secrets(names)) => Some(names),
             Some(Certificates::Automatic) | None => None,
@@ -135,7 +135,7 @@ impl Side {
 
     /// Returns the scheme for the ConfigMap that all pods share. Pods at the level `Both` ignore
     /// the scheme, and all other pods need the scheme.
-    pub(in crate::controller) fn shared_scheme(&self) -> Scheme {
+    pub(crate) fn shared_scheme(&self) -> Scheme {
         Scheme::with_tls(self.level.max(self.before) == TlsLevel::Tls)
     }
 
@@ -186,7 +186,7 @@ impl Protection {
     pub(super) const KEY: &'static str = "security.json";
 
     /// Returns what the spec asks for.
-    pub(in crate::controller) fn wanted(etcd: &Etcd) -> Self {
+    pub(crate) fn wanted(etcd: &Etcd) -> Self {
         let desired = etcd.desired();
         let client_level =
             if desired.spec.security.plain_clients { TlsLevel::Both } else { TlsLevel::Tls };
@@ -227,7 +227,7 @@ impl Protection {
 
     /// Returns the value of the annotation [`SECURITY_HASH`]. Pods without any protection have
     /// none.
-    pub(in crate::controller) fn hash(&self) -> Option<String> {
+    pub(crate) fn hash(&self) -> Option<String> {
         let sides = [&self.peers, &self.clients];
         let is_plain =
             sides.iter().all(|side| side.level == TlsLevel::Plain) && self.authentication.is_none();
@@ -239,7 +239,7 @@ impl Protection {
         Some(hash(&json!([sides, self.authentication])))
     }
 
-    pub(in crate::controller) const fn side(&self, port: Port) -> &Side {
+    pub(crate) const fn side(&self, port: Port) -> &Side {
         match port {
             Port::Peers => &self.peers,
             Port::Clients => &self.clients,

@@ -4,8 +4,8 @@
 use k8s_openapi::api::rbac::v1::{PolicyRule, Role};
 use serde_json::json;
 
+use crate::base::member::{ClusterRecord, Config};
 use crate::controller::render::{Kind, ObjectPart, Render, claim_name, role_name};
-use crate::member::{ClusterRecord, Config};
 
 pub(super) fn build(render: Render<'_>) -> ObjectPart {
     let name = &render.etcd.name;

@@ -11,6 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use serde_json::{Value, json};
 
 use super::inputs::{AGENT_IMAGE, ETCD_IMAGE};
+use crate::base::member::{Config, Endpoints};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::user_fields::with_pod_spec;
 use crate::controller::render::volumes::claim_template;
@@ -18,17 +19,16 @@ use crate::controller::render::{
     Kind, ObjectPart, Render, RenderError, hash, ownership_labels, pod, string_map,
 };
 use crate::etcd::desired::{MEMBERS, keep_sizes};
-use crate::member::{Config, Endpoints};
 
 /// Annotation of the pods with a hash of etcd's configuration. A new hash restarts the pods.
-pub(in crate::controller) const CONFIG_HASH: &str = "checksum/etcd-configmap";
+pub(crate) const CONFIG_HASH: &str = "checksum/etcd-configmap";
 
 /// Annotation of the pods with a hash of all fields that can't be changed in a running pod.
-pub(in crate::controller) const POD_HASH: &str = "checksum/pod";
+pub(crate) const POD_HASH: &str = "checksum/pod";
 
 /// The field that says whether Kubernetes deletes the PVCs of the pods that a StatefulSet no longer
 /// has.
-pub(in crate::controller) const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
+pub(crate) const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
 
 pub(super) fn build(render: Render<'_>) -> Result<ObjectPart, RenderError> {
     let etcd = render.etcd;

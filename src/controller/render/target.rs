@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use super::protection::Protection;
 use super::{Clearances, NeededClaims};
+use crate::base::member::users::Users;
+use crate::base::member::{Config, MemberId, Starts};
 use crate::controller::etcd::Etcd;
 use crate::etcd::IntOrText;
-use crate::member::users::Users;
-use crate::member::{Config, MemberId, Starts};
 
 /// What is rendered, next to the fields of the spec that take effect at once. Each mechanism
 /// adjusts its own fields.
@@ -109,7 +109,7 @@ impl Target {
     }
 
     /// Sets the number of members, and of pods.
-    pub(in crate::controller) const fn resize(&mut self, members: u32) {
+    pub(crate) const fn resize(&mut self, members: u32) {
         self.members = members;
         self.pods = members;
     }
@@ -117,7 +117,7 @@ impl Target {
 
 /// Voters of a cluster that don't belong to this Etcd.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Others {
+pub(crate) struct Others {
     /// Number of these voters.
     pub all: usize,
     /// Number of these voters that don't answer.
@@ -127,16 +127,16 @@ pub struct Others {
 /// Settings that can't change once members are registered: a change would replace the peer URLs of
 /// a running cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Frozen {
+pub(crate) struct Frozen {
     /// The configuration that was rendered last.
     pub config: Config,
     /// How the existing pods use TLS and authentication.
-    pub(in crate::controller) protection: Protection,
+    pub(crate) protection: Protection,
 }
 
 impl Frozen {
     /// Reads the settings from the existing objects. Fails if the ConfigMap can't be read.
-    pub fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
+    pub(crate) fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
         let text =
             config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
         let config = Config::read(text.ok_or_else(|| format!("it has no {}", Config::KEY))?)?;

@@ -4,12 +4,12 @@ use k8s_openapi::api::core::v1::{
     EmptyDirVolumeSource, KeyToPath, SecretVolumeSource, Volume, VolumeMount,
 };
 
+use crate::base::member::TlsFiles;
+use crate::base::member::security::{CHECKED, TOKEN_DIRECTORY};
 use crate::controller::render::Render;
 use crate::controller::render::container::{read_only_mount, writable_mount};
 use crate::controller::render::names::volume_name;
 use crate::etcd::desired::{CA_KEY, OwnSecret, Port, SecretNames};
-use crate::member::TlsFiles;
-use crate::member::security::{CHECKED, TOKEN_DIRECTORY};
 
 /// The names of the volumes for the Secrets of one port.
 struct VolumeNames {

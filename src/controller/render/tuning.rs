@@ -12,7 +12,7 @@ use crate::etcd::users::TOKEN_SECONDS;
 const SETTING_FLAG: &str = "--setting=";
 
 /// Returns the settings that a pod, or a template, passes to the agent.
-pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
+pub(crate) fn settings_of_pod(pod: &Value) -> Settings {
     let flags = command(pod).filter_map(|word| word.strip_prefix(SETTING_FLAG)?.split_once('='));
     flags.map(|(name, value)| (name.to_owned(), value.into())).collect()
 }

@@ -1,20 +1,17 @@
 //! The users of an Etcd, and the Secrets from which applications get their credentials.
 
+use crate::base::member::PasswordRef;
+use crate::base::member::security::PASSWORD;
+use crate::base::member::users::{DeclaredUser, Users};
+use crate::base::text::quoted;
 use crate::controller::etcd::Etcd;
 use crate::etcd::MemberUrl;
 use crate::etcd::desired::{Binding, OwnSecret};
 use crate::etcd::users::faults;
-use crate::member::PasswordRef;
-use crate::member::security::PASSWORD;
-use crate::member::users::{DeclaredUser, Users};
-use crate::text::quoted;
 
 /// Names the Secret of a binding at the source, if the source looks like an Etcd in the same
 /// namespace. That Secret has the password that the cluster knows.
-pub(in crate::controller) fn binding_of_source(
-    etcd: &Etcd,
-    binding: Binding<'_>,
-) -> Option<String> {
+pub(crate) fn binding_of_source(etcd: &Etcd, binding: Binding<'_>) -> Option<String> {
     etcd.spec.source()?.client_endpoints.iter().find_map(|url| {
         let host = MemberUrl::read(url).host();
         let mut labels = host.split('.');
@@ -31,7 +28,7 @@ pub(in crate::controller) fn binding_of_source(
 /// A field of the spec's users has a value that admission would have rejected.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{field}: {}: {why}", quoted(.value))]
-pub(in crate::controller) struct InvalidUser {
+pub(crate) struct InvalidUser {
     field: String,
     value: String,
     why: String,
@@ -39,10 +36,7 @@ pub(in crate::controller) struct InvalidUser {
 
 /// Returns the wanted users, without a revision. A list that admission would have rejected must
 /// delete no user.
-pub(in crate::controller) fn wanted_users(
-    etcd: &Etcd,
-    root: &PasswordRef,
-) -> Result<Users, InvalidUser> {
+pub(crate) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Result<Users, InvalidUser> {
     if let Some(fault) = faults(etcd.desired().users()).first() {
         return Err(InvalidUser {
             field: fault.field.clone(),

@@ -15,10 +15,10 @@ use super::target::Target;
 use super::user_fields::{ContainerDraft, PodDraft, join_entries};
 use super::volumes::{PROGRAM_DIRECTORY, empty_dir, program_mount, program_volume};
 use super::{BELONGS_TO, Installation, Render, RenderError, owner, platform, with};
+use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::{COMPONENT, NAME, variables};
-use crate::text::sha256;
 
 /// Longest name of a `CronJob`.
 const NAME_LENGTH_MAX: usize = 52;
@@ -38,7 +38,7 @@ const SCRATCH_VOLUME: &str = "scratch";
 
 /// Why an Etcd can't have the `CronJob` that it asks for.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::controller) enum VerificationError {
+pub(crate) enum VerificationError {
     #[error("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")]
     NeverDue,
     #[error("a Local store is on the members' nodes: run etcd-warden backup verify there")]
@@ -60,7 +60,7 @@ pub(crate) fn verification_name(etcd: &str) -> String {
 }
 
 /// Returns the `CronJob`, or `None` if the Etcd has no verification schedule.
-pub(in crate::controller) fn verification(
+pub(crate) fn verification(
     installation: &Installation,
     etcd: &Etcd,
     target: &Target,

@@ -1,5 +1,7 @@
 //! Events: each step in a cluster's life, once.
 
+use crate::base::member::{Task, WaitReason};
+use crate::base::text::shortened;
 use crate::controller::change::deletion::orphaned_members;
 use crate::controller::change::growth::growth;
 use crate::controller::kind::Kind;
@@ -12,12 +14,10 @@ use crate::etcd::{
     ALLOW_QUORUM_LOSS, ConditionStatus, ConditionType, Operation, OwnedCondition,
     OwnedMemberStatus, OwnedStatus,
 };
-use crate::member::{Task, WaitReason};
-use crate::text::shortened;
 
 /// One event about an Etcd.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EtcdEvent {
+pub(crate) struct EtcdEvent {
     /// The reason, in one word.
     pub reason: String,
     /// The message.
@@ -52,11 +52,7 @@ const MIGRATION_CONDITIONS: [ConditionType; 2] =
 const TEXT_MAX: usize = 900;
 
 /// Lists what is new in a status, and the steps that are news.
-pub(in crate::controller) fn events(
-    observed: &Observed,
-    after: &OwnedStatus,
-    plan: &Plan,
-) -> Vec<EtcdEvent> {
+pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> Vec<EtcdEvent> {
     let before = &observed.etcd.status;
     let mut all = Vec::new();
     all.extend(CONDITIONS.into_iter().filter_map(|kind| condition_changed(before, after, kind)));
@@ -130,13 +126,13 @@ fn quorum_given_up(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
 }
 
 impl EtcdEvent {
-    pub(in crate::controller) fn new(reason: &str, action: &'static str, text: String) -> Self {
+    pub(crate) fn new(reason: &str, action: &'static str, text: String) -> Self {
         Self { reason: reason.to_owned(), text, is_warning: false, action, member: None }
     }
 
     /// Returns the event about an operation that has reached a state. A queued operation is no
     /// news.
-    pub(in crate::controller) fn of_operation(state: OpState, text: String) -> Option<Self> {
+    pub(crate) fn of_operation(state: OpState, text: String) -> Option<Self> {
         let reason = match state {
             OpState::Pending => return None,
             OpState::InProgress => "OperationStarted".to_owned(),
@@ -146,7 +142,7 @@ impl EtcdEvent {
         Some(Self { is_warning, ..Self::new(&reason, "Operate", text) }.cut())
     }
 
-    pub(in crate::controller) fn warning(self) -> Self {
+    pub(crate) fn warning(self) -> Self {
         Self { is_warning: true, ..self }
     }
 
@@ -154,7 +150,7 @@ impl EtcdEvent {
         Self { member: Some(member.to_owned()), ..self }
     }
 
-    pub(in crate::controller) fn cut(mut self) -> Self {
+    pub(crate) fn cut(mut self) -> Self {
         while self.text.len() > TEXT_MAX {
             let shorter =
                 self.text.chars().count().saturating_sub(self.text.len() - TEXT_MAX).max(1);

@@ -1,10 +1,10 @@
 //! `status.lastOperation` and `status.lastErrors`: what the controller did last, and what failed.
 
 use super::{MESSAGE_MAX, time};
+use crate::base::text::{escaped, shortened};
 use crate::controller::observe::Observed;
 use crate::controller::plan::Plan;
 use crate::etcd::{LastError, LastOperation};
-use crate::text::{escaped, shortened};
 
 /// Describes whether every object matches the spec. The conditions describe the members.
 pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation {

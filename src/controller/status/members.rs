@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::time;
+use crate::base::member::Role;
 use crate::controller::observe::membership::LEARNER;
 use crate::controller::observe::{Membership, Observed, Pod};
 use crate::etcd::{MemberReadiness, OwnedMemberStatus};
-use crate::member::Role;
 
 /// Lists the members that have an id, by name. A member that isn't seen keeps only its id. A member
 /// is dropped only when it reports that it has left, or is outside of the cluster for good, because

@@ -23,17 +23,15 @@ use super::plan::{Mechanism, Plan};
 use super::render::protection::TlsLevel;
 use super::render::selector;
 use super::safeguard::Safeguard;
+use crate::base::member::Authentication;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::{Binding, ConditionStatus, ConditionType, CrossVersionRef, OwnedStatus, Reason};
-use crate::member::Authentication;
-#[cfg(test)]
-pub(super) use recommendations::recommend;
-
 pub use conditions::conditions_written;
-pub use events::EtcdEvent;
+pub(crate) use events::EtcdEvent;
 pub(super) use events::events;
 pub(crate) use phase::Phase;
 pub(crate) use reasons::explanations;
+pub(super) use recommendations::recommend;
 pub(super) use takeover::{takeover_phase, takeover_status};
 #[cfg(test)]
 pub(super) use unsupported::is_named;
@@ -51,7 +49,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.former_clusters = former_clusters(observed, &plan.status);
     status.other_voters = other_voters(observed);
     record_authentication(observed, &mut status);
-    status.recommendations = recommendations::recommend(observed, &status);
+    status.recommendations = recommend(observed, &status);
 
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == TlsLevel::Tls).then_some(true);
@@ -164,6 +162,6 @@ fn count(number: usize) -> i32 {
 }
 
 /// Formats a time for a condition, in whole seconds.
-pub fn time(moment: Timestamp) -> String {
+pub(crate) fn time(moment: Timestamp) -> String {
     Timestamp::from_second(moment.as_second()).unwrap_or(moment).to_string()
 }

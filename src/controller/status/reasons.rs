@@ -4,10 +4,10 @@
 use strum::IntoEnumIterator as _;
 
 use super::takeover::condition_status;
+use crate::base::member::WaitReason;
 use crate::controller::change::takeover::TakeoverState;
 use crate::etcd::conditions::explanation::{CERTIFICATE_PAGE, DISK_PAGE, Explanation, MEMBER_PAGE};
 use crate::etcd::{ConditionType, Reason};
-use crate::member::WaitReason;
 
 pub(crate) fn explanations() -> impl Iterator<Item = Explanation> {
     let of_conditions =

@@ -7,6 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::unnamed::{UNNAMED_VOTER, UnnamedVoters};
+use crate::base::member::{TlsFiles, Volume, WaitReason, quorum};
+use crate::base::text::escaped;
 use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
@@ -16,8 +18,6 @@ use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
 use crate::etcd::{ConditionType, Minor, OwnedStatus, Recommendation, Release};
-use crate::member::{TlsFiles, Volume, WaitReason, quorum};
-use crate::text::escaped;
 
 /// What is known of an Etcd.
 #[derive(Clone, Copy)]

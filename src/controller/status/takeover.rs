@@ -9,7 +9,7 @@ use crate::controller::plan::{Mechanism, Plan};
 use crate::etcd::{ConditionStatus, ConditionType, OwnedStatus};
 
 /// Returns the phase in a state, unless the controller runs the cluster.
-pub(in crate::controller) const fn takeover_phase(state: TakeoverState) -> Option<Phase> {
+pub(crate) const fn takeover_phase(state: TakeoverState) -> Option<Phase> {
     match state {
         TakeoverState::ManagedByDruid | TakeoverState::ChecksFailed => Some(Phase::Unmanaged),
         TakeoverState::InProgress => Some(Phase::TakingOver),
@@ -23,7 +23,7 @@ pub(super) const fn condition_status(state: TakeoverState) -> ConditionStatus {
     if takeover_phase(state).is_none() { ConditionStatus::True } else { ConditionStatus::False }
 }
 
-pub(in crate::controller) fn takeover_status(
+pub(crate) fn takeover_status(
     observed: &Derived,
     plan: &Plan,
     state: TakeoverState,

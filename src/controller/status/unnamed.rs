@@ -1,8 +1,8 @@
 //! What the status says about members that are neither this Etcd's nor named in its join.
 
+use crate::base::member::Listed;
 use crate::controller::observe::Derived;
 use crate::controller::observe::membership::unnamed_members;
-use crate::member::Listed;
 
 /// The type of the recommendation.
 pub(crate) const UNNAMED_VOTER: &str = "UnnamedVoter";

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::base::member::Scheme;
 use crate::controller::change::growth::growth;
 use crate::controller::change::operation::unusable_requests;
 use crate::controller::change::tls::DORMANT;
@@ -13,7 +14,6 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::effects;
 use crate::etcd::extras::reserved;
 use crate::etcd::settings::faults;
-use crate::member::Scheme;
 
 /// Returns why the controller ignores a field, such as `spec.backup.port`. Returns `None` if the
 /// controller acts on the field.
@@ -28,7 +28,7 @@ const OWN_NAMESPACE: &str = "ecretRef.namespace";
 
 /// Whether a field is named as not acted on.
 #[cfg(test)]
-pub(in crate::controller) fn is_named(path: &str) -> bool {
+pub(crate) fn is_named(path: &str) -> bool {
     path.ends_with(OWN_NAMESPACE) || why_ignored(path).is_some()
 }
 

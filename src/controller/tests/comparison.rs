@@ -1,11 +1,11 @@
 //! Tests what a comparison of the members' keys stops, and what it doesn't.
 
 use super::*;
+use crate::base::member::Task;
+use crate::base::member::comparison::{Comparison, Scope, Verdict};
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
 use crate::etcd::source_names::url_checksum;
-use crate::member::Task;
-use crate::member::comparison::{Comparison, Scope, Verdict};
 
 /// Their ids are their positions.
 const MEMBERS: [&str; 5] = ["main-0", "main-1", "main-2", "src-0", "src-1"];

@@ -2,8 +2,8 @@
 //! migration.
 
 use super::*;
+use crate::base::member::{Eviction, EvictionRequest, Task, TaskResult};
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
-use crate::member::{Eviction, EvictionRequest, Task, TaskResult};
 
 /// Returns an Etcd of three members of which the spec wants one, and whose members know that.
 fn shrinking() -> World {

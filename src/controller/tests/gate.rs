@@ -1,8 +1,8 @@
 //! Tests that disruptions of different planners, and evictions, wait for each other.
 
 use super::*;
+use crate::base::member::Alarm;
 use crate::controller::render::CONFIG_HASH;
-use crate::member::Alarm;
 
 fn restart_is_requested() -> World {
     let mut world = at_rest(&three());

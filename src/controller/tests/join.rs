@@ -1,9 +1,9 @@
 //! Tests the stages of a join, and a source that changes afterwards.
 
 use super::*;
+use crate::base::member::{Alarm, Eviction, SOURCES_LEFT_KEY};
 use crate::controller::change::shape;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
-use crate::member::{Alarm, Eviction, SOURCES_LEFT_KEY};
 
 const OWN: [&str; 3] = ["main-0", "main-1", "main-2"];
 
@@ -259,7 +259,7 @@ fn withdrawn_learner_has_lost_no_disk() {
         world.condition("DataVolumesReady").reason.clone()
     };
 
-    let shortage = Some(crate::member::stamp::Shortage::default());
+    let shortage = Some(crate::base::member::stamp::Shortage::default());
     assert_ne!(reason(shortage, WaitReason::Unhealthy), "VolumeUnreadable");
     assert_eq!(reason(shortage, WaitReason::DataLost), "VolumeUnreadable");
     assert_eq!(reason(None, WaitReason::Unhealthy), "VolumeUnreadable");

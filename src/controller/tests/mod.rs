@@ -8,11 +8,10 @@ mod copies;
 mod deadlines;
 mod deletion;
 mod departure;
-mod effects;
+pub(crate) mod effects;
 mod gate;
 mod hibernation;
 mod join;
-mod model;
 mod needed_objects;
 mod operations;
 mod ops_task;
@@ -43,13 +42,13 @@ use super::ops_task::OpsTask;
 use super::plan::Write;
 use super::problem::{Problem, ProblemCode};
 use super::render::{Hold, Installation, Target, config, render_for};
-use crate::etcd::LEAVE_FINALIZER;
-use crate::long::{by_depth, stride};
-use crate::member::stamp::ClusterFindings;
-use crate::member::{
+use crate::base::member::stamp::ClusterFindings;
+use crate::base::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts,
     Volume, WaitReason, Waiting,
 };
+use crate::etcd::LEAVE_FINALIZER;
+use crate::long::{by_depth, stride};
 
 /// Asserts that the writes match a pattern, and shows them otherwise.
 macro_rules! assert_writes {

@@ -1,8 +1,8 @@
 //! Tests operations: their sources, their stages, and how they end.
 
 use super::*;
+use crate::base::member::{Alarm, Task, TaskRequest, TaskResult};
 use crate::etcd::{DEFRAGMENT, LEAD, RESTART};
-use crate::member::{Alarm, Task, TaskRequest, TaskResult};
 
 fn world() -> World {
     at_rest(&three())
@@ -270,7 +270,7 @@ fn replacement_goes_on_once_the_removal_has_begun() {
     );
 
     report_mut(&mut world.pods[0]).eviction =
-        Some(crate::member::Eviction { member: MemberId(1), waiting: None });
+        Some(crate::base::member::Eviction { member: MemberId(1), waiting: None });
     assert_eq!(world.settle(), []);
 
     let OperationState { state, message } = world.operation("a");
@@ -286,7 +286,7 @@ fn definition_of_tasks_has_every_kind_and_no_other() {
         &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let kinds: Vec<&String> =
         spec["properties"]["config"]["properties"].as_object().unwrap().keys().collect();
-    assert_eq!(kinds, crate::controller::operation_kinds().collect::<Vec<_>>());
+    assert_eq!(kinds, crate::controller::operation::operation_kinds().collect::<Vec<_>>());
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Tests how snapshots are taken on request.
 
 use super::*;
+use crate::base::member::{BackupReport, SnapshotRequest, TaskResult};
 use crate::controller::ops_task::TaskStep;
 use crate::etcd::operation::OpState;
-use crate::member::{BackupReport, SnapshotRequest, TaskResult};
 
 fn full() -> Value {
     json!({"onDemandSnapshot": {"type": "full", "timeoutSecondsFull": 120}})

@@ -75,7 +75,7 @@ fn join_gets_only_the_urgent_recommendations() {
     world.etcd.spec.replicas = 2;
     let report = report_mut(&mut world.pods[0]);
     report.quota_used = Some(85);
-    report.expiring = Some(crate::member::Expiring {
+    report.expiring = Some(crate::base::member::Expiring {
         file: "/tls.crt".to_owned(),
         at: "2027-01-01T00:00:00Z".to_owned(),
     });
@@ -123,7 +123,7 @@ fn expiring_certificate_leads_to_its_own_secret() {
         ("ssl-checked/client/tls", "server"),
         ("ssl-checked/client/client", "client"),
     ] {
-        report_mut(&mut world.pods[0]).expiring = Some(crate::member::Expiring {
+        report_mut(&mut world.pods[0]).expiring = Some(crate::base::member::Expiring {
             file: format!("/var/etcd/{file}.crt"),
             at: String::new(),
         });

@@ -11,16 +11,17 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{Pod, World, Write, live_object, pod, three};
-use crate::controller::operation::{OpRequest, check_cancellable, operation_kinds};
-use crate::controller::render::protection::Protection;
-use crate::controller::{Etcd, Kind, Secret};
-use crate::etcd::Operation;
-use crate::etcd::operation::OpState;
-use crate::member::format::{decode, encode};
-use crate::member::succession::read_former;
-use crate::member::{
+use crate::base::member::format::{decode, encode};
+use crate::base::member::succession::read_former;
+use crate::base::member::{
     BackupReport, ClusterRecord, Config, Report, SnapshotRequest, Starts, Task, TaskRequest,
 };
+use crate::controller::operation::{OpRequest, check_cancellable, operation_kinds};
+use crate::controller::render::protection::Protection;
+use crate::controller::secret::Secret;
+use crate::controller::{Etcd, Kind};
+use crate::etcd::Operation;
+use crate::etcd::operation::OpState;
 
 /// Key of the [`Protection`] in the members' ConfigMap.
 const SECURITY: &str = "security.json";
@@ -206,9 +207,22 @@ fn clearances_of_source_members_are_read_whole() {
 }
 
 #[test]
+fn recovery_in_progress_keeps_the_end_of_each_wal() {
+    for status in read_stored("inspections.jsonl") {
+        let object = json!({"metadata": {"name": "main"}, "status": status});
+        let read = Etcd::read(&typed(&object)).unwrap().status;
+        assert_kept(&status, &json!(read));
+
+        let results = read.operations[0].results.iter();
+        let ends: Vec<_> = results.filter_map(|it| it.last_term.zip(it.last_index)).collect();
+        assert_eq!(ends, [(3, 20)]);
+    }
+}
+
+#[test]
 fn wanted_users_are_read_whole() {
     for stored in read_stored("users.jsonl") {
-        decode_whole::<crate::member::users::Users>(&stored);
+        decode_whole::<crate::base::member::users::Users>(&stored);
     }
 }
 

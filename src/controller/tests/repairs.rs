@@ -2,8 +2,8 @@
 
 use super::comparison::set_unhealthy;
 use super::*;
+use crate::base::member::Eviction;
 use crate::controller::observe::node::Placement;
-use crate::member::Eviction;
 
 const EARLIER: &str = "2026-11-29T20:05:00Z";
 

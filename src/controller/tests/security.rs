@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use super::effects::issuers::{secret, signed};
 use super::{ConditionState, Kind, World, Write, list, report_mut};
+use crate::base::member::Authentication;
+use crate::base::pki::fingerprints;
 use crate::controller::change::tls::DORMANT;
 use crate::controller::secret::Secret;
 use crate::etcd::OwnedCondition;
-use crate::member::Authentication;
-use crate::pki::fingerprints;
 
 fn secured(security: &Value) -> World {
     let mut world = World::new(&json!({"replicas": 3, "security": security}));

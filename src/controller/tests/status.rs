@@ -1,8 +1,8 @@
 //! Tests the record of the cluster, and the Etcd's status.
 
 use super::*;
+use crate::base::member::{Alarm, BackupReport};
 use crate::etcd::OwnedStore;
-use crate::member::{Alarm, BackupReport};
 
 #[test]
 fn a_cluster_is_recorded_once_it_has_quorum() {
@@ -414,7 +414,7 @@ fn last_operation_shows_what_the_controller_does() {
 fn the_highest_number_of_starts_is_kept() {
     let mut world = World::running(&three());
     let starts = |world: &World| {
-        crate::member::Starts::read(world.object_text("main-config", "starts.json")).unwrap()
+        crate::base::member::Starts::read(world.object_text("main-config", "starts.json")).unwrap()
     };
     let set = |world: &mut World, number| {
         report_mut(&mut world.pods[1]).volume =

@@ -1,8 +1,8 @@
 //! Tests whose data a new cluster begins with, and when the present one must not stop.
 
 use super::*;
+use crate::base::member::{LastEntry, Task, TaskRequest, TaskResult};
 use crate::etcd::FormerCluster;
-use crate::member::{LastEntry, Task, TaskRequest, TaskResult};
 
 /// Lets the members answer with these terms and indices. Returns the pod that is asked to prepare
 /// the new cluster.

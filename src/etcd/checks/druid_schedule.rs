@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use crate::base::text::phrase::{Phrase, phrase, quote};
 use crate::etcd::names::ordinal;
-use crate::text::phrase::{Phrase, phrase, quote};
 
 /// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern
 /// compares numbers digit by digit: a range may run backwards within one group of numbers, but
@@ -138,7 +138,7 @@ fn decade_pattern(tens: u64, low: u64, high: u64) -> String {
 }
 
 /// Returns the regular expression for a schedule, which the CRD uses.
-pub(in crate::etcd) fn schedule_pattern() -> String {
+pub(crate) fn schedule_pattern() -> String {
     let fields: Vec<String> = CRON_FIELDS.iter().map(DruidCronField::pattern).collect();
     format!("^{}$", fields.join(r"[ \t\n\f\r]+"))
 }

@@ -4,9 +4,9 @@
 use std::time;
 
 use super::{CheckResult, advise_default, invalid};
+use crate::base::text::phrase::{choice, phrase, string};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
-use crate::text::phrase::{choice, phrase, string};
 
 /// Longer names come before their prefixes, such as `ms` before `m`. Go accepts both spellings of
 /// `µs`; the CRD's pattern accepts U+00B5 only.
@@ -24,7 +24,7 @@ const SECOND: u128 = 1_000_000_000;
 
 /// A duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Duration {
+pub(crate) struct Duration {
     /// The length in nanoseconds. A longer duration than fits counts as `u128::MAX`.
     pub nanoseconds: u128,
 }
@@ -36,7 +36,7 @@ impl Duration {
 
     /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Signs,
     /// blanks and a bare `0` aren't allowed.
-    pub fn read(text: &str) -> Option<Self> {
+    pub(crate) fn read(text: &str) -> Option<Self> {
         if text.contains('d') {
             return None;
         }
@@ -61,7 +61,7 @@ impl Duration {
     }
 
     /// Parses a time limit, in whole seconds. `None` means no limit: the text is invalid, or 0.
-    pub fn limit(text: &str) -> Option<u64> {
+    pub(crate) fn limit(text: &str) -> Option<u64> {
         Self::read(text)?.seconds()
     }
 
@@ -74,7 +74,7 @@ impl Duration {
     }
 
     /// Whether the duration is 0.
-    pub fn is_zero(self) -> bool {
+    pub(crate) fn is_zero(self) -> bool {
         self.nanoseconds == 0
     }
 }
@@ -133,17 +133,17 @@ fn split_digits(text: &str) -> (&str, &str) {
 }
 
 /// Checks that a field is a duration above 0.
-pub fn durations(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn durations(text: &Field<Text<'_>>) -> CheckResult {
     check_duration(text, /* allows_zero */ false)
 }
 
 /// Checks that a field is a duration. Zero is allowed, and turns the feature off.
-pub fn durations_or_off(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn durations_or_off(text: &Field<Text<'_>>) -> CheckResult {
     check_duration(text, /* allows_zero */ true)
 }
 
 /// Checks that a field is a duration above 0, which may have days.
-pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn durations_with_days(text: &Field<Text<'_>>) -> CheckResult {
     let Some(text) = text.text() else { return Ok(()) };
     let Some(duration) = Duration::read_with_days(text) else {
         let fix = phrase!(

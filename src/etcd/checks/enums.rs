@@ -1,24 +1,25 @@
 //! Fields that accept one of a few values.
 
 use super::{CheckResult, reject};
+use crate::base::text::phrase::{Mistake, Phrase, choice, phrase};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
-use crate::text::phrase::{Mistake, Phrase, choice, phrase};
 
 /// The supported values of each field. The CRD uses these lists too.
-pub mod words {
+pub(crate) mod words {
     /// How many metrics etcd exposes.
-    pub const METRICS: &[&str] = &["basic", "extensive"];
+    pub(crate) const METRICS: &[&str] = &["basic", "extensive"];
     /// How old revisions are compacted.
-    pub const AUTO_COMPACTION_MODE: &[&str] = &["periodic", "revision"];
+    pub(crate) const AUTO_COMPACTION_MODE: &[&str] = &["periodic", "revision"];
     /// Which snapshots are kept.
-    pub const GARBAGE_COLLECTION_POLICY: &[&str] = &["Exponential", "LimitBased"];
+    pub(crate) const GARBAGE_COLLECTION_POLICY: &[&str] = &["Exponential", "LimitBased"];
     /// How snapshots are compressed.
-    pub const COMPRESSION_POLICY: &[&str] = &["gzip", "lzw", "zlib"];
+    pub(crate) const COMPRESSION_POLICY: &[&str] = &["gzip", "lzw", "zlib"];
     /// How bbolt keeps its free pages.
-    pub const FREELIST_TYPE: &[&str] = &["array", "map"];
+    pub(crate) const FREELIST_TYPE: &[&str] = &["array", "map"];
     /// Which endpoints of a Service are preferred.
-    pub const TRAFFIC_DISTRIBUTION: &[&str] = &["PreferSameZone", "PreferSameNode", "PreferClose"];
+    pub(crate) const TRAFFIC_DISTRIBUTION: &[&str] =
+        &["PreferSameZone", "PreferSameNode", "PreferClose"];
 }
 
 fn check_one_of(text: &Field<Text<'_>>, words: &[&'static str]) -> CheckResult {
@@ -37,26 +38,26 @@ pub(super) fn unsupported(
     reject(rule, "FieldValueNotSupported", &Mistake::new("", phrase!("write one of {}", listed)))
 }
 
-pub(in crate::etcd) fn metrics(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn metrics(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::METRICS)
 }
 
-pub(in crate::etcd) fn auto_compaction_mode(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn auto_compaction_mode(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::AUTO_COMPACTION_MODE)
 }
 
-pub(in crate::etcd) fn garbage_collection_policy(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn garbage_collection_policy(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::GARBAGE_COLLECTION_POLICY)
 }
 
-pub(in crate::etcd) fn compression_policy(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn compression_policy(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::COMPRESSION_POLICY)
 }
 
-pub(in crate::etcd) fn freelist_type(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn freelist_type(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::FREELIST_TYPE)
 }
 
-pub(in crate::etcd) fn traffic_distribution(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn traffic_distribution(text: &Field<Text<'_>>) -> CheckResult {
     check_one_of(text, words::TRAFFIC_DISTRIBUTION)
 }

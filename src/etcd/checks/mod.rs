@@ -12,32 +12,30 @@ mod store;
 pub(crate) use druid_schedule::check_druid_schedule;
 pub(super) use druid_schedule::schedule_pattern;
 pub(super) use duration::durations_with_days;
-pub(crate) use duration::go_duration;
-pub use duration::{Duration, durations, durations_or_off};
-pub use enums::words;
+pub(crate) use duration::{Duration, durations, durations_or_off, go_duration};
+pub(crate) use enums::words;
 pub(super) use enums::{
     auto_compaction_mode, compression_policy, freelist_type, garbage_collection_policy, metrics,
     traffic_distribution,
 };
-pub(crate) use quantity::{QUOTA_MAX, above_quota_max};
-pub use quantity::{Quantity, quantities};
+pub(crate) use quantity::{QUOTA_MAX, Quantity, above_quota_max, quantities};
 pub(super) use quantity::{quota, storage_capacity};
 pub(super) use schedule::own_schedule_pattern;
 /// The same check for a field that only etcd-warden has, which etcd-druid's narrower syntax never
 /// limits.
 pub(super) use schedule::schedules as own_schedules;
-pub use schedule::{Schedule, schedules};
+pub(crate) use schedule::{Schedule, schedules};
 pub(super) use store::{container, endpoint_override, provider};
 
 use super::json::field::Field;
 use super::json::scalar::{Int, Int32};
-use crate::text::phrase::{Mistake, Phrase, phrase, plain, removal, value};
+use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, removal, value};
 use serde::Deserialize as _;
 use std::borrow::Cow;
 use validator::ValidationError;
 
 /// The parameter of a [`ValidationError`] that holds the cause type.
-pub const CAUSE: &str = "cause";
+pub(crate) const CAUSE: &str = "cause";
 
 /// The parameter that holds problem and fix as data.
 const MISTAKE: &str = "mistake";

@@ -1,9 +1,9 @@
 //! Quantities in the format of Kubernetes: `8Gi`, `500m`, `1e9`, `8589934592`.
 
 use super::{CheckResult, advise_default, invalid};
+use crate::base::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
-use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
 use serde_json::Value;
 use std::cmp::Ordering;
 
@@ -12,13 +12,13 @@ const EXPONENT_DIGITS: usize = 2;
 
 /// A quantity in billionths of its unit. A larger number than fits counts as the maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Quantity {
+pub(crate) struct Quantity {
     billionths: i128,
 }
 
 impl Quantity {
     /// Returns a number of gibibytes.
-    pub const fn gibibytes(count: i128) -> Self {
+    pub(crate) const fn gibibytes(count: i128) -> Self {
         Self { billionths: count * (1 << 30) * 1_000_000_000 }
     }
 
@@ -37,7 +37,7 @@ impl Quantity {
 
     /// Parses a quantity: sign, digits with an optional fraction, and a suffix or a decimal
     /// exponent.
-    pub fn read(text: &str) -> Option<Self> {
+    pub(crate) fn read(text: &str) -> Option<Self> {
         let (negative, unsigned) = split_sign(text);
         let end = unsigned.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'.')).count();
         let (number, suffix) = unsigned.split_at(end);
@@ -56,7 +56,7 @@ impl Quantity {
     }
 
     /// Returns the quantity as a whole number, or `None` for a quantity with a fraction.
-    pub fn whole(self) -> Option<i128> {
+    pub(crate) fn whole(self) -> Option<i128> {
         (self.billionths % 1_000_000_000 == 0).then_some(self.billionths / 1_000_000_000)
     }
 
@@ -76,7 +76,7 @@ impl Quantity {
     }
 
     /// Whether the quantity is above 0.
-    pub fn is_positive(self) -> bool {
+    pub(crate) fn is_positive(self) -> bool {
         self.billionths.cmp(&0) == Ordering::Greater
     }
 }
@@ -168,7 +168,7 @@ fn shift_decimal(value: i128, tens: i32) -> i128 {
 }
 
 /// Checks that a field is a quantity above 0.
-pub fn quantities(quantity: &Field<IntOrText<'_>>) -> CheckResult {
+pub(crate) fn quantities(quantity: &Field<IntOrText<'_>>) -> CheckResult {
     check_quantity(quantity, "512Mi")
 }
 
@@ -213,7 +213,7 @@ fn with_unit(example: &'static str) -> Phrase {
 }
 
 /// Checks that a field is the size of a volume. The example has room for the default quota.
-pub(in crate::etcd) fn storage_capacity(size: &Field<IntOrText<'_>>) -> CheckResult {
+pub(crate) fn storage_capacity(size: &Field<IntOrText<'_>>) -> CheckResult {
     check_size(size, "16Gi")
 }
 
@@ -235,7 +235,7 @@ pub(crate) fn above_quota_max() -> Mistake {
 }
 
 /// Checks that a field is a quota with which etcd starts.
-pub(in crate::etcd) fn quota(size: &Field<IntOrText<'_>>) -> CheckResult {
+pub(crate) fn quota(size: &Field<IntOrText<'_>>) -> CheckResult {
     check_size(size, "8Gi")?;
     if parse_size(size).is_some_and(|size| size > QUOTA_MAX) {
         let Mistake { problem, fix } = above_quota_max();

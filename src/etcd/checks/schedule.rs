@@ -3,9 +3,9 @@
 
 use super::druid_schedule::{check_druid_schedule, split_fields};
 use super::{CheckResult, invalid};
+use crate::base::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
-use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
 use chrono::DateTime;
 use croner::parser::CronParser;
 use jiff::Timestamp;
@@ -86,7 +86,7 @@ fn expand_macro(text: &str) -> &str {
 
 /// Returns a regular expression for the syntax of a schedule, which the CRD uses. The pattern
 /// doesn't limit the numbers.
-pub(in crate::etcd) fn own_schedule_pattern() -> String {
+pub(crate) fn own_schedule_pattern() -> String {
     let fields = CRON_FIELDS.each_ref().map(|field| {
         let number = format!("(?i:{})", [&[r"\+?[0-9]+"], field.names].concat().join("|"));
         let item = format!(r"([*?]|{number}(-{number})?)(/\+?[0-9]+)?");
@@ -97,7 +97,7 @@ pub(in crate::etcd) fn own_schedule_pattern() -> String {
 
 /// A schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Schedule {
+pub(crate) struct Schedule {
     /// Whether the schedule contains day 7 of the week, which the cron library of
     /// etcd-backup-restore doesn't support.
     pub weekday_7: bool,
@@ -191,7 +191,7 @@ impl Schedule {
 
     /// Returns the first time after `after` at which the schedule is due, in UTC. Returns `None` if
     /// there is no such time within five years, as for the 31st of February.
-    pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn next(&self, after: Timestamp) -> Option<Timestamp> {
         const FIVE_YEARS_IN_SECONDS: i64 = 5 * 366 * 86_400;
 
         // croner would search thousands of years for a date that doesn't exist.
@@ -235,7 +235,7 @@ impl Schedule {
     }
 
     /// Parses a schedule. Returns `None` for an invalid text.
-    pub fn read(text: &str) -> Option<Self> {
+    pub(crate) fn read(text: &str) -> Option<Self> {
         Self::parse(text).ok()
     }
 }
@@ -256,7 +256,7 @@ fn format_field(numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bo
 }
 
 /// Checks that a field is a five-field cron expression.
-pub fn schedules(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn schedules(text: &Field<Text<'_>>) -> CheckResult {
     let Some(text) = text.text() else { return Ok(()) };
     Schedule::parse(text).map(drop).map_err(|problem| {
         let fix = phrase!(

@@ -2,15 +2,15 @@
 
 use super::enums::unsupported;
 use super::{CheckResult, invalid};
+use crate::base::text::phrase::{phrase, string};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::etcd::names::is_container;
 use crate::etcd::store_type::StoreType;
-use crate::text::phrase::{phrase, string};
 use url::Url;
 
 /// Checks that etcd-druid supports the provider.
-pub(in crate::etcd) fn provider(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn provider(text: &Field<Text<'_>>) -> CheckResult {
     match text.text() {
         Some(text) if StoreType::of(text).is_none() => {
             Err(unsupported("backup-store", &StoreType::providers(|_| true)))
@@ -20,7 +20,7 @@ pub(in crate::etcd) fn provider(text: &Field<Text<'_>>) -> CheckResult {
 }
 
 /// Checks the name of a bucket or a container.
-pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn container(text: &Field<Text<'_>>) -> CheckResult {
     if text.text().is_none_or(is_container) {
         return Ok(());
     }
@@ -34,7 +34,7 @@ pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> CheckResult {
 }
 
 /// Checks that an endpoint is an `http` or `https` URL with a host.
-pub(in crate::etcd) fn endpoint_override(text: &Field<Text<'_>>) -> CheckResult {
+pub(crate) fn endpoint_override(text: &Field<Text<'_>>) -> CheckResult {
     let Some(text) = text.text() else { return Ok(()) };
     let has_scheme = ["http://", "https://"].iter().any(|scheme| {
         text.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme))

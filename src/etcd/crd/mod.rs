@@ -3,7 +3,7 @@
 //! fields, and about changes).
 
 mod bounds;
-pub mod cel;
+pub(crate) mod cel;
 mod columns;
 mod defaults;
 mod json_schema;
@@ -14,7 +14,7 @@ use super::{GROUP, KIND, RESOURCE, Spec, Status, Text, VERSION};
 use node::NoSuchField;
 use serde_json::{Value, json};
 
-pub use bounds::{BOUNDS, Bound, Keyword};
+pub use bounds::BOUNDS;
 pub use defaults::fill_in;
 pub(crate) use defaults::spec_schema;
 pub(crate) use json_schema::json_schema;

@@ -18,9 +18,9 @@ use crate::etcd::{CLIENT_PORT, OwnedSpec, PEER_PORT, READINESS_PORT};
 
 pub(crate) use backups::DEFAULT_WAL_RETENTION;
 pub(crate) use names::{
-    BACKUP_CONTAINER, COMPONENT, CONTAINER, COPY_AGENT, MEMBERS, NAME, member_labels,
+    BACKUP_CONTAINER, COMPONENT, CONTAINER, COPY_AGENT, MANAGED_BY, MEMBERS, NAME, PART_OF,
+    member_labels,
 };
-pub use names::{MANAGED_BY, PART_OF};
 pub(crate) use pods::{
     Container, RESIZABLE, default_resources, keep_sizes, mounts, normalize, variables,
 };

@@ -3,9 +3,9 @@
 use crate::etcd::operator::Operator;
 
 /// Label with the name of the program that manages an object.
-pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+pub(crate) const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Label with the name of the Etcd that an object belongs to.
-pub const PART_OF: &str = "app.kubernetes.io/part-of";
+pub(crate) const PART_OF: &str = "app.kubernetes.io/part-of";
 /// Label that distinguishes the objects of an Etcd.
 pub(crate) const COMPONENT: &str = "app.kubernetes.io/component";
 /// Label with the object's own name.

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::edit::{ClusterFacts, Edit};
 use super::result::Effects;
+use crate::base::text::phrase::{bare, phrase, plain, quote};
 use crate::etcd::desired::{Desired, Issuer, Port, PortTls, TlsSource};
 use crate::etcd::json::declaration::Effect::{ClientAccess, PeerTrust, ProtectionLowered, Restart};
 use crate::etcd::settings::{CIPHERS, TLS_MINIMUM, TOKEN_LIFETIME};
 use crate::etcd::users::{self, USERS};
-use crate::text::phrase::{bare, phrase, plain, quote};
 
 const PLAIN_CLIENTS: &str = "spec.security.plainClients";
 const SETTINGS: &str = "spec.etcd.settings";

@@ -2,11 +2,11 @@
 
 use super::edit::{ClusterFacts, Edit};
 use super::result::{BackupEffect, Effects};
+use crate::base::text::phrase::{phrase, plain};
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
 use crate::etcd::{Operator, OwnedStore, StoreType};
-use crate::text::phrase::{phrase, plain};
 
 /// A store to which backups are taken.
 type UsedStore<'a> = (StoreType, &'a OwnedStore);

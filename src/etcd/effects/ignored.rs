@@ -4,13 +4,13 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{Phrase, bare, phrase};
 use crate::etcd::crd::spec_schema;
 use crate::etcd::json::declaration::{Declared, Effect};
 use crate::etcd::json::path::is_within;
 use crate::etcd::json::raw::at;
 use crate::etcd::resource::declared::declared;
 use crate::etcd::store_type::StoreType;
-use crate::text::phrase::{Phrase, bare, phrase};
 
 /// The fields that the controller doesn't act on, each with the reason.
 static IGNORED_FIELDS: LazyLock<Vec<(&Declared, &str)>> = LazyLock::new(|| {

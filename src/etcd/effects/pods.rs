@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 use super::edit::{ClusterFacts, Edit};
 use super::members::SERVER_PORT;
 use super::result::Effects;
+use crate::base::text::phrase::{phrase, plain};
 use crate::etcd::desired::{Container, Desired, keep_sizes};
 use crate::etcd::json::declaration::Effect;
 use crate::etcd::json::path::Path;
 use crate::etcd::json::schema::Schema as _;
 use crate::etcd::{Minor, OwnedSpec};
-use crate::text::phrase::{phrase, plain};
 
 /// Finds the fields for which pods restart, and the fields for which pods are resized.
 pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
+use crate::base::text::phrase::{Phrase, phrase};
 use crate::etcd::json::declaration::Effect;
-use crate::text::phrase::{Phrase, phrase};
 
 /// The effects of a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

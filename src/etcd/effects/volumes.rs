@@ -2,9 +2,9 @@
 
 use super::edit::Edit;
 use super::result::Effects;
+use crate::base::text::phrase::phrase;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
-use crate::text::phrase::phrase;
 
 const CLASS_FIELD: &str = "spec.storageClass";
 const CAPACITY_FIELD: &str = "spec.storageCapacity";

@@ -28,7 +28,7 @@ impl<T> Field<T> {
     }
 
     /// Returns the value for a change in place.
-    pub fn get_mut(&mut self) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self) -> Option<&mut T> {
         match self {
             Self::Set(value) => Some(value),
             Self::Absent | Self::Wrong(_) => None,
@@ -72,7 +72,8 @@ pub struct Wrong {
 
 impl Wrong {
     /// Describes a value that was found instead of `expected`.
-    pub fn new(expected: &'static str, json: &Json<'_>) -> Box<Self> {
+    #[expect(clippy::unnecessary_box_returns, reason = "a field holds it in a box")]
+    pub(crate) fn new(expected: &'static str, json: &Json<'_>) -> Box<Self> {
         Box::new(Self { expected, found: json.kind(), shown: json.shown() })
     }
 

@@ -274,6 +274,7 @@ macro_rules! owned {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
         #[serde(default)]
+        #[allow(clippy::struct_field_names, reason = "the names are those of the API")]
         #[allow(clippy::doc_markdown, rustdoc::bare_urls, rustdoc::invalid_html_tags)] // as above
         $vis struct $name {
             $(

@@ -7,7 +7,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::field::{Decode, Field};
-use crate::util::tree::parse_value;
+use crate::base::util::tree::parse_value;
 
 /// A value that is kept as JSON text, and parsed only on first use.
 #[derive(Clone, Debug)]

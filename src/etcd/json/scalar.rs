@@ -50,7 +50,7 @@ pub struct Int<const BITS: u32>(pub i64);
 
 impl<const BITS: u32> Int<BITS> {
     /// Zero.
-    pub const ZERO: Self = Self(0);
+    pub(crate) const ZERO: Self = Self(0);
 
     fn fits(value: i64) -> bool {
         BITS >= i64::BITS || i32::try_from(value).is_ok()

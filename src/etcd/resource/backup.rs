@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements, VolumeMount};
 use validator::Validate;
 
 /// The default of `spec.backup.port`.
-pub const BACKUP_PORT: u16 = 8080;
+pub(crate) const BACKUP_PORT: u16 = 8080;
 
 resource! {
     impl 'a;

@@ -16,11 +16,11 @@ use serde::{Deserialize, Serialize};
 use validator::Validate;
 
 /// The default of `spec.etcd.serverPort`. The CRD has no default for ports, as in etcd-druid.
-pub const PEER_PORT: u16 = 2380;
+pub(crate) const PEER_PORT: u16 = 2380;
 /// The default of `spec.etcd.clientPort`.
-pub const CLIENT_PORT: u16 = 2379;
+pub(crate) const CLIENT_PORT: u16 = 2379;
 /// The default of `spec.etcd.wrapperPort`.
-pub const READINESS_PORT: u16 = 9095;
+pub(crate) const READINESS_PORT: u16 = 9095;
 /// The port on which the controller's members serve etcd's metrics over plain HTTP.
 pub(crate) const METRICS_PORT: u16 = 2381;
 pub(crate) const DEFAULT_QUOTA: &str = "8Gi";

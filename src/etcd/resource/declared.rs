@@ -14,7 +14,7 @@ pub(crate) fn declared() -> &'static [Declared] {
 }
 
 /// Returns the JSON name of a field. [`validator::ValidationErrors`] contains the Rust name.
-pub fn json_name(field: &str) -> &str {
+pub(crate) fn json_name(field: &str) -> &str {
     let declared = declared().iter().find(|declared| declared.rust_name == field);
     declared.and_then(|declared| declared.names.last()).map_or(field, |name| name)
 }

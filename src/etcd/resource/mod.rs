@@ -13,6 +13,6 @@ pub(super) mod object;
 pub(crate) mod operation;
 pub(super) mod security;
 pub(super) mod source_member;
-pub(super) mod status;
+pub(crate) mod status;
 pub(super) mod tuning;
 pub(super) mod window;

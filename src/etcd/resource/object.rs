@@ -220,7 +220,7 @@ resource! {
 impl OwnedSpec {
     /// Returns the existing cluster that this Etcd is to join. Returns `None` if the spec names no
     /// source member.
-    pub fn source(&self) -> Option<&OwnedBootstrap> {
+    pub(crate) fn source(&self) -> Option<&OwnedBootstrap> {
         self.etcd
             .bootstrap_with_existing_cluster
             .as_ref()

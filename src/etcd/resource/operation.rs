@@ -1,9 +1,9 @@
 //! `status.operations`: the one-time requests to a cluster, with their progress and their results.
 
+use crate::base::text::{escaped, shortened};
 use crate::etcd::json::fields::owned;
 use crate::etcd::json::scalar::Text;
 use crate::etcd::json::schema::{LongCount, SmallCount, Time};
-use crate::text::{escaped, shortened};
 
 /// Longest message of an operation, in characters.
 pub(crate) const MESSAGE_MAX: usize = 600;
@@ -195,7 +195,7 @@ impl OpSource {
 
 impl Operation {
     /// Whether the operation is queued or running.
-    pub fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.ended_at.is_none()
     }
 

@@ -200,7 +200,10 @@ owned! {
 
 impl Status<'_> {
     /// Returns the conditions of one type, with their indices.
-    pub fn conditions_of(&self, kind: &str) -> impl Iterator<Item = (usize, &Condition<'_>)> {
+    pub(crate) fn conditions_of(
+        &self,
+        kind: &str,
+    ) -> impl Iterator<Item = (usize, &Condition<'_>)> {
         self.conditions
             .get()
             .into_iter()
@@ -229,17 +232,17 @@ impl Status<'_> {
     }
 
     /// Whether the join into the existing cluster is complete.
-    pub fn bootstrapped(&self) -> bool {
+    pub(crate) fn bootstrapped(&self) -> bool {
         self.is_true(BOOTSTRAPPED)
     }
 
     /// Whether the source members have left the shared cluster.
-    pub fn sources_left(&self) -> bool {
+    pub(crate) fn sources_left(&self) -> bool {
         self.is_true(SOURCES_LEFT)
     }
 
     /// Whether a controller that can take members out of a running cluster has written the status.
-    pub fn can_scale_in(&self) -> bool {
+    pub(crate) fn can_scale_in(&self) -> bool {
         self.conditions_of(SCALE_OPERATION_COMPLETE).next().is_some()
     }
 
@@ -250,7 +253,7 @@ impl Status<'_> {
     }
 
     /// Returns the number of members in the status.
-    pub fn member_count(&self) -> usize {
+    pub(crate) fn member_count(&self) -> usize {
         self.members.get().map_or(0, Vec::len)
     }
 }
@@ -278,12 +281,12 @@ impl OwnedCondition {
 
 impl OwnedStatus {
     /// Returns the condition of a type, if any.
-    pub fn condition(&self, kind: &str) -> Option<&OwnedCondition> {
+    pub(crate) fn condition(&self, kind: &str) -> Option<&OwnedCondition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
     }
 
     /// Whether a condition is `True`.
-    pub fn is_true(&self, kind: &str) -> bool {
+    pub(crate) fn is_true(&self, kind: &str) -> bool {
         self.condition(kind).is_some_and(|condition| condition.status == ConditionStatus::True)
     }
 

@@ -1,6 +1,6 @@
 //! Determines what the manifests replace: stored objects, or files at a Git revision.
 
-use crate::diagnostics::{Level, Source};
+use crate::lint::diagnostics::{Level, Source};
 use crate::lint::discovery::files::{Input, ReadError};
 use crate::lint::discovery::git::GitRevision;
 use crate::lint::{EtcdKey, Lint, Linted, Removed, Stored};
@@ -129,7 +129,7 @@ fn validate_against(
     let former_text = match revision.former_text(input, &text) {
         Ok(former_text) => former_text,
         Err(why) => {
-            let linted = lint.unreadable(&input.name, &why.to_string());
+            let linted = Linted::unreadable(&input.name, &why.to_string());
             return LintedUpdate { linted, keys: Vec::new(), former: None };
         }
     };

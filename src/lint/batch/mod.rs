@@ -12,7 +12,7 @@ use super::discovery::files::{Input, ReadError};
 use super::discovery::helm;
 use super::discovery::kustomize::Kustomizations;
 use super::{EtcdKey, Lint, Linted};
-use crate::diagnostics::Source;
+use crate::lint::diagnostics::Source;
 
 pub(crate) use before::Before;
 use before::LintedUpdate;
@@ -118,17 +118,17 @@ fn check_input(
     let mut checked: InputResult = match input.read_text() {
         // kustomize prints nothing once the last resource is gone.
         Ok(text) if input.is_empty_pipe(&text) => {
-            let linted = lint.unreadable(&input.name, &ReadError::EmptyPipe.to_string());
+            let linted = Linted::unreadable(&input.name, &ReadError::EmptyPipe.to_string());
             InputResult { present: Some(Vec::new()), ..linted.into() }
         }
         Ok(text) if input.path().is_some_and(|path| kustomizations.is_patch(path)) => {
             lint.patch(Source::new(&input.name, text)).into()
         }
         Ok(text) if input.path().is_some_and(|path| helm::is_template(path, &text)) => {
-            lint.template(Source::new(&input.name, text)).into()
+            Linted::template(Source::new(&input.name, text)).into()
         }
         Ok(text) => check_manifests(lint, input, text, kustomizations, before),
-        Err(why) => lint.unreadable(&input.name, &why.to_string()).into(),
+        Err(why) => Linted::unreadable(&input.name, &why.to_string()).into(),
     };
 
     // Only findings need the text.

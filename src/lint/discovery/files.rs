@@ -1,6 +1,6 @@
 //! Finds and reads the files to validate.
 
-use crate::manifest::{self, Encrypted};
+use crate::lint::manifest::{self, Encrypted};
 use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::fs;

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::manifest::Encrypted;
+use crate::lint::manifest::Encrypted;
 
 /// Advice for a file whose former content isn't known.
 const COMPARE_WITH_OLD: &str = "what it held isn't known; compare with --old";

@@ -9,7 +9,7 @@ use walkdir::WalkDir;
 
 use super::files::{Input, is_visible};
 use crate::etcd::KIND;
-use crate::manifest::{self, Part};
+use crate::lint::manifest::{self, Part};
 
 const KUSTOMIZATION_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// How many folders above a patch the kustomization can be, such as for

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
+use crate::base::text::escaped;
+use crate::base::text::placeholder;
 use crate::etcd::raw::at;
-use crate::text::escaped;
-use crate::text::placeholder;
 
 /// The annotation with which argocd-vault-plugin replaces each `<key>`.
 const VAULT_PATH: &str = "avp.kubernetes.io/path";

@@ -10,10 +10,10 @@ use serde_json::Value;
 
 use self::fields::{Counterpart, Relation, UnknownValue};
 use super::own;
+use crate::base::text::placeholder;
 use crate::etcd::json::path::is_within;
 use crate::etcd::{is_rfc1123_label, raw, settings};
 use crate::rules::{Check, Finding, Findings, RULES, WARNINGS, WarningCheck};
-use crate::text::placeholder;
 
 /// The unknown fields of a manifest, and of the stored object.
 pub(super) struct Unknowns<'v> {

@@ -53,12 +53,13 @@ impl Entry {
     }
 
     /// Returns the page that explains the rule or warning.
+    #[doc(hidden)]
     pub fn page(&self) -> Page<'static> {
         Page::read(self.page)
     }
 
     /// Returns the page as Markdown.
-    pub fn text(&self) -> &'static str {
+    pub(crate) fn text(&self) -> &'static str {
         self.page
     }
 }
@@ -92,6 +93,6 @@ impl From<&WarningRule> for Entry {
 }
 
 /// Returns every rule and then every warning, in the order of the tables.
-pub fn entries() -> impl Iterator<Item = Entry> {
+pub(crate) fn entries() -> impl Iterator<Item = Entry> {
     RULES.iter().map(Entry::from).chain(WARNINGS.iter().map(Entry::from))
 }

@@ -11,26 +11,29 @@ mod page;
 mod row;
 mod status;
 
-pub use entry::{Entry, Kind, entries};
+pub(crate) use entry::entries;
+pub use entry::{Entry, Kind};
 pub(crate) use object::{bare_keys, no_controller, not_allowed, overlapping_prefix};
-pub use page::{Block, Page, Section};
-pub use row::{Check, Group, Rule, WarningCheck, WarningRule};
+pub(crate) use page::Block;
+pub use page::{Page, Section};
+pub use row::{Check, Group, Rule};
+pub(crate) use row::{WarningCheck, WarningRule};
 
 /// Id of the rule about JSON types.
 pub(crate) const TYPE: &str = "type";
 /// Id of the rule about two Etcds.
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
 /// Id of the warning that mutation gives for each URL whose spelling was changed.
-pub const CANONICAL_URL: &str = "canonical-url";
+pub(crate) const CANONICAL_URL: &str = "canonical-url";
 /// Id of the warning about a key without a value, which only kubectl's copy of the manifest may
 /// show.
 pub(crate) const BARE_KEY: &str = "bare-key";
 /// Id of the warning about the prefixes of two Etcds.
 pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
 /// Id of the warning that counts the omitted warnings.
-pub const MORE_WARNINGS: &str = "more-warnings";
+pub(crate) const MORE_WARNINGS: &str = "more-warnings";
 /// Id of the warning that replaces a rejection without a rule under `--enforcement warn`.
-pub const NOT_VALIDATED: &str = "not-judged";
+pub(crate) const NOT_VALIDATED: &str = "not-judged";
 /// Id of the warning about a review that lacks a field, so that its verdict may differ from a
 /// cluster's.
 pub(crate) const REVIEW_INCOMPLETE: &str = "review-incomplete";

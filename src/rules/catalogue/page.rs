@@ -107,13 +107,13 @@ impl<'a> Section<'a> {
     }
 
     /// Returns the paragraphs and lists, without the code.
-    pub fn prose(&self) -> String {
+    pub(crate) fn prose(&self) -> String {
         let texts = self.blocks.iter().filter(|block| !matches!(block, Block::Code { .. }));
         texts.map(ToString::to_string).collect::<Vec<_>>().join("\n\n")
     }
 
     /// Returns the whole section in Markdown.
-    pub fn markdown(&self) -> String {
+    pub(crate) fn markdown(&self) -> String {
         self.blocks.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n\n")
     }
 

@@ -1,14 +1,14 @@
 //! Checks references to the downward API, in variables and in volumes.
 
+use crate::base::text::phrase::{choice, phrase, string, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
 use crate::etcd::is_qualified_name;
 use crate::rules::finding::{Finding, Report};
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::sizes::{HUGE_PAGES, USUAL_RESOURCES};
-use crate::text::phrase::{choice, phrase, string, value};
 
-pub(in crate::rules) const VARIABLE_FIELD_PATHS: &[&str] = &[
+pub(crate) const VARIABLE_FIELD_PATHS: &[&str] = &[
     "metadata.name",
     "metadata.namespace",
     "metadata.uid",
@@ -19,7 +19,7 @@ pub(in crate::rules) const VARIABLE_FIELD_PATHS: &[&str] = &[
     "status.podIP",
     "status.podIPs",
 ];
-pub(in crate::rules) const FILE_FIELD_PATHS: &[&str] = &[
+pub(crate) const FILE_FIELD_PATHS: &[&str] = &[
     "metadata.name",
     "metadata.namespace",
     "metadata.uid",
@@ -33,11 +33,7 @@ const BYTE_DIVISORS: &[&str] =
 
 /// Checks `fieldRef` and `resourceFieldRef` of an object. `fields` are the pod's fields that a
 /// reference may name, besides single labels and annotations.
-pub(in crate::rules) fn check(
-    source: &JsonNode<'_, '_>,
-    fields: &[&'static str],
-    report: &mut Report,
-) {
+pub(crate) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str], report: &mut Report) {
     let field = source.field("fieldRef");
     report.add(field.given("apiVersion").check_word(&["v1"]));
     report.add(check_field_path(&field.given("fieldPath"), fields));

@@ -5,11 +5,7 @@ use crate::rules::finding::{WarningCollector, warning};
 use crate::rules::input::Change;
 
 /// Gives a warning for each consequence of one kind.
-pub(in crate::rules) fn announce(
-    effect: Effect,
-    change: &Change<'_>,
-    warnings: &mut WarningCollector,
-) {
+pub(crate) fn announce(effect: Effect, change: &Change<'_>, warnings: &mut WarningCollector) {
     for consequence in &change.effects().consequences {
         if consequence.effect == effect {
             let draft = warning(consequence.field, &consequence.sentence);

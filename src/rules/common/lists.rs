@@ -2,17 +2,17 @@
 
 use std::fmt::{Debug, Display};
 
+use crate::base::text::phrase::{Mistake, phrase};
 use crate::etcd::Field;
 use crate::rules::finding::{Finding, too_many};
-use crate::text::phrase::{Mistake, phrase};
 
 /// Maximum number of URLs of one member.
-pub(in crate::rules) const URLS_MAX: usize = 5;
+pub(crate) const URLS_MAX: usize = 5;
 /// Maximum number of members or endpoints in a list.
-pub(in crate::rules) const ENTRIES_MAX: usize = 10;
+pub(crate) const ENTRIES_MAX: usize = 10;
 
 /// Whether a list is absent or has no entry.
-pub(in crate::rules) fn is_empty<T>(list: &Field<Vec<T>>) -> bool {
+pub(crate) fn is_empty<T>(list: &Field<Vec<T>>) -> bool {
     match list {
         Field::Absent => true,
         Field::Wrong(_) => false,
@@ -21,12 +21,12 @@ pub(in crate::rules) fn is_empty<T>(list: &Field<Vec<T>>) -> bool {
 }
 
 /// Returns the entries of a list that has more than `most`.
-pub(in crate::rules) fn longer_than<T>(list: &Field<Vec<T>>, most: usize) -> Option<&[T]> {
+pub(crate) fn longer_than<T>(list: &Field<Vec<T>>, most: usize) -> Option<&[T]> {
     list.get().map(Vec::as_slice).filter(|entries| entries.len() > most)
 }
 
 /// Finds a list that is too long, and can do without some of its entries.
-pub(in crate::rules) fn check_length<T: Debug>(
+pub(crate) fn check_length<T: Debug>(
     field: impl Display,
     list: &Field<Vec<T>>,
     most: usize,

@@ -2,14 +2,14 @@
 
 use std::fmt::Display;
 
+use crate::base::text::phrase::{bare, phrase, quote, value};
 use crate::etcd::{Field, Text, is_rfc1123_subdomain};
 use crate::rules::finding::{Finding, invalid, required};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, View};
-use crate::text::phrase::{bare, phrase, quote, value};
 
 /// Finds a name that no object can have.
-pub(in crate::rules) fn check_object_name(field: impl Display, name: &str) -> Option<Finding> {
+pub(crate) fn check_object_name(field: impl Display, name: &str) -> Option<Finding> {
     if is_rfc1123_subdomain(name) {
         return None;
     }
@@ -18,7 +18,7 @@ pub(in crate::rules) fn check_object_name(field: impl Display, name: &str) -> Op
 }
 
 /// Finds an entry of advertised URLs that names no member at the Etcd's present size.
-pub(in crate::rules) fn check_member_name(
+pub(crate) fn check_member_name(
     view: &View<'_>,
     field: impl Display,
     name: &Field<Text<'_>>,

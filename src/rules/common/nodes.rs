@@ -3,44 +3,44 @@
 use std::ops::RangeInclusive;
 
 use super::names::check_object_name;
+use crate::base::text::phrase::{Phrase, choices, phrase, string, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::is_key;
 use crate::rules::finding::{
     Finding, FindingDraft, forbidden, invalid, invalid_number, required, unsupported,
 };
 use crate::rules::input::node::JsonNode;
-use crate::text::phrase::{Phrase, choices, phrase, string, value};
 
 impl JsonNode<'_, '_> {
     /// Begins a finding about the node's text.
-    pub(in crate::rules) fn invalid(&self) -> FindingDraft {
+    pub(crate) fn invalid(&self) -> FindingDraft {
         invalid(self.path, self.text())
     }
 
     /// Begins a finding about the node as a whole.
-    pub(in crate::rules) fn forbidden(&self) -> FindingDraft {
+    pub(crate) fn forbidden(&self) -> FindingDraft {
         forbidden(self.path)
     }
 
     /// Whether the node is a string that isn't valid.
-    pub(in crate::rules) fn fails(&self, is_valid: impl FnOnce(&str) -> bool) -> bool {
+    pub(crate) fn fails(&self, is_valid: impl FnOnce(&str) -> bool) -> bool {
         self.value.as_str().is_some_and(|text| !is_valid(text))
     }
 
     /// Begins a finding if the node is an object in which a field is absent or empty.
-    pub(in crate::rules) fn lacks(&self, name: &'static str) -> Option<FindingDraft> {
+    pub(crate) fn lacks(&self, name: &'static str) -> Option<FindingDraft> {
         let field = self.given(name);
         let is_missing = !field.is_set() || field.is_empty_list();
         (self.value.is_object() && is_missing).then(|| required(field.path))
     }
 
     /// Finds an object that lacks a field which Kubernetes requires.
-    pub(in crate::rules) fn require(&self, name: &'static str) -> Option<Finding> {
+    pub(crate) fn require(&self, name: &'static str) -> Option<Finding> {
         self.lacks(name).map(required_by_kubernetes)
     }
 
     /// Finds a string that is none of `words`.
-    pub(in crate::rules) fn check_word(&self, words: &[&'static str]) -> Option<Finding> {
+    pub(crate) fn check_word(&self, words: &[&'static str]) -> Option<Finding> {
         if !self.fails(|text| words.contains(&text)) {
             return None;
         }
@@ -48,24 +48,24 @@ impl JsonNode<'_, '_> {
     }
 
     /// Begins a finding if the node is a number outside of a range.
-    pub(in crate::rules) fn outside(&self, valid: &RangeInclusive<i64>) -> Option<FindingDraft> {
+    pub(crate) fn outside(&self, valid: &RangeInclusive<i64>) -> Option<FindingDraft> {
         let number = self.value.as_i64()?;
         (!valid.contains(&number)).then(|| invalid_number(self.path, number))
     }
 
     /// Finds a number outside of a range.
-    pub(in crate::rules) fn check_range(&self, valid: RangeInclusive<i64>) -> Option<Finding> {
+    pub(crate) fn check_range(&self, valid: RangeInclusive<i64>) -> Option<Finding> {
         let draft = self.outside(&valid)?;
         Some(draft.fix(phrase!("write {}", describe_range(valid))))
     }
 
     /// Finds a name that no object can have.
-    pub(in crate::rules) fn check_object_name(&self) -> Option<Finding> {
+    pub(crate) fn check_object_name(&self) -> Option<Finding> {
         check_object_name(self.path, self.value.as_str()?)
     }
 
     /// Finds a key that no Secret and no ConfigMap can have.
-    pub(in crate::rules) fn check_data_key(&self) -> Option<Finding> {
+    pub(crate) fn check_data_key(&self) -> Option<Finding> {
         if !self.fails(is_key) {
             return None;
         }
@@ -74,7 +74,7 @@ impl JsonNode<'_, '_> {
     }
 
     /// Finds a path that leaves its volume.
-    pub(in crate::rules) fn check_relative_path(&self) -> Option<Finding> {
+    pub(crate) fn check_relative_path(&self) -> Option<Finding> {
         if !self.fails(|path| !path.starts_with('/') && has_no_parent(path)) {
             return None;
         }
@@ -83,7 +83,7 @@ impl JsonNode<'_, '_> {
     }
 
     /// Finds a size that is invalid or too small. A size may be written as text or as a number.
-    pub(in crate::rules) fn check_size(&self, least: Quantity) -> Option<Finding> {
+    pub(crate) fn check_size(&self, least: Quantity) -> Option<Finding> {
         if Quantity::of_json(self.value).is_some_and(|size| size >= least) {
             return None;
         }
@@ -97,12 +97,12 @@ impl JsonNode<'_, '_> {
 }
 
 /// Completes a finding about a missing field of one of Kubernetes' own types.
-pub(in crate::rules) fn required_by_kubernetes(draft: FindingDraft) -> Finding {
+pub(crate) fn required_by_kubernetes(draft: FindingDraft) -> Finding {
     draft.because("Kubernetes requires this field").fix("write it")
 }
 
 /// Names the first and the last number of a range.
-pub(in crate::rules) fn describe_range(range: RangeInclusive<i64>) -> Phrase {
+pub(crate) fn describe_range(range: RangeInclusive<i64>) -> Phrase {
     match range.into_inner() {
         (least, i64::MAX) => phrase!("{} or more", value(least)),
         (least, most) => phrase!("{} to {}", value(least), value(most)),
@@ -110,6 +110,6 @@ pub(in crate::rules) fn describe_range(range: RangeInclusive<i64>) -> Phrase {
 }
 
 /// Whether a path has no `..`.
-pub(in crate::rules) fn has_no_parent(path: &str) -> bool {
+pub(crate) fn has_no_parent(path: &str) -> bool {
     path.split('/').all(|part| part != "..")
 }

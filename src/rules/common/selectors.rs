@@ -1,14 +1,14 @@
 //! Checks labels and their selectors within Kubernetes' own types.
 
+use crate::base::text::phrase::{Phrase, key, phrase, removal, string};
 use crate::etcd::{is_label_value, is_qualified_name};
 use crate::rules::finding::{Finding, FindingDraft, Report, invalid};
 use crate::rules::input::node::JsonNode;
-use crate::text::phrase::{Phrase, key, phrase, removal, string};
 
 const LABEL_OPERATORS: [&str; 4] = ["In", "NotIn", "Exists", "DoesNotExist"];
 
 /// Checks a label selector.
-pub(in crate::rules) fn check_selector(selector: &JsonNode<'_, '_>, report: &mut Report) {
+pub(crate) fn check_selector(selector: &JsonNode<'_, '_>, report: &mut Report) {
     check_labels(&selector.field("matchLabels"), report);
     for requirement in selector.field("matchExpressions").items() {
         check_requirement(&requirement, &LABEL_OPERATORS, report);
@@ -16,7 +16,7 @@ pub(in crate::rules) fn check_selector(selector: &JsonNode<'_, '_>, report: &mut
 }
 
 /// Checks one requirement of a selector, whose operator must be one of `operators`.
-pub(in crate::rules) fn check_requirement(
+pub(crate) fn check_requirement(
     requirement: &JsonNode<'_, '_>,
     operators: &[&'static str],
     report: &mut Report,
@@ -64,7 +64,7 @@ fn check_comparison(values: &JsonNode<'_, '_>, report: &mut Report) {
 }
 
 /// Checks a map of labels.
-pub(in crate::rules) fn check_labels(labels: &JsonNode<'_, '_>, report: &mut Report) {
+pub(crate) fn check_labels(labels: &JsonNode<'_, '_>, report: &mut Report) {
     for (name, value) in labels.entries() {
         if !is_qualified_name(name) {
             report.add(
@@ -80,7 +80,7 @@ pub(in crate::rules) fn check_labels(labels: &JsonNode<'_, '_>, report: &mut Rep
 }
 
 /// Finds a string that isn't a valid label key.
-pub(in crate::rules) fn check_label_key(node: &JsonNode<'_, '_>) -> Option<Finding> {
+pub(crate) fn check_label_key(node: &JsonNode<'_, '_>) -> Option<Finding> {
     node.fails(is_qualified_name)
         .then(|| explain_invalid_label_key(node.invalid(), string("kubernetes.io/hostname")))
 }
@@ -90,7 +90,7 @@ fn explain_invalid_label_key(draft: FindingDraft, example: Phrase) -> Finding {
 }
 
 /// Finds a string that isn't a valid label value.
-pub(in crate::rules) fn check_label_value(node: &JsonNode<'_, '_>) -> Option<Finding> {
+pub(crate) fn check_label_value(node: &JsonNode<'_, '_>) -> Option<Finding> {
     if !node.fails(is_label_value) {
         return None;
     }

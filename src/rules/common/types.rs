@@ -1,14 +1,14 @@
 //! Checks values against the types and the fields of their schemas.
 
 use super::nodes::required_by_kubernetes;
+use crate::base::text::phrase::{Phrase, bare, key, phrase, plain, quote, removal, value};
+use crate::base::text::typos::nearest;
 use crate::etcd::checks::Quantity;
 use crate::etcd::shape::{Misfit, QUANTITY, Shape};
 use crate::etcd::{Decode as _, Int32, Int64, IntOrText, Operator, Path, Text, Wrong};
 use crate::rules::finding::{Cause, Finding, FindingDraft, Report, forbidden, required};
 use crate::rules::input::Settings;
 use crate::rules::input::node::JsonNode;
-use crate::text::phrase::{Phrase, bare, key, phrase, plain, quote, removal, value};
-use crate::text::typos::nearest;
 
 /// Returns the finding about a value whose JSON type isn't that of its field.
 pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
@@ -54,7 +54,7 @@ fn number_in_quotes(json: &str) -> Option<i32> {
 }
 
 /// Checks an entry of a list against its schema, of which the CRD has only the name.
-pub(in crate::rules) fn check_shape(
+pub(crate) fn check_shape(
     entry: &JsonNode<'_, '_>,
     shape: &Shape,
     settings: &Settings,

@@ -1,8 +1,8 @@
 //! Explains a URL that can't be parsed, by what its author has probably meant.
 
+use crate::base::text::phrase::{Mistake, Phrase, phrase, quote, value};
+use crate::base::text::placeholder::find_unfilled;
 use crate::etcd::{Address, Fault};
-use crate::text::phrase::{Mistake, Phrase, phrase, quote, value};
-use crate::text::placeholder::find_unfilled;
 
 const FILL_IN: &str = "render the template before you apply it, or write the real value";
 
@@ -40,7 +40,7 @@ impl UrlForm {
 }
 
 /// Explains a placeholder in a text, if there is one.
-pub(in crate::rules) fn explain_template(text: &str) -> Option<Mistake> {
+pub(crate) fn explain_template(text: &str) -> Option<Mistake> {
     let placeholder = find_unfilled(text)?;
     Some(Mistake::new(
         phrase!("contains the placeholder {}, which no tool has filled in", quote(placeholder)),

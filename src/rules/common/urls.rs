@@ -4,6 +4,7 @@
 use std::fmt::Display;
 
 use super::url_syntax::{UrlForm, explain_syntax};
+use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote, value};
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, CLIENT_PORT, PEER_PORT, Place};
 use crate::rules::finding::{Report, duplicate, invalid};
@@ -12,12 +13,11 @@ use crate::rules::input::security::{
     CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse,
 };
 use crate::rules::input::{BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, View};
-use crate::text::phrase::{Mistake, Phrase, phrase, plain, quote, value};
 
 /// What the URLs of a list lead to, which decides the fix. A source's URLs can't be chosen freely,
 /// since the join compares them with the cluster's member list.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::rules) enum UrlKind {
+pub(crate) enum UrlKind {
     SourcePeers,
     SourceClients,
     OwnPeers,
@@ -39,7 +39,7 @@ impl UrlKind {
 }
 
 /// Reports every URL that can't be parsed.
-pub(in crate::rules) fn check_syntax(
+pub(crate) fn check_syntax(
     view: &View<'_>,
     urls: &[UrlAt<'_, impl Display>],
     kind: UrlKind,
@@ -84,7 +84,7 @@ fn fix_with_tls(view: &View<'_>, kind: UrlKind) -> Option<Phrase> {
 }
 
 /// Reports every URL whose scheme doesn't match the TLS of its port.
-pub(in crate::rules) fn check_scheme(
+pub(crate) fn check_scheme(
     view: &View<'_>,
     urls: &[UrlAt<'_, impl Display>],
     kind: UrlKind,
@@ -153,7 +153,7 @@ fn fix_scheme(url: Phrase, kind: UrlKind, has_tls: bool, field: &'static str) ->
 
 /// Reports every URL that has the same address as an earlier URL. `is_same_list` says whether two
 /// places are in one list.
-pub(in crate::rules) fn check_unique<P: Display>(
+pub(crate) fn check_unique<P: Display>(
     urls: &[UrlAt<'_, P>],
     kind: UrlKind,
     is_same_list: impl Fn(&P, &P) -> bool,
@@ -189,11 +189,7 @@ pub(in crate::rules) fn check_unique<P: Display>(
 }
 
 /// Reports every URL whose host other pods can't reach.
-pub(in crate::rules) fn check_host(
-    urls: &[UrlAt<'_, impl Display>],
-    kind: UrlKind,
-    report: &mut Report,
-) {
+pub(crate) fn check_host(urls: &[UrlAt<'_, impl Display>], kind: UrlKind, report: &mut Report) {
     let is_reachable = |address: &Address| address.unreachable().is_none();
     for url in urls {
         let Some(host) = url.address().and_then(Address::unreachable) else { continue };

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use serde_json::Value;
 use validator::{Validate, ValidationError, ValidationErrors, ValidationErrorsKind};
 
+use crate::base::text::phrase::{bare, quote};
 use crate::etcd::checks::{CAUSE, mistake_of};
 use crate::etcd::{Etcd, json_name};
 use crate::rules::finding::{Cause, FindingDraft, Report};
-use crate::text::phrase::{bare, quote};
 
 /// Runs the checks that need only one field.
 pub(super) fn check(etcd: &Etcd<'_>, report: &mut Report) {

@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{Phrase, bare, phrase, removal, value};
 use crate::etcd::Operator;
 use crate::etcd::desired::Port;
 use crate::etcd::fields::Walk;
@@ -12,7 +13,6 @@ use crate::rules::input::ports::etcd_ports;
 use crate::rules::input::{
     ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME,
 };
-use crate::text::phrase::{Phrase, bare, phrase, removal, value};
 
 /// The fields that no update of a valid Etcd can correct.
 const IMMUTABLE_FIELDS: [&str; 3] = [NAME, MEMBER_NAME_PREFIX, "spec.volumeClaimTemplate"];

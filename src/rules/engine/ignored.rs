@@ -1,12 +1,12 @@
 //! The fields that only etcd-warden's CRD has. For etcd-druid, these fields don't affect the
 //! verdict on any other field.
 
+use crate::base::text::phrase::{phrase, plain};
 use crate::etcd::json::path::is_within;
 use crate::etcd::{Etcd, Field};
 use crate::rules::finding::Findings;
 use crate::rules::input::View;
 use crate::rules::input::hash::HashSet;
-use crate::text::phrase::{phrase, plain};
 
 struct IgnoredField {
     path: &'static str,

@@ -5,7 +5,7 @@ use std::fmt::{Debug, Display};
 use super::identity::{ViolationKey, fingerprint};
 use super::message::printable;
 use super::{Cause, Finding, FindingOrigin, RuleLevel};
-use crate::text::phrase::{Mistake, Phrase, bare, plain, quote};
+use crate::base::text::phrase::{Mistake, Phrase, bare, plain, quote};
 
 /// A finding that still lacks its fix. A report doesn't accept a draft.
 #[must_use]
@@ -13,7 +13,7 @@ pub(crate) struct FindingDraft(Finding);
 
 impl FindingDraft {
     /// Begins a violation. Messages show the value as `shown`, and ratcheting compares `compared`.
-    pub(in crate::rules) fn new(
+    pub(crate) fn new(
         cause: Cause,
         field: impl Display,
         shown: Phrase,
@@ -42,12 +42,12 @@ impl FindingDraft {
     }
 
     /// Says what is wrong.
-    pub(in crate::rules) fn because(self, problem: impl Into<Phrase>) -> Self {
+    pub(crate) fn because(self, problem: impl Into<Phrase>) -> Self {
         Self(Finding { problem: problem.into(), ..self.0 })
     }
 
     /// Shows the value of a warning's field after its path.
-    pub(in crate::rules) fn showing(self, value: impl Into<Phrase>) -> Self {
+    pub(crate) fn showing(self, value: impl Into<Phrase>) -> Self {
         Self(Finding { value: value.into(), ..self.0 })
     }
 
@@ -68,42 +68,42 @@ impl FindingDraft {
 }
 
 /// Begins a finding about an invalid value.
-pub(in crate::rules) fn invalid(field: impl Display, value: &str) -> FindingDraft {
+pub(crate) fn invalid(field: impl Display, value: &str) -> FindingDraft {
     FindingDraft::new(Cause::Invalid, field, quote(value), value)
 }
 
 /// Begins a finding about an invalid number.
-pub(in crate::rules) fn invalid_number(field: impl Display, value: i64) -> FindingDraft {
+pub(crate) fn invalid_number(field: impl Display, value: i64) -> FindingDraft {
     FindingDraft::new(Cause::Invalid, field, bare(value), value)
 }
 
 /// Begins a finding about a missing value.
-pub(in crate::rules) fn required(field: impl Display) -> FindingDraft {
+pub(crate) fn required(field: impl Display) -> FindingDraft {
     FindingDraft::new(Cause::Required, field, Phrase::default(), "")
 }
 
 /// Begins a finding about a duplicate value.
-pub(in crate::rules) fn duplicate(field: impl Display, value: &str) -> FindingDraft {
+pub(crate) fn duplicate(field: impl Display, value: &str) -> FindingDraft {
     FindingDraft::new(Cause::Duplicate, field, quote(value), value)
 }
 
 /// Begins a finding about a duplicate number.
-pub(in crate::rules) fn duplicate_number(field: impl Display, value: i64) -> FindingDraft {
+pub(crate) fn duplicate_number(field: impl Display, value: i64) -> FindingDraft {
     FindingDraft::new(Cause::Duplicate, field, bare(value), value)
 }
 
 /// Begins a finding about a value that isn't one of the supported ones.
-pub(in crate::rules) fn unsupported(field: impl Display, value: &str) -> FindingDraft {
+pub(crate) fn unsupported(field: impl Display, value: &str) -> FindingDraft {
     FindingDraft::new(Cause::NotSupported, field, quote(value), value)
 }
 
 /// Begins a finding about a field, a change or a deletion that isn't allowed.
-pub(in crate::rules) fn forbidden(field: impl Display) -> FindingDraft {
+pub(crate) fn forbidden(field: impl Display) -> FindingDraft {
     FindingDraft::new(Cause::Forbidden, field, Phrase::default(), "")
 }
 
 /// Begins a finding about a list that is too long.
-pub(in crate::rules) fn too_many(field: impl Display, list: &[impl Debug]) -> FindingDraft {
+pub(crate) fn too_many(field: impl Display, list: &[impl Debug]) -> FindingDraft {
     FindingDraft::new(Cause::TooMany, field, plain(list.len()), fingerprint(&list))
 }
 
@@ -115,10 +115,7 @@ pub(crate) fn warning(field: impl Display, problem: impl Into<Phrase>) -> Findin
 }
 
 /// Begins a warning whose message has the field path before the problem.
-pub(in crate::rules) fn field_warning(
-    field: impl Display,
-    problem: impl Into<Phrase>,
-) -> FindingDraft {
+pub(crate) fn field_warning(field: impl Display, problem: impl Into<Phrase>) -> FindingDraft {
     let FindingDraft(finding) = warning(field, problem);
     FindingDraft(Finding { names_field: true, ..finding })
 }

@@ -74,14 +74,14 @@ impl Findings {
         self.all.retain(|finding| finding.origin != FindingOrigin::Ratcheted);
     }
 
-    pub(in crate::rules) fn append(&mut self, other: Self) {
+    pub(crate) fn append(&mut self, other: Self) {
         self.all.extend(other.all);
         self.left_out += other.left_out;
     }
 
     /// Sorts the findings by class, and the violations of one class by field. Warnings keep their
     /// order.
-    pub(in crate::rules) fn sort(&mut self) {
+    pub(crate) fn sort(&mut self) {
         self.all.sort_by(|one, other| match one.class().cmp(&other.class()) {
             Ordering::Equal if one.class() != FindingClass::Warning => path_segments(&one.field)
                 .cmp(path_segments(&other.field))

@@ -42,7 +42,7 @@ impl ViolationKey {
 }
 
 /// Returns a hash that is equal for equal values.
-pub(in crate::rules) fn fingerprint(value: &dyn Debug) -> u64 {
+pub(crate) fn fingerprint(value: &dyn Debug) -> u64 {
     hash_text(0, format_args!("{value:?}"))
 }
 

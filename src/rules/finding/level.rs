@@ -28,7 +28,7 @@ impl RuleLevel {
         }
     }
 
-    pub(in crate::rules) fn default_of_rule(id: &str) -> Self {
+    pub(crate) fn default_of_rule(id: &str) -> Self {
         if OFF_BY_DEFAULT.contains(&id) { Self::Off } else { Self::Reject }
     }
 }
@@ -40,7 +40,7 @@ pub(crate) struct EffectiveLevels(Option<Arc<BTreeMap<&'static str, RuleLevel>>>
 
 impl EffectiveLevels {
     /// Stores the levels that differ from the defaults.
-    pub(in crate::rules) fn new(changed: BTreeMap<&'static str, RuleLevel>) -> Self {
+    pub(crate) fn new(changed: BTreeMap<&'static str, RuleLevel>) -> Self {
         Self((!changed.is_empty()).then(|| Arc::new(changed)))
     }
 

@@ -1,7 +1,7 @@
 //! Prints a finding. Responses, the audit log and `lint` all get their words from here.
 
 use super::{Finding, FindingOrigin, RuleLevel};
-use crate::text::{escaped, is_plain, shortened};
+use crate::base::text::{escaped, is_plain, shortened};
 
 /// Maximum length of a violation's message without its id, in characters.
 const MESSAGE_MAX: usize = 700;
@@ -164,7 +164,7 @@ pub(super) fn printable(text: String) -> String {
 mod tests {
     use super::super::{field_warning, warning};
     use super::super::{invalid, invalid_number, required};
-    use crate::text::phrase::plain;
+    use crate::base::text::phrase::plain;
 
     #[test]
     fn message_has_kubernetes_prefix_and_the_rule_id() {

@@ -24,11 +24,11 @@ pub(super) use draft::{
 pub(crate) use findings::Findings;
 pub(super) use identity::fingerprint;
 pub(crate) use level::{EffectiveLevels, RuleLevel};
-pub use report::{Report, WarningCollector};
+pub(crate) use report::{Report, WarningCollector};
 
 use std::fmt::Display;
 
-use crate::text::phrase::Phrase;
+use crate::base::text::phrase::Phrase;
 use identity::ViolationKey;
 
 /// What a rule or a warning has found at a field.

@@ -15,7 +15,7 @@ const KEPT_VIOLATIONS_MAX: usize = 2000;
 pub struct Report {
     rule: &'static str,
     levels: EffectiveLevels,
-    pub(in crate::rules) found: Findings,
+    pub(crate) found: Findings,
     /// How many violations of each class there are. Each class has its own limit, so that no class
     /// displaces another.
     counts: BTreeMap<FindingClass, usize>,
@@ -27,12 +27,12 @@ pub struct Report {
 
 impl Report {
     /// Creates a report that gives each violation the level of its rule.
-    pub(in crate::rules) fn with_levels(levels: &EffectiveLevels) -> Self {
+    pub(crate) fn with_levels(levels: &EffectiveLevels) -> Self {
         Self { levels: levels.clone(), ..Self::default() }
     }
 
     /// Creates a report that tolerates the violations of `old`.
-    pub(in crate::rules) fn ratcheting(old: &Self) -> Self {
+    pub(crate) fn ratcheting(old: &Self) -> Self {
         let mut tolerated = HashMap::new();
         for identity in &old.identities {
             *tolerated.entry(*identity).or_default() += 1;
@@ -41,28 +41,28 @@ impl Report {
     }
 
     /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
-    pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
+    pub(crate) fn rejects(&self, rule: &str) -> bool {
         self.levels.of_rule(rule) == RuleLevel::Reject
     }
 
     /// Whether the current rule is off, and so needn't run.
-    pub(in crate::rules) fn is_off(&self) -> bool {
+    pub(crate) fn is_off(&self) -> bool {
         self.levels.of_rule(self.rule) == RuleLevel::Off
     }
 
     /// Whether no rule is violated.
-    pub(in crate::rules) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.identities.is_empty()
     }
 
     /// Sets the rule of the following violations.
-    pub(in crate::rules) fn begin(&mut self, rule: &'static str) {
+    pub(crate) fn begin(&mut self, rule: &'static str) {
         self.rule = rule;
     }
 
     /// Adds a violation of the current rule. Does nothing for `None`.
     #[inline]
-    pub(in crate::rules) fn add(&mut self, finding: impl Into<Option<Finding>>) {
+    pub(crate) fn add(&mut self, finding: impl Into<Option<Finding>>) {
         if let Some(finding) = finding.into() {
             self.push(finding);
         }
@@ -96,26 +96,26 @@ impl Report {
 /// Collects warnings.
 #[derive(Debug, Default)]
 pub struct WarningCollector {
-    pub(in crate::rules) id: &'static str,
-    pub(in crate::rules) operator: Operator,
+    pub(crate) id: &'static str,
+    pub(crate) operator: Operator,
     /// The warnings so far.
-    pub(in crate::rules) warnings: Vec<Finding>,
+    pub(crate) warnings: Vec<Finding>,
 }
 
 impl WarningCollector {
     /// Adds a warning that goes away if the user follows its fix.
-    pub(in crate::rules) fn add(&mut self, finding: Finding) {
+    pub(crate) fn add(&mut self, finding: Finding) {
         self.warnings.push(finding.with_id(self.id));
     }
 
     /// Adds a warning about the effect of a request.
-    pub(in crate::rules) fn announce(&mut self, effect: FindingDraft) {
+    pub(crate) fn announce(&mut self, effect: FindingDraft) {
         self.announce_with_advice(effect.without_fix());
     }
 
     /// Adds a warning about the effect of a request, with a fix that says how to prepare for the
     /// effect.
-    pub(in crate::rules) fn announce_with_advice(&mut self, finding: Finding) {
+    pub(crate) fn announce_with_advice(&mut self, finding: Finding) {
         self.add(Finding { is_announcement: true, ..finding });
     }
 }

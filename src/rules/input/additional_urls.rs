@@ -8,9 +8,9 @@ use crate::etcd::desired::Port;
 use crate::etcd::{Address, UrlsOfMembers};
 
 /// The place of a URL in `additionalAdvertisedURLs`. Displays as the field path.
-pub(in crate::rules) struct AdditionalUrlPlace {
+pub(crate) struct AdditionalUrlPlace {
     port: Port,
-    pub(in crate::rules) member: usize,
+    pub(crate) member: usize,
     url: usize,
 }
 
@@ -21,7 +21,7 @@ impl fmt::Display for AdditionalUrlPlace {
 }
 
 /// Returns the field path of the members with further URLs for a port.
-pub(in crate::rules) fn members_field(port: Port) -> String {
+pub(crate) fn members_field(port: Port) -> String {
     let block = match port {
         Port::Peers => "peerURLs",
         Port::Clients => "clientURLs",
@@ -30,7 +30,7 @@ pub(in crate::rules) fn members_field(port: Port) -> String {
 }
 
 impl<'a> View<'a> {
-    pub(in crate::rules) fn additional_block(&self, port: Port) -> Option<&'a UrlsOfMembers<'a>> {
+    pub(crate) fn additional_block(&self, port: Port) -> Option<&'a UrlsOfMembers<'a>> {
         let all = self.config()?.additional_advertised_urls.get()?;
         match port {
             Port::Peers => all.peer_urls.get(),
@@ -38,10 +38,7 @@ impl<'a> View<'a> {
         }
     }
 
-    pub(in crate::rules) fn additional_urls(
-        &self,
-        port: Port,
-    ) -> Vec<UrlAt<'a, AdditionalUrlPlace>> {
+    pub(crate) fn additional_urls(&self, port: Port) -> Vec<UrlAt<'a, AdditionalUrlPlace>> {
         let Some(block) = self.additional_block(port) else { return Vec::new() };
         let mut urls = Vec::new();
         for (member, entry) in items(&block.members) {

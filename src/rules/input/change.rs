@@ -9,7 +9,7 @@ use crate::rules::finding::{EffectiveLevels, Report, RuleLevel};
 use std::cell::OnceCell;
 
 /// Runs the rules about an object, regardless of its earlier state.
-pub(in crate::rules) type ValidateObject = fn(&View<'_>, &Settings, Report) -> Report;
+pub(crate) type ValidateObject = fn(&View<'_>, &Settings, Report) -> Report;
 
 /// An update of an object.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct Change<'a> {
     /// The user who sent the request.
     pub user: &'a str,
     /// The levels in the object's namespace.
-    pub(in crate::rules) levels: &'a EffectiveLevels,
+    pub(crate) levels: &'a EffectiveLevels,
     /// Runs the rules about an object.
     validate_object: ValidateObject,
     /// The violations of the old object, computed on first use.
@@ -34,7 +34,7 @@ pub struct Change<'a> {
 
 impl<'a> Change<'a> {
     /// Creates the change from `old` to `new`.
-    pub(in crate::rules) fn new(
+    pub(crate) fn new(
         old: &'a View<'a>,
         new: &'a View<'a>,
         settings: &'a Settings,
@@ -55,24 +55,24 @@ impl<'a> Change<'a> {
     }
 
     /// Returns the violations of the old object.
-    pub(in crate::rules) fn old_report(&self) -> &Report {
+    pub(crate) fn old_report(&self) -> &Report {
         self.old_report.get_or_init(|| {
             (self.validate_object)(self.old, self.settings, Report::with_levels(self.levels))
         })
     }
 
     /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
-    pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
+    pub(crate) fn rejects(&self, rule: &str) -> bool {
         self.levels.of_rule(rule) == RuleLevel::Reject
     }
 
     /// Whether the old value of a field, or of a nested field, violated a rule.
-    pub(in crate::rules) fn was_wrong(&self, field: &str) -> bool {
+    pub(crate) fn was_wrong(&self, field: &str) -> bool {
         self.old_report().found.rejecting().any(|violation| is_within(&violation.field, field))
     }
 
     /// Returns a rule that the new value of a field, or of a nested field, violates.
-    pub(in crate::rules) fn broken_rule(&self, field: &str) -> Option<&'static str> {
+    pub(crate) fn broken_rule(&self, field: &str) -> Option<&'static str> {
         let report =
             (self.validate_object)(self.new, self.settings, Report::with_levels(self.levels));
         let violation = report.found.rejecting().find(|found| is_within(&found.field, field))?;
@@ -81,19 +81,19 @@ impl<'a> Change<'a> {
 
     /// Whether a controller removes the members that the spec no longer has from the cluster. That
     /// is etcd-warden's controller, or another controller that reports such changes in the status.
-    pub fn takes_members_out(&self) -> bool {
+    pub(crate) fn takes_members_out(&self) -> bool {
         self.settings.operator() == Operator::Warden
             || self.old.status().is_some_and(Status::can_scale_in)
     }
 
     /// Whether etcd-druid runs the cluster. The release of etcd-druid isn't known.
-    pub(in crate::rules) fn is_run_by_druid(&self) -> bool {
+    pub(crate) fn is_run_by_druid(&self) -> bool {
         self.settings.operator() == Operator::Druid && self.old.is_run_by_druid()
     }
 
     /// Whether the cluster has members. A manifest from Git has no status, so `spec.replicas`
     /// decides then.
-    pub(in crate::rules) fn has_members(&self) -> bool {
+    pub(crate) fn has_members(&self) -> bool {
         match self.old.status().and_then(|status| status.members.get()) {
             Some(members) => !members.is_empty(),
             None => self.old.replicas().is_some_and(|replicas| replicas > 0),
@@ -101,7 +101,7 @@ impl<'a> Change<'a> {
     }
 
     /// Returns what the change does to the cluster.
-    pub(in crate::rules) fn effects(&self) -> &Effects {
+    pub(crate) fn effects(&self) -> &Effects {
         self.effects.get_or_init(|| self.find_effects().unwrap_or_default())
     }
 
@@ -135,7 +135,7 @@ impl<'a> Change<'a> {
     /// Whether the rules about the new object are waived, so that the finalizers of a terminating
     /// Etcd can always be removed. A changed spec gets all rules, since the controller still
     /// applies the spec to repair members that must leave.
-    pub fn waives_object_rules(&self) -> bool {
+    pub(crate) fn waives_object_rules(&self) -> bool {
         self.new.is_terminating() && self.old.etcd.spec == self.new.etcd.spec
     }
 }

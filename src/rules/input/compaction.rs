@@ -2,18 +2,18 @@
 
 use crate::etcd::{Field, SharedConfig};
 
-pub(in crate::rules) const RETENTION: &str = "spec.sharedConfig.autoCompactionRetention";
+pub(crate) const RETENTION: &str = "spec.sharedConfig.autoCompactionRetention";
 
 /// The compaction mode, which determines how `autoCompactionRetention` is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::rules) enum CompactionMode {
+pub(crate) enum CompactionMode {
     Periodic,
     Revision,
 }
 
 impl CompactionMode {
     /// Returns the mode, or `None` if the field is invalid.
-    pub(in crate::rules) fn from_config(shared: &SharedConfig<'_>) -> Option<Self> {
+    pub(crate) fn from_config(shared: &SharedConfig<'_>) -> Option<Self> {
         match &shared.auto_compaction_mode {
             Field::Wrong(_) => None,
             Field::Absent => Some(Self::Periodic),

@@ -6,31 +6,30 @@ use super::node::JsonNode;
 use super::view::View;
 use crate::etcd::{Field, Raw};
 
-pub(in crate::rules) const AFFINITY: &str = "spec.schedulingConstraints.affinity";
-pub(in crate::rules) const SPREADS: &str = "spec.schedulingConstraints.topologySpreadConstraints";
-pub(in crate::rules) const TOLERATIONS: &str = "spec.schedulingConstraints.tolerations";
+pub(crate) const AFFINITY: &str = "spec.schedulingConstraints.affinity";
+pub(crate) const SPREADS: &str = "spec.schedulingConstraints.topologySpreadConstraints";
+pub(crate) const TOLERATIONS: &str = "spec.schedulingConstraints.tolerations";
 const VOLUMES: &str = "spec.volumes";
 
 /// The two lists of terms in an affinity.
-pub(in crate::rules) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
-pub(in crate::rules) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+pub(crate) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+pub(crate) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 /// The path of a field, and the function that finds the field.
-pub(in crate::rules) type EmbeddedField =
-    (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
+pub(crate) type EmbeddedField = (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
 
-pub(in crate::rules) const RESOURCES: &[EmbeddedField] = &[
+pub(crate) const RESOURCES: &[EmbeddedField] = &[
     ("spec.etcd.resources", |view| Some(&view.config()?.resources)),
     ("spec.backup.resources", |view| Some(&view.backup()?.resources)),
     ("spec.backup.snapshotCompaction.resources", |view| {
         Some(&view.backup()?.snapshot_compaction.get()?.resources)
     }),
 ];
-pub(in crate::rules) const VARIABLES: &[EmbeddedField] = &[
+pub(crate) const VARIABLES: &[EmbeddedField] = &[
     ("spec.etcd.env", |view| Some(&view.config()?.env)),
     ("spec.backup.env", |view| Some(&view.backup()?.env)),
 ];
-pub(in crate::rules) const MOUNTS: &[EmbeddedField] = &[
+pub(crate) const MOUNTS: &[EmbeddedField] = &[
     ("spec.etcd.volumeMounts", |view| Some(&view.config()?.volume_mounts)),
     ("spec.backup.volumeMounts", |view| Some(&view.backup()?.volume_mounts)),
 ];
@@ -43,24 +42,24 @@ const OTHER_FIELDS: &[EmbeddedField] = &[
 ];
 
 /// Lists all fields that have one of Kubernetes' own types.
-pub(in crate::rules) fn all_fields() -> Vec<EmbeddedField> {
+pub(crate) fn all_fields() -> Vec<EmbeddedField> {
     [OTHER_FIELDS, VARIABLES, MOUNTS, RESOURCES].concat()
 }
 
 /// Returns a node for each of `fields` that is set.
-pub(in crate::rules) fn nodes<'a>(
+pub(crate) fn nodes<'a>(
     fields: &'static [EmbeddedField],
     view: &View<'a>,
 ) -> impl Iterator<Item = JsonNode<'static, 'a>> {
     fields.iter().filter_map(|(path, find)| Some(JsonNode::new(path, find(view)?.get()?.parsed())))
 }
 
-pub(in crate::rules) fn volumes<'a>(view: &View<'a>) -> JsonNode<'static, 'a> {
+pub(crate) fn volumes<'a>(view: &View<'a>) -> JsonNode<'static, 'a> {
     JsonNode::new(VOLUMES, view.spec().map_or(&Value::Null, |spec| spec.volumes.value()))
 }
 
 /// Parses a number of bytes in a variable, as Go's runtime does.
-pub(in crate::rules) fn parse_go_bytes(text: &str) -> Option<i64> {
+pub(crate) fn parse_go_bytes(text: &str) -> Option<i64> {
     let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let bits = match unit {

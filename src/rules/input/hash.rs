@@ -3,9 +3,9 @@
 
 use foldhash::fast::RandomState;
 
-pub(in crate::rules) type HashMap<K, V> = std::collections::HashMap<K, V, RandomState>;
-pub(in crate::rules) type HashSet<T> = std::collections::HashSet<T, RandomState>;
+pub(crate) type HashMap<K, V> = std::collections::HashMap<K, V, RandomState>;
+pub(crate) type HashSet<T> = std::collections::HashSet<T, RandomState>;
 
-pub(in crate::rules) fn map_with_capacity<K, V>(capacity: usize) -> HashMap<K, V> {
+pub(crate) fn map_with_capacity<K, V>(capacity: usize) -> HashMap<K, V> {
     HashMap::with_capacity_and_hasher(capacity, RandomState::default())
 }

@@ -20,9 +20,10 @@ pub(super) mod sizes;
 pub(super) mod source_edits;
 mod view;
 
-pub use change::Change;
+pub(crate) use change::Change;
 pub use settings::Settings;
-pub use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, UrlPlace, View};
+pub use view::View;
+pub(crate) use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt};
 pub(super) use view::{by_address, items};
 
 /// Paths of the fields that several rules name.

@@ -7,37 +7,37 @@ use crate::etcd::raw::items_of;
 
 /// A value and its path, which becomes text only for a finding.
 #[derive(Clone, Copy)]
-pub(in crate::rules) struct JsonNode<'p, 'v> {
-    pub(in crate::rules) path: Path<'p>,
-    pub(in crate::rules) value: &'v Value,
+pub(crate) struct JsonNode<'p, 'v> {
+    pub(crate) path: Path<'p>,
+    pub(crate) value: &'v Value,
 }
 
 impl<'v> JsonNode<'_, 'v> {
-    pub(in crate::rules) const fn new(path: &'static str, value: &'v Value) -> Self {
+    pub(crate) const fn new(path: &'static str, value: &'v Value) -> Self {
         Self { path: Path::Field(&Path::Root, path), value }
     }
 
-    pub(in crate::rules) fn field(&self, name: &'static str) -> JsonNode<'_, 'v> {
+    pub(crate) fn field(&self, name: &'static str) -> JsonNode<'_, 'v> {
         JsonNode { path: Path::Field(&self.path, name), value: &self.value[name] }
     }
 
     /// Returns a field, or `null` for an empty string, which Kubernetes treats as absent.
-    pub(in crate::rules) fn given(&self, name: &'static str) -> JsonNode<'_, 'v> {
+    pub(crate) fn given(&self, name: &'static str) -> JsonNode<'_, 'v> {
         let field = self.field(name);
         if field.value == "" { JsonNode { value: &Value::Null, ..field } } else { field }
     }
 
-    pub(in crate::rules) fn items(&self) -> impl Iterator<Item = JsonNode<'_, 'v>> {
+    pub(crate) fn items(&self) -> impl Iterator<Item = JsonNode<'_, 'v>> {
         let items = items_of(self.value).iter().enumerate();
         items.map(|(index, value)| JsonNode { path: Path::Index(&self.path, index), value })
     }
 
     /// Returns the items that have a name. The rules `type` and `required` report the other items.
-    pub(in crate::rules) fn named_items(&self) -> impl Iterator<Item = JsonNode<'_, 'v>> {
+    pub(crate) fn named_items(&self) -> impl Iterator<Item = JsonNode<'_, 'v>> {
         self.items().filter(|item| item.value["name"].is_string())
     }
 
-    pub(in crate::rules) fn entries(&self) -> impl Iterator<Item = (&'v str, JsonNode<'_, 'v>)> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (&'v str, JsonNode<'_, 'v>)> {
         let entries = self.value.as_object().into_iter().flatten();
         entries.map(|(key, value)| {
             (key.as_str(), JsonNode { path: Path::Entry(&self.path, key), value })
@@ -45,24 +45,24 @@ impl<'v> JsonNode<'_, 'v> {
     }
 
     /// Returns the names of the fields that have a value.
-    pub(in crate::rules) fn set_fields(&self) -> impl Iterator<Item = &'v str> {
+    pub(crate) fn set_fields(&self) -> impl Iterator<Item = &'v str> {
         self.entries().filter(|(_, field)| field.is_set()).map(|(name, _)| name)
     }
 
-    pub(in crate::rules) fn text(&self) -> &'v str {
+    pub(crate) fn text(&self) -> &'v str {
         self.value.as_str().unwrap_or_default()
     }
 
     /// Returns the number of items.
-    pub(in crate::rules) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         items_of(self.value).len()
     }
 
-    pub(in crate::rules) fn is_set(&self) -> bool {
+    pub(crate) fn is_set(&self) -> bool {
         !self.value.is_null()
     }
 
-    pub(in crate::rules) fn is_empty_list(&self) -> bool {
+    pub(crate) fn is_empty_list(&self) -> bool {
         self.value.as_array().is_some_and(Vec::is_empty)
     }
 }

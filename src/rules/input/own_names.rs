@@ -2,18 +2,18 @@
 
 /// The DNS names of an Etcd's own Services and pods.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::rules) struct OwnNames<'a> {
+pub(crate) struct OwnNames<'a> {
     /// Name of the Etcd.
-    pub(in crate::rules) name: &'a str,
+    pub(crate) name: &'a str,
     /// Namespace of the Etcd.
-    pub(in crate::rules) namespace: &'a str,
+    pub(crate) namespace: &'a str,
 }
 
 impl OwnNames<'_> {
     /// Whether a host name is one of the Etcd's own: `<name>-client`, `<name>-members`,
     /// `<name>-peer` or a pod below such a Service, alone or followed by the Etcd's namespace and
     /// optionally `svc…`. The host name must be in lower case and without a trailing dot.
-    pub(in crate::rules) fn contains(&self, host: &str) -> bool {
+    pub(crate) fn contains(&self, host: &str) -> bool {
         if self.name.is_empty() || !host.contains(self.name) {
             return false;
         }

@@ -6,11 +6,11 @@ use crate::etcd::{BACKUP_PORT, CLIENT_PORT, Field, Int32, PEER_PORT, READINESS_P
 
 /// A port of the pod.
 #[derive(Clone, Copy)]
-pub(in crate::rules) struct PodPort {
-    pub(in crate::rules) field: &'static str,
-    pub(in crate::rules) is_set: bool,
+pub(crate) struct PodPort {
+    pub(crate) field: &'static str,
+    pub(crate) is_set: bool,
     /// The default if the field is absent, and `None` if the field has the wrong type.
-    pub(in crate::rules) number: Option<i64>,
+    pub(crate) number: Option<i64>,
 }
 
 impl PodPort {
@@ -22,7 +22,7 @@ impl PodPort {
 }
 
 /// Returns the ports for peers, for clients and for probes.
-pub(in crate::rules) fn etcd_ports(view: &View<'_>) -> [PodPort; 3] {
+pub(crate) fn etcd_ports(view: &View<'_>) -> [PodPort; 3] {
     let etcd = view.config();
     [
         PodPort::read("spec.etcd.serverPort", PEER_PORT, etcd.map(|etcd| &etcd.server_port)),
@@ -31,19 +31,19 @@ pub(in crate::rules) fn etcd_ports(view: &View<'_>) -> [PodPort; 3] {
     ]
 }
 
-pub(in crate::rules) fn backup_port(view: &View<'_>) -> Option<PodPort> {
+pub(crate) fn backup_port(view: &View<'_>) -> Option<PodPort> {
     Some(PodPort::read("spec.backup.port", BACKUP_PORT, Some(&view.backup()?.port)))
 }
 
 /// A port that an update changes.
-pub(in crate::rules) struct ChangedPort {
-    pub(in crate::rules) field: &'static str,
-    pub(in crate::rules) old: i64,
-    pub(in crate::rules) new: i64,
+pub(crate) struct ChangedPort {
+    pub(crate) field: &'static str,
+    pub(crate) old: i64,
+    pub(crate) new: i64,
 }
 
 /// Lists the ports for peers and clients that an update changes.
-pub(in crate::rules) fn changed_ports(change: &Change<'_>) -> impl Iterator<Item = ChangedPort> {
+pub(crate) fn changed_ports(change: &Change<'_>) -> impl Iterator<Item = ChangedPort> {
     let [old_peers, old_clients, _] = etcd_ports(change.old);
     let [new_peers, new_clients, _] = etcd_ports(change.new);
     [compare_ports(old_peers, new_peers), compare_ports(old_clients, new_clients)]

@@ -14,14 +14,14 @@ pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
 }
 
 /// The number of members that a cluster is known to have.
-pub(in crate::rules) struct KnownSize {
+pub(crate) struct KnownSize {
     /// 0 if the size isn't known.
-    pub(in crate::rules) members: i64,
+    pub(crate) members: i64,
     /// The field or the annotation that records the size.
-    pub(in crate::rules) source: &'static str,
+    pub(crate) source: &'static str,
 }
 
-pub(in crate::rules) fn known_size(view: &View<'_>) -> KnownSize {
+pub(crate) fn known_size(view: &View<'_>) -> KnownSize {
     let listed = view.status().map_or(0, Status::member_count);
     if listed == 0 {
         return KnownSize { members: hibernated_size(view), source: HIBERNATED_REPLICAS };
@@ -30,14 +30,14 @@ pub(in crate::rules) fn known_size(view: &View<'_>) -> KnownSize {
 }
 
 /// Whether a hibernated cluster wakes with the members that it had.
-pub(in crate::rules) fn wakes_with_same_size(old: &View<'_>, new: &View<'_>) -> bool {
+pub(crate) fn wakes_with_same_size(old: &View<'_>, new: &View<'_>) -> bool {
     old.replicas() == Some(0)
         && new.replicas().is_some_and(|new| new > 0 && new == known_size(old).members)
 }
 
 /// Returns the old and the new number of replicas, if the numbers differ and no rule about the
 /// object rejects the new number.
-pub(in crate::rules) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
+pub(crate) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
     let old = change.old.replicas()?;
     let new = new_replicas(change)?;
     (new >= 0 && new != old).then_some((old, new))
@@ -54,7 +54,7 @@ fn new_replicas(change: &Change<'_>) -> Option<i64> {
 }
 
 /// Whether `bootstrap-replicas-frozen` rejects every other number.
-pub(in crate::rules) fn is_size_frozen(change: &Change<'_>) -> bool {
+pub(crate) fn is_size_frozen(change: &Change<'_>) -> bool {
     change.old.is_joining()
         && change.old.replicas() != Some(0)
         && change.rejects("bootstrap-replicas-frozen")

@@ -2,11 +2,11 @@
 
 use super::view::View;
 
-pub(in crate::rules) const VERIFICATION: &str = "spec.backup.verificationSchedule";
-pub(in crate::rules) const WINDOW: &str = "spec.maintenanceWindow.schedule";
+pub(crate) const VERIFICATION: &str = "spec.backup.verificationSchedule";
+pub(crate) const WINDOW: &str = "spec.maintenanceWindow.schedule";
 
 /// Returns the schedules that etcd-druid has too.
-pub(in crate::rules) fn druid_schedules<'a>(
+pub(crate) fn druid_schedules<'a>(
     view: &View<'a>,
 ) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {
     let all = [
@@ -23,7 +23,7 @@ pub(in crate::rules) fn druid_schedules<'a>(
 }
 
 /// Returns all schedules except the maintenance window's.
-pub(in crate::rules) fn schedules<'a>(
+pub(crate) fn schedules<'a>(
     view: &View<'a>,
 ) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {
     let verification = view.backup().and_then(|backup| backup.verification_schedule.text());

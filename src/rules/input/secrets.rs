@@ -4,15 +4,15 @@ use super::view::{CLIENT_TLS, PEER_TLS, View};
 use crate::etcd::{Field, SecretRef, Tls};
 
 /// A field that names a Secret for the pods.
-pub(in crate::rules) struct SecretReference<'a> {
-    pub(in crate::rules) path: String,
-    pub(in crate::rules) field: &'a Field<SecretRef<'a>>,
+pub(crate) struct SecretReference<'a> {
+    pub(crate) path: String,
+    pub(crate) field: &'a Field<SecretRef<'a>>,
     /// What the Secret holds, if a pod needs the Secret to start.
-    pub(in crate::rules) holds: Option<&'static str>,
+    pub(crate) holds: Option<&'static str>,
 }
 
 /// Lists the references that a spec has, or that its TLS blocks may have.
-pub(in crate::rules) fn secret_references<'a>(view: &View<'a>) -> Vec<SecretReference<'a>> {
+pub(crate) fn secret_references<'a>(view: &View<'a>) -> Vec<SecretReference<'a>> {
     let mut found = Vec::new();
     if let Some(etcd) = view.config() {
         add_tls(

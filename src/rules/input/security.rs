@@ -7,46 +7,46 @@ use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::fields::Walk as _;
 use crate::etcd::{Field, Security, Tls};
 
-pub(in crate::rules) const SECURITY: &str = "spec.security";
-pub(in crate::rules) const ISSUED: &str = Port::Peers.field(TlsSource::Issued);
-pub(in crate::rules) const PEER_AUTO_TLS: &str = Port::Peers.field(TlsSource::Automatic);
-pub(in crate::rules) const CLIENT_AUTO_TLS: &str = Port::Clients.field(TlsSource::Automatic);
-pub(in crate::rules) const PLAIN_CLIENTS: &str = "spec.security.plainClients";
-pub(in crate::rules) const AUTHENTICATION: &str = "spec.security.authentication";
-pub(in crate::rules) const AUTH_SECRET: &str = "spec.etcd.authSecretRef";
+pub(crate) const SECURITY: &str = "spec.security";
+pub(crate) const ISSUED: &str = Port::Peers.field(TlsSource::Issued);
+pub(crate) const PEER_AUTO_TLS: &str = Port::Peers.field(TlsSource::Automatic);
+pub(crate) const CLIENT_AUTO_TLS: &str = Port::Clients.field(TlsSource::Automatic);
+pub(crate) const PLAIN_CLIENTS: &str = "spec.security.plainClients";
+pub(crate) const AUTHENTICATION: &str = "spec.security.authentication";
+pub(crate) const AUTH_SECRET: &str = "spec.etcd.authSecretRef";
 
 /// The fields that decide which ports have TLS.
-pub(in crate::rules) const TLS_FIELDS: &[&str] =
+pub(crate) const TLS_FIELDS: &[&str] =
     &[PEER_TLS, CLIENT_TLS, ISSUED, PEER_AUTO_TLS, CLIENT_AUTO_TLS];
 
 /// What a manifest says about the TLS of a port.
 #[derive(Clone, Copy)]
-pub(in crate::rules) struct TlsUse {
+pub(crate) struct TlsUse {
     port: Port,
     /// Whether the port has TLS. `None` if the field for the user's own Secrets has the wrong type.
-    pub(in crate::rules) is_on: Option<bool>,
+    pub(crate) is_on: Option<bool>,
     /// Where the certificates come from, if the port is known to have TLS.
-    pub(in crate::rules) source: Option<TlsSource>,
+    pub(crate) source: Option<TlsSource>,
 }
 
 impl TlsUse {
     /// Returns the field that decides whether the port has TLS.
-    pub(in crate::rules) fn field(self) -> &'static str {
+    pub(crate) fn field(self) -> &'static str {
         self.port.field(self.source.unwrap_or(TlsSource::Own))
     }
 }
 
 impl<'a> View<'a> {
-    pub(in crate::rules) fn security(&self) -> Option<&'a Security<'a>> {
+    pub(crate) fn security(&self) -> Option<&'a Security<'a>> {
         self.spec()?.security.get()
     }
 
-    pub(in crate::rules) fn tls(&self, port: Port) -> TlsUse {
+    pub(crate) fn tls(&self, port: Port) -> TlsUse {
         self.tls_with(port, self.security())
     }
 
     /// Returns the TLS of a port under etcd-druid, which ignores `spec.security`.
-    pub(in crate::rules) fn own_tls(&self, port: Port) -> TlsUse {
+    pub(crate) fn own_tls(&self, port: Port) -> TlsUse {
         self.tls_with(port, None)
     }
 
@@ -75,13 +75,13 @@ impl<'a> View<'a> {
     }
 
     /// Counts the fields that each switch the TLS of a port on.
-    pub(in crate::rules) fn count_tls_sources(&self, port: Port) -> usize {
+    pub(crate) fn count_tls_sources(&self, port: Port) -> usize {
         let sources = [TlsSource::Own, TlsSource::Automatic, TlsSource::Issued];
         sources.into_iter().filter(|source| self.sets_tls(port, *source, self.security())).count()
     }
 
     /// Whether any URL for a port has this scheme, in the source or among the advertised URLs.
-    pub(in crate::rules) fn uses_scheme(&self, port: Port, https: bool) -> bool {
+    pub(crate) fn uses_scheme(&self, port: Port, https: bool) -> bool {
         let lists = match port {
             Port::Peers => [self.peer_urls.as_slice(), &self.advertised_urls],
             Port::Clients => [self.client_endpoints.as_slice(), &[]],
@@ -92,29 +92,29 @@ impl<'a> View<'a> {
     }
 
     /// Whether the certificates of a port are issued, as `spec.security.tls` says.
-    pub(in crate::rules) fn is_issued(&self, port: Port) -> bool {
+    pub(crate) fn is_issued(&self, port: Port) -> bool {
         self.tls(port).source == Some(TlsSource::Issued)
     }
 
     /// Whether clients may use either scheme.
-    pub(in crate::rules) fn has_both_schemes(&self) -> bool {
+    pub(crate) fn has_both_schemes(&self) -> bool {
         self.tls(Port::Clients).source.is_some()
             && self.security().is_some_and(|security| security.plain_clients.is_true())
     }
 
     /// Returns the list of declared users.
-    pub(in crate::rules) fn users(&self) -> Value {
+    pub(crate) fn users(&self) -> Value {
         let authentication = self.security().and_then(|security| security.authentication.get());
         authentication.map(|authentication| authentication.users.json()).unwrap_or_default()
     }
 
-    pub(in crate::rules) fn has_authentication(&self) -> bool {
+    pub(crate) fn has_authentication(&self) -> bool {
         self.config().is_some_and(|config| config.auth_secret_ref.is_set())
             || self.security().is_some_and(|security| security.authentication.is_set())
     }
 }
 
-pub(in crate::rules) fn is_automatic(security: &Security<'_>, port: Port) -> bool {
+pub(crate) fn is_automatic(security: &Security<'_>, port: Port) -> bool {
     match port {
         Port::Peers => security.peer_auto_tls.is_true(),
         Port::Clients => security.client_auto_tls.is_true(),

@@ -10,18 +10,18 @@ use crate::etcd::{
 
 /// The numbers of voters in a shared cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::rules) struct SharedCluster {
+pub(crate) struct SharedCluster {
     /// Number of members that don't belong to this Etcd.
-    pub(in crate::rules) sources: usize,
+    pub(crate) sources: usize,
     /// Number of this Etcd's own members.
-    pub(in crate::rules) targets: usize,
+    pub(crate) targets: usize,
     /// Whom the other members belong to.
-    pub(in crate::rules) others: OtherVoters,
+    pub(crate) others: OtherVoters,
 }
 
 /// Whose members vote next to this Etcd's own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::rules) enum OtherVoters {
+pub(crate) enum OtherVoters {
     /// The members of the source cluster that this Etcd has joined.
     Joined,
     /// Source members that the spec no longer names. Only the record of the join lists these
@@ -34,7 +34,7 @@ pub(in crate::rules) enum OtherVoters {
 impl SharedCluster {
     /// Returns the shared cluster that an Etcd is part of, or may be part of while its join isn't
     /// complete.
-    pub(in crate::rules) fn from_view(view: &View<'_>) -> Option<Self> {
+    pub(crate) fn from_view(view: &View<'_>) -> Option<Self> {
         Self::from_status(view).or_else(|| Self::while_joining(view))
     }
 
@@ -82,12 +82,12 @@ impl SharedCluster {
         Some(Self { sources, targets, others: OtherVoters::Joined })
     }
 
-    pub(in crate::rules) fn quorum(self) -> usize {
+    pub(crate) fn quorum(self) -> usize {
         usize::midpoint(self.sources, self.targets) + 1
     }
 
     /// Whether the other members alone would be fewer than the quorum of the shared cluster.
-    pub(in crate::rules) fn loses_quorum(self) -> bool {
+    pub(crate) fn loses_quorum(self) -> bool {
         self.targets > 0 && self.sources < self.quorum()
     }
 }
@@ -98,17 +98,17 @@ fn is_recorded_source(record: Option<&Snapshot<'_>>, voter: &Field<Text<'_>>) ->
 }
 
 /// Whether the user says that the members of the source were removed by hand.
-pub(in crate::rules) fn are_sources_removed(view: &View<'_>) -> bool {
+pub(crate) fn are_sources_removed(view: &View<'_>) -> bool {
     view.annotation(SOURCES_REMOVED) == Some("true")
 }
 
-pub(in crate::rules) fn allows_quorum_loss(view: &View<'_>) -> bool {
+pub(crate) fn allows_quorum_loss(view: &View<'_>) -> bool {
     view.annotation(ALLOW_QUORUM_LOSS) == Some("true")
 }
 
 /// Returns the shared cluster that would lose its quorum if the Etcd were deleted. Returns `None`
 /// if an annotation allows the loss, or if the Etcd is terminating already.
-pub(in crate::rules) fn quorum_lost_by_deletion(
+pub(crate) fn quorum_lost_by_deletion(
     view: &View<'_>,
     settings: &Settings,
 ) -> Option<SharedCluster> {
@@ -119,13 +119,13 @@ pub(in crate::rules) fn quorum_lost_by_deletion(
 }
 
 /// Returns the shared cluster whose member list would keep the Etcd's members after its deletion.
-pub(in crate::rules) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<SharedCluster> {
+pub(crate) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<SharedCluster> {
     if leaves_first(view, settings) { None } else { SharedCluster::from_view(view) }
 }
 
 /// Whether the controller removes the members from the cluster before the Etcd is deleted. The
 /// members of a source stay.
-pub(in crate::rules) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
+pub(crate) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
     settings.operator() == Operator::Warden
         && view.has_finalizer(LEAVE_FINALIZER)
         && is_target(view)
@@ -140,7 +140,7 @@ fn is_target(view: &View<'_>) -> bool {
 }
 
 /// Whether an Etcd is protected from deletion.
-pub(in crate::rules) fn is_protected(view: &View<'_>, settings: &Settings) -> bool {
+pub(crate) fn is_protected(view: &View<'_>, settings: &Settings) -> bool {
     // A value such as "True" may have been stored before a rule checked this annotation.
     view.annotation(DELETION_PROTECTION)
         .map_or(settings.deletion_protection, |value| value != "false")

@@ -8,29 +8,29 @@ use super::view::View;
 use crate::etcd::checks::Quantity;
 use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Operator, Path};
 
-pub(in crate::rules) const QUOTA: &str = "spec.etcd.quota";
-pub(in crate::rules) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
-pub(in crate::rules) const CAPACITY: &str = "spec.storageCapacity";
+pub(crate) const QUOTA: &str = "spec.etcd.quota";
+pub(crate) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
+pub(crate) const CAPACITY: &str = "spec.storageCapacity";
 
 /// The resources of which a container can be limited to more than it requests.
-pub(in crate::rules) const USUAL_RESOURCES: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
-pub(in crate::rules) const HUGE_PAGES: &str = "hugepages-";
+pub(crate) const USUAL_RESOURCES: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+pub(crate) const HUGE_PAGES: &str = "hugepages-";
 
 /// A field with a size that has a default.
 #[derive(Clone, Copy)]
-pub(in crate::rules) struct SizeField<'a> {
+pub(crate) struct SizeField<'a> {
     field: &'a Field<IntOrText<'a>>,
     default: &'static str,
 }
 
 impl<'a> SizeField<'a> {
     /// Returns the size as it is written, or the default.
-    pub(in crate::rules) fn text(self) -> Cow<'a, str> {
+    pub(crate) fn text(self) -> Cow<'a, str> {
         self.field.get().map_or(Cow::Borrowed(self.default), IntOrText::as_text)
     }
 
     /// Returns the size, or `None` if the value is invalid.
-    pub(in crate::rules) fn amount(self) -> Option<Quantity> {
+    pub(crate) fn amount(self) -> Option<Quantity> {
         if self.field.is_wrong() {
             return None;
         }
@@ -44,32 +44,32 @@ impl fmt::Display for SizeField<'_> {
     }
 }
 
-pub(in crate::rules) fn quota<'a>(view: &View<'a>) -> SizeField<'a> {
+pub(crate) fn quota<'a>(view: &View<'a>) -> SizeField<'a> {
     let field = view.config().map_or(&Field::Absent, |config| &config.quota);
     SizeField { field, default: DEFAULT_QUOTA }
 }
 
-pub(in crate::rules) fn capacity<'a>(view: &View<'a>) -> SizeField<'a> {
+pub(crate) fn capacity<'a>(view: &View<'a>) -> SizeField<'a> {
     let field = view.spec().map_or(&Field::Absent, |spec| &spec.storage_capacity);
     SizeField { field, default: DEFAULT_CAPACITY }
 }
 
 /// Whether a StatefulSet of etcd-druid has the capacity already, and can't get another.
-pub(in crate::rules) fn has_fixed_capacity(view: &View<'_>, operator: Operator) -> bool {
+pub(crate) fn has_fixed_capacity(view: &View<'_>, operator: Operator) -> bool {
     operator == Operator::Druid && view.is_run_by_druid()
 }
 
 /// One request or limit.
-pub(in crate::rules) struct ResourceAmount<'v> {
-    pub(in crate::rules) field: Path<'v>,
-    pub(in crate::rules) is_limit: bool,
-    pub(in crate::rules) name: &'v str,
-    pub(in crate::rules) text: Cow<'v, str>,
-    pub(in crate::rules) amount: Option<Quantity>,
+pub(crate) struct ResourceAmount<'v> {
+    pub(crate) field: Path<'v>,
+    pub(crate) is_limit: bool,
+    pub(crate) name: &'v str,
+    pub(crate) text: Cow<'v, str>,
+    pub(crate) amount: Option<Quantity>,
 }
 
 /// Visits the requests and limits in `resources`, except values of the wrong type.
-pub(in crate::rules) fn visit_resources(
+pub(crate) fn visit_resources(
     resources: &JsonNode<'_, '_>,
     mut visit: impl FnMut(ResourceAmount<'_>),
 ) {

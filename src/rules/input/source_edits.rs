@@ -4,12 +4,12 @@
 use super::change::Change;
 use super::hash::{HashMap, HashSet};
 use super::view::{ComparableUrl, UrlAt, View};
+use crate::base::text::counted;
+use crate::base::text::phrase::{Phrase, phrase, plain, quote};
 use crate::etcd::Bootstrap;
-use crate::text::counted;
-use crate::text::phrase::{Phrase, phrase, plain, quote};
 
 /// Describes how an update edits the source members. Returns `None` if there is no edit.
-pub(in crate::rules) fn describe_members_edit(change: &Change<'_>) -> Option<Phrase> {
+pub(crate) fn describe_members_edit(change: &Change<'_>) -> Option<Phrase> {
     let old_names = member_names(change.old.bootstrap()?);
     let new_names = member_names(change.new.bootstrap()?);
     if old_names.len() != new_names.len() {
@@ -43,7 +43,7 @@ pub(in crate::rules) fn describe_members_edit(change: &Change<'_>) -> Option<Phr
 }
 
 /// Whether an update has the same source members in another order.
-pub(in crate::rules) fn is_reordered(change: &Change<'_>) -> bool {
+pub(crate) fn is_reordered(change: &Change<'_>) -> bool {
     let (Some(old), Some(new)) = (change.old.bootstrap(), change.new.bootstrap()) else {
         return false;
     };
@@ -71,14 +71,14 @@ fn show_name(name: Option<&str>) -> Phrase {
 }
 
 /// Describes how an update edits the client endpoints. Returns `None` if there is no edit.
-pub(in crate::rules) fn describe_endpoints_edit(change: &Change<'_>) -> Option<Phrase> {
+pub(crate) fn describe_endpoints_edit(change: &Change<'_>) -> Option<Phrase> {
     let old: Vec<_> = change.old.client_endpoints.iter().collect();
     let new: Vec<_> = change.new.client_endpoints.iter().collect();
     describe_urls_edit(&old, &new)
 }
 
 /// Describes how an update edits the advertised URLs. Returns `None` if there is no edit.
-pub(in crate::rules) fn describe_advertised_edit(change: &Change<'_>) -> Option<Phrase> {
+pub(crate) fn describe_advertised_edit(change: &Change<'_>) -> Option<Phrase> {
     let old = change.old.urls_by_name();
     let new = change.new.urls_by_name();
     let mut names: Vec<&str> = old.keys().chain(new.keys()).copied().collect();

@@ -11,67 +11,67 @@ use std::fmt;
 use std::sync::LazyLock;
 
 /// Field path of the block that names the existing cluster.
-pub const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
+pub(crate) const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
 /// Field path of the further peer URLs of the Etcd's own members.
-pub const ADVERTISED: &str = "spec.etcd.additionalAdvertisePeerURLs";
+pub(crate) const ADVERTISED: &str = "spec.etcd.additionalAdvertisePeerURLs";
 /// Field path of the TLS settings for peers.
-pub const PEER_TLS: &str = Port::Peers.field(TlsSource::Own);
+pub(crate) const PEER_TLS: &str = Port::Peers.field(TlsSource::Own);
 /// Field path of the TLS settings for clients.
-pub const CLIENT_TLS: &str = Port::Clients.field(TlsSource::Own);
+pub(crate) const CLIENT_TLS: &str = Port::Clients.field(TlsSource::Own);
 
 /// An Etcd prepared for the rules.
 #[derive(Debug)]
 pub struct View<'a> {
     /// The parsed object.
-    pub etcd: &'a Etcd<'a>,
+    pub(crate) etcd: &'a Etcd<'a>,
     /// The namespace of the request.
-    pub namespace: &'a str,
+    pub(crate) namespace: &'a str,
     /// The source members with their indices, without entries of the wrong type.
-    pub members: Vec<(usize, &'a SourceMember<'a>)>,
+    pub(crate) members: Vec<(usize, &'a SourceMember<'a>)>,
     /// The peer URLs of all source members.
-    pub peer_urls: Vec<UrlAt<'a>>,
+    pub(crate) peer_urls: Vec<UrlAt<'a>>,
     /// The client endpoints of the source cluster.
-    pub client_endpoints: Vec<UrlAt<'a>>,
+    pub(crate) client_endpoints: Vec<UrlAt<'a>>,
     /// The further peer URLs of the Etcd's own members.
-    pub advertised_urls: Vec<UrlAt<'a>>,
+    pub(crate) advertised_urls: Vec<UrlAt<'a>>,
     /// Another Etcd whose backups are already at this Etcd's backup place, if the caller has looked
     /// for such an Etcd.
-    pub backup_place_of: Option<String>,
+    pub(crate) backup_place_of: Option<String>,
 }
 
 /// A URL and its place in the manifest.
 #[derive(Debug)]
-pub struct UrlAt<'a, P = UrlPlace> {
+pub(crate) struct UrlAt<'a, P = UrlPlace> {
     /// The place in the manifest.
-    pub place: P,
+    pub(crate) place: P,
     /// The URL as written.
-    pub text: &'a str,
+    pub(crate) text: &'a str,
     /// The parsed URL, or the reason why the text is invalid.
-    pub read: Result<Address, Fault>,
+    pub(crate) read: Result<Address, Fault>,
 }
 
 impl<P> UrlAt<'_, P> {
     /// Returns the parsed URL, or `None` for an invalid URL.
-    pub(in crate::rules) fn address(&self) -> Option<&Address> {
+    pub(crate) fn address(&self) -> Option<&Address> {
         self.read.as_ref().ok()
     }
 
     /// Returns the URL in a form that can be compared with other URLs.
-    pub(in crate::rules) fn comparable(&self) -> ComparableUrl<'_> {
+    pub(crate) fn comparable(&self) -> ComparableUrl<'_> {
         self.address().map_or(ComparableUrl::Invalid(self.text), ComparableUrl::Parsed)
     }
 }
 
 /// A URL for comparisons. An invalid URL is compared by its text.
 #[derive(PartialEq, Eq, Hash)]
-pub(in crate::rules) enum ComparableUrl<'u> {
+pub(crate) enum ComparableUrl<'u> {
     Parsed(&'u Address),
     Invalid(&'u str),
 }
 
 /// The place of a URL in the manifest. Displays as the field path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UrlPlace {
+pub(crate) enum UrlPlace {
     /// `peerUrls[1]` of source member 0.
     Peer(usize, usize),
     /// `clientEndpoints[0]`.
@@ -82,7 +82,7 @@ pub enum UrlPlace {
 
 impl UrlPlace {
     /// Returns the index of the member or entry that the URL belongs to.
-    pub(in crate::rules) fn owner(self) -> usize {
+    pub(crate) fn owner(self) -> usize {
         match self {
             Self::Peer(owner, _) | Self::Advertised(owner, _) => owner,
             Self::Client(_) => 0,
@@ -155,57 +155,57 @@ impl<'a> View<'a> {
     }
 
     /// Returns `spec`.
-    pub fn spec(&self) -> Option<&'a Spec<'a>> {
+    pub(crate) fn spec(&self) -> Option<&'a Spec<'a>> {
         self.etcd.spec.get()
     }
 
     /// Returns `spec.etcd`. An omitted block counts as empty, as in the CRD.
-    pub fn config(&self) -> Option<&'a EtcdConfig<'a>> {
+    pub(crate) fn config(&self) -> Option<&'a EtcdConfig<'a>> {
         static EMPTY: LazyLock<EtcdConfig<'static>> = LazyLock::new(EtcdConfig::default);
         let config = &self.spec()?.etcd;
         if config.is_absent() { Some(&*EMPTY) } else { config.get() }
     }
 
     /// Returns `spec.etcd.image`.
-    pub(in crate::rules) fn image(&self) -> Option<&'a str> {
+    pub(crate) fn image(&self) -> Option<&'a str> {
         self.config()?.image.text()
     }
 
     /// Returns `spec.backup`. An omitted block counts as empty, as in the CRD.
-    pub fn backup(&self) -> Option<&'a Backup<'a>> {
+    pub(crate) fn backup(&self) -> Option<&'a Backup<'a>> {
         static EMPTY: LazyLock<Backup<'static>> = LazyLock::new(Backup::default);
         let backup = &self.spec()?.backup;
         if backup.is_absent() { Some(&*EMPTY) } else { backup.get() }
     }
 
     /// Returns `spec.backup.store`.
-    pub(in crate::rules) fn store(&self) -> Option<&'a Store<'a>> {
+    pub(crate) fn store(&self) -> Option<&'a Store<'a>> {
         self.backup()?.store.get()
     }
 
     /// Returns the type of the backup store, if the provider is known.
-    pub(in crate::rules) fn store_type(&self) -> Option<StoreType> {
+    pub(crate) fn store_type(&self) -> Option<StoreType> {
         self.store()?.kind()
     }
 
     /// Returns `spec.etcd.bootstrapWithExistingCluster`.
-    pub fn bootstrap(&self) -> Option<&'a Bootstrap<'a>> {
+    pub(crate) fn bootstrap(&self) -> Option<&'a Bootstrap<'a>> {
         self.config().and_then(|etcd| etcd.bootstrap_with_existing_cluster.get())
     }
 
     /// Returns `status`.
-    pub fn status(&self) -> Option<&'a Status<'a>> {
+    pub(crate) fn status(&self) -> Option<&'a Status<'a>> {
         self.etcd.status.get()
     }
 
     /// Returns `metadata.name`, or an empty string if the API server hasn't generated the name yet.
-    pub fn name(&self) -> &'a str {
+    pub(crate) fn name(&self) -> &'a str {
         self.etcd.metadata.get().and_then(|metadata| metadata.name.text()).unwrap_or_default()
     }
 
     /// Returns the names of the Etcd's members. Returns `None` if the Etcd has no name yet or its
     /// prefix is invalid.
-    pub fn member_names(&self) -> Option<MemberNames<'a>> {
+    pub(crate) fn member_names(&self) -> Option<MemberNames<'a>> {
         let prefix = self.spec().map(|spec| &spec.member_name_prefix);
         let prefix = match prefix {
             None | Some(Field::Absent) => None,
@@ -216,17 +216,17 @@ impl<'a> View<'a> {
     }
 
     /// Returns `spec.replicas`.
-    pub fn replicas(&self) -> Option<i64> {
+    pub(crate) fn replicas(&self) -> Option<i64> {
         self.spec().and_then(|spec| spec.replicas.number())
     }
 
     /// Returns the value of an annotation.
-    pub fn annotation(&self, key: &str) -> Option<&'a str> {
+    pub(crate) fn annotation(&self, key: &str) -> Option<&'a str> {
         self.etcd.metadata.get()?.annotations.get()?.value(key)
     }
 
     /// Returns the place of the Etcd's backups, unless the old Etcd already had the same place.
-    pub fn new_backup_place(&self, old: Option<&View<'_>>) -> Option<BackupPlace> {
+    pub(crate) fn new_backup_place(&self, old: Option<&View<'_>>) -> Option<BackupPlace> {
         let place = |view: &View<'_>| BackupPlace::of(view.etcd, view.namespace);
         let new = place(self)?;
         let is_kept = old.and_then(place).is_some_and(|old| old == new);
@@ -234,7 +234,7 @@ impl<'a> View<'a> {
     }
 
     /// Whether the object has a finalizer.
-    pub fn has_finalizer(&self, finalizer: &str) -> bool {
+    pub(crate) fn has_finalizer(&self, finalizer: &str) -> bool {
         let finalizers = self.etcd.metadata.get().map(|metadata| &metadata.finalizers);
         finalizers.is_some_and(|list| items(list).any(|(_, text)| &**text == finalizer))
     }
@@ -248,22 +248,22 @@ impl<'a> View<'a> {
     }
 
     /// Whether the object is terminating, which the deletion timestamp shows.
-    pub fn is_terminating(&self) -> bool {
+    pub(crate) fn is_terminating(&self) -> bool {
         self.etcd.metadata.get().is_some_and(|metadata| !metadata.deletion_timestamp.is_absent())
     }
 
     /// Whether the join into the existing cluster is complete.
-    pub fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.status().is_some_and(Status::bootstrapped)
     }
 
     /// Whether the object joins an existing cluster and the join isn't complete yet.
-    pub fn is_joining(&self) -> bool {
+    pub(crate) fn is_joining(&self) -> bool {
         self.bootstrap().is_some() && !self.is_complete()
     }
 
     /// Returns the peer URLs of the source members, by the member's index.
-    pub(in crate::rules) fn urls_by_member(&self) -> HashMap<usize, Vec<&UrlAt<'a>>> {
+    pub(crate) fn urls_by_member(&self) -> HashMap<usize, Vec<&UrlAt<'a>>> {
         let mut members: HashMap<usize, Vec<&UrlAt<'a>>> = HashMap::default();
         for url in &self.peer_urls {
             members.entry(url.place.owner()).or_default().push(url);
@@ -272,7 +272,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns the advertised URLs of the Etcd's own members, by the member's name.
-    pub(in crate::rules) fn urls_by_name(&self) -> HashMap<&'a str, Vec<&UrlAt<'a>>> {
+    pub(crate) fn urls_by_name(&self) -> HashMap<&'a str, Vec<&UrlAt<'a>>> {
         let Some(config) = self.config() else { return HashMap::default() };
         let entries: HashMap<usize, &str> = items(&config.additional_advertise_peer_urls)
             .filter_map(|(index, entry)| Some((index, entry.member_name.text()?)))
@@ -315,7 +315,7 @@ fn parse_urls<'a>(
 }
 
 /// Returns the valid URLs by address. Of several URLs with one address, the first counts.
-pub(in crate::rules) fn by_address<'u, 'a, P>(
+pub(crate) fn by_address<'u, 'a, P>(
     urls: &'u [UrlAt<'a, P>],
 ) -> HashMap<Place<'u>, &'u UrlAt<'a, P>> {
     let mut places = map_with_capacity(urls.len());
@@ -328,7 +328,7 @@ pub(in crate::rules) fn by_address<'u, 'a, P>(
 }
 
 /// Returns the entries of a list that have the right type, with their indices.
-pub(in crate::rules) fn items<T>(list: &Field<Vec<Field<T>>>) -> impl Iterator<Item = (usize, &T)> {
+pub(crate) fn items<T>(list: &Field<Vec<Field<T>>>) -> impl Iterator<Item = (usize, &T)> {
     list.get()
         .into_iter()
         .flatten()

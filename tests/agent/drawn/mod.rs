@@ -16,10 +16,9 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::{env, fs, thread};
 
-use etcd_warden::member::format::encode;
-use etcd_warden::member::{
+use etcd_warden::internal::member::{
     ClusterRecord, EvictionRequest, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
-    Scheme, Source, TlsFiles,
+    Scheme, Source, TlsFiles, encode,
 };
 use serde_json::{Value, from_value};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use etcd_warden::member::TlsFiles;
+use etcd_warden::internal::member::TlsFiles;
 use rustix::process::Signal;
 
 use crate::certificates::{Authority, mount, renew};

@@ -3,9 +3,8 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use etcd_warden::agent::volume::record::{MembershipState, Record};
-use etcd_warden::member::format::decode;
-use etcd_warden::member::{Report, Role, Volume};
+use etcd_warden::internal::agent::{MembershipState, Record};
+use etcd_warden::internal::member::{Report, Role, Volume, decode};
 use rustix::process::Signal;
 use serde_json::json;
 

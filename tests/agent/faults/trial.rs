@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::Scheme;
+use etcd_warden::internal::member::Scheme;
 
 use super::fault::{Active, Authorities, Fault, JOINS};
 use super::step::{Step, votes};
@@ -88,8 +88,9 @@ impl Trial {
         if self.shop.is_started(0)
             && !matches!(fault, Fault::StoppedMember | Fault::SilentApiServer)
         {
-            let says_why =
-                |report: &etcd_warden::member::Report| votes(report) || report.waiting.is_some();
+            let says_why = |report: &etcd_warden::internal::member::Report| {
+                votes(report) || report.waiting.is_some()
+            };
             self.shop.until(0, "said what it waits for", says_why).await;
         }
 

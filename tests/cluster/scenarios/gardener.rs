@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use etcd_warden::Stage;
 use etcd_warden::admission::{NoReview, Outcome, Policy, review};
-use etcd_warden::audit::Stage;
-use etcd_warden::server::{Source, Validator};
+use etcd_warden::internal::server::{Source, Validator};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;

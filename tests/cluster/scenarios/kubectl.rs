@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 use std::fs;
 
-use etcd_warden::etcd::crd::Strength;
-use etcd_warden::rules::RULES;
+use etcd_warden::internal::crd::Strength;
+use etcd_warden::internal::rules::RULES;
 use serde_json::{Value, json};
 
 use super::walls::Wall;

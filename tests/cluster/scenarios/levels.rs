@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use etcd_warden::etcd::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Strength};
 use serde_json::{Value, json};
 
 use super::walls::Wall;

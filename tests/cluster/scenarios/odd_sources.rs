@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use etcd_warden::member::{MEMBER_REPORT, TASK_REQUEST};
+use etcd_warden::internal::member::{MEMBER_REPORT, TASK_REQUEST};
 use serde_json::json;
 
 use super::releases::install_release;

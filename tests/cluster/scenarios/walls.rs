@@ -7,8 +7,8 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_warden::etcd::crd::{self, Enforcement, Strength};
-use etcd_warden::rules::RULES;
+use etcd_warden::internal::crd::{self, Enforcement, Strength};
+use etcd_warden::internal::rules::RULES;
 use serde_json::{Value, json};
 
 use crate::harness::api::{Answer, Api, Content, ETCDS};

@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
-use etcd_warden::etcd::crd::{Strength, TYPE_RULE};
-use etcd_warden::rules::{RULES, Settings};
+use etcd_warden::internal::crd::{Strength, TYPE_RULE};
+use etcd_warden::internal::rules::RULES;
+use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 
 use super::walls::{Wall, names_a_rule};

@@ -6,11 +6,13 @@
     reason = "a test; clippy knows only functions that are tests themselves"
 )]
 
-use etcd_warden::admission::{Audited, Policy, review_with_stored};
-use etcd_warden::audit::Stage;
-use etcd_warden::diagnostics::{Finding, Level, Source};
-use etcd_warden::lint::{Lint, Stored};
-use etcd_warden::rules::{Entry, Kind, Page, Section, Settings};
+use etcd_warden::Stage;
+use etcd_warden::admission::{Audited, Policy};
+use etcd_warden::internal::admission::review_with_stored;
+use etcd_warden::internal::rules::{Page, Section};
+use etcd_warden::lint::{Finding, Level, Lint, Source, Stored};
+use etcd_warden::rules::Settings;
+use etcd_warden::rules::{Entry, Kind};
 use serde_json::{Value, json};
 
 use crate::support::reviews;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use etcd_warden::controller::status::why_ignored;
-use etcd_warden::etcd::crd::{self, BOUNDS, Strength, cel::validations};
+use etcd_warden::internal::controller::why_ignored;
+use etcd_warden::internal::crd::{self, BOUNDS, Strength, validations};
 use serde_json::{Map, Value};
 
 use super::generated::check_part;

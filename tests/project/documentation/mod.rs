@@ -20,13 +20,14 @@ mod tests {
     use std::fs;
     use std::sync::Arc;
 
-    use etcd_warden::etcd::crd::{BOUNDS, Enforcement, TYPE_RULE, cel::validations};
-    use etcd_warden::lint::{OWN, entries};
-    use etcd_warden::pki::managed;
-    use etcd_warden::rules::{Group, RULES, WARNINGS};
+    use etcd_warden::internal::crd::{BOUNDS, Enforcement, TYPE_RULE, validations};
+    use etcd_warden::internal::lint::{OWN, entries};
+    use etcd_warden::internal::managed;
+    use etcd_warden::internal::rules::{RULES, WARNINGS};
+    use etcd_warden::rules::Group;
     use serde_json::Value;
 
-    use etcd_warden::{controller, lease, stored_etcds, telemetry};
+    use etcd_warden::internal::{controller, lease, stored_etcds, telemetry};
 
     use super::generated::{blesses, check_part, path};
     use crate::support::{client, process, start};
@@ -256,7 +257,7 @@ mod tests {
     #[test]
     fn ids_are_unique_and_well_formed() {
         let mut ids = BTreeSet::new();
-        for id in etcd_warden::rules::ids().chain(OWN.iter().map(|rule| rule.id)) {
+        for id in etcd_warden::internal::rules::ids().chain(OWN.iter().map(|rule| rule.id)) {
             assert!(ids.insert(id), "{id} stands twice");
             let well_formed =
                 id.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use etcd_warden::etcd::crd::{Enforcement, TYPE_RULE};
-use etcd_warden::lint::entries;
-use etcd_warden::rules::{Entry, Group, Kind, Page};
+use etcd_warden::internal::crd::{Enforcement, TYPE_RULE};
+use etcd_warden::internal::lint::entries;
+use etcd_warden::internal::rules::Page;
+use etcd_warden::rules::{Entry, Group, Kind};
 
 use super::examples::{answer, base};
 use super::generated::{blesses, check_part, path};

@@ -18,7 +18,7 @@ fn read(files: &[&str]) -> String {
 /// Checks that a picture was taken of `source`. With `BLESS=pictures`, takes it again of the files
 /// in `folder`.
 fn check_picture(name: &str, folder: &Path, source: &str) {
-    let shared = read(&["tests/browser/picture.mjs", "src/ui/page/ui.css"]);
+    let shared = read(&["tests/browser/picture.mjs", "src/admin/ui/page/ui.css"]);
     let current = format!("{:?}\n", digest(&SHA256, (shared + source).as_bytes()));
     let stamp = path(&format!("docs/images/{name}.source"));
     if std::env::var_os("BLESS").is_some_and(|what| what == "pictures") {
@@ -51,6 +51,6 @@ fn picture_of_the_backups_is_up_to_date() {
     check_picture(
         "ui",
         folder.path(),
-        &read(&["src/ui/page/backups.js", "src/audit/report/page.css"]),
+        &read(&["src/admin/ui/page/backups.js", "src/admin/audit/report/page.css"]),
     );
 }

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::fs;
 use std::sync::LazyLock;
 
-use etcd_warden::etcd::{ALLOW_QUORUM_LOSS, ANNOTATIONS, OwnedCondition};
+use etcd_warden::internal::etcd::{ANNOTATIONS, OwnedCondition};
 use serde_json::Value;
 
 use super::generated::{blesses, check_part, path};
@@ -242,7 +242,7 @@ fn every_annotation_is_documented() {
     for annotation in ANNOTATIONS {
         let by = if annotation.needs_controller {
             "etcd-warden's controller; etcd-druid ignores it"
-        } else if annotation.name == ALLOW_QUORUM_LOSS {
+        } else if annotation.name == "etcd-warden.dev/allow-quorum-loss" {
             "the admission server, and by etcd-warden's controller"
         } else {
             "the admission server"

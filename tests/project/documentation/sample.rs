@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use etcd_warden::audit::Before;
+use etcd_warden::admission::Before;
 use serde_json::{Value, json};
 
 use super::generated::{blesses, check_part, path};

@@ -121,7 +121,7 @@ fn chart_knows_the_programs_flags_and_rule_ids() {
     }
 
     text += "ids:\n";
-    for id in select_ids_with_levels(&etcd_warden::rules::ids().collect::<Vec<_>>()) {
+    for id in select_ids_with_levels(&etcd_warden::internal::rules::ids().collect::<Vec<_>>()) {
         let _ = writeln!(text, "- {id}");
     }
     if std::env::var_os("BLESS").is_some() {

@@ -5,7 +5,7 @@ use crate::support::process;
 use serde_json::{Value, json};
 use std::fs;
 
-/// Memory for the longest review and everything derived from it, as `src/server/limits.rs`
+/// Memory for the longest review and everything derived from it, as `src/webhook/server/limits.rs`
 /// calculates it.
 const REVIEW_BYTES: u64 = 48 * 1024 * 1024;
 

@@ -1,7 +1,7 @@
 //! Tests that the webhook configurations cover exactly the requests that the rules check.
 
 use super::yaml::{NAME, list, object, objects, text, texts};
-use etcd_warden::rules::{Check, RULES, Rule};
+use etcd_warden::internal::rules::{Check, RULES, Rule};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

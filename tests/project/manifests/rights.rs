@@ -181,7 +181,7 @@ fn controller_may_manage_the_objects_of_an_etcd() {
 
     assert_eq!(rights("standalone/rights.yaml"), expected(&table));
     // The table includes every kind of object that the controller renders.
-    for kind in etcd_warden::controller::Kind::ALL {
+    for kind in etcd_warden::internal::controller::Kind::ALL {
         let resource = kind.api_resource();
         assert!(
             table.iter().any(|row| (row.1, row.2) == (&*resource.group, &*resource.plural)),

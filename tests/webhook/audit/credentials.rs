@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use etcd_warden::etcd::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Strength};
 use serde_json::{Value, json};
 
 use super::logs::Logged;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use etcd_warden::rules::RULES;
+use etcd_warden::internal::rules::RULES;
 use serde_json::{Value, json};
 
 use super::logs::{Logged, said, validated_with};

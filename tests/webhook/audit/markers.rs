@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use etcd_warden::etcd::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Strength};
 use serde_json::{Value, json};
 
 use super::credentials::{MARK, NUMBER, assert_no_secret, planted};
@@ -66,7 +66,7 @@ fn whole_schema() -> Value {
         spec[container]["properties"]["volumeMounts"] = list(&types["VolumeMount"]);
     }
 
-    let own = etcd_warden::etcd::ANNOTATIONS.iter().map(|annotation| annotation.name);
+    let own = etcd_warden::internal::etcd::ANNOTATIONS.iter().map(|annotation| annotation.name);
     let of_tools = [
         "gardener.cloud/operation",
         "meta.helm.sh/release-name",

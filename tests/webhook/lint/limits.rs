@@ -1,8 +1,7 @@
 //! Tests that a file past a limit gets a message that names it, and that large files within them
 //! are read.
 
-use etcd_warden::diagnostics::Source;
-use etcd_warden::lint::{Lint, Stored};
+use etcd_warden::lint::{Lint, Source, Stored};
 
 use super::program::{etcd, folder, lint, write};
 

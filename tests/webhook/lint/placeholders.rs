@@ -4,8 +4,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use etcd_warden::admission::{Audited, Policy};
-use etcd_warden::diagnostics::{Finding, Level, Source};
-use etcd_warden::lint::{Filter, Lint};
+use etcd_warden::lint::{Filter, Finding, Level, Lint, Source};
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 

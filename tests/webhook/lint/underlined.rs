@@ -4,9 +4,8 @@
 use super::written::{Written, json as as_json, yaml};
 use crate::support::long::by_depth;
 use crate::support::reviews::joining;
-use etcd_warden::diagnostics::text::{Style, render};
-use etcd_warden::diagnostics::{Finding, Level, Source};
-use etcd_warden::lint::{Lint, Stored};
+use etcd_warden::internal::lint::{Style, render};
+use etcd_warden::lint::{Finding, Level, Lint, Source, Stored};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

@@ -2,11 +2,10 @@
 
 use super::program::project;
 use crate::support::long::{by_depth, stride};
+use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy, review};
-use etcd_warden::audit::Stage;
-use etcd_warden::diagnostics::{Level, Source};
-use etcd_warden::etcd::crd;
-use etcd_warden::lint::{Filter, Lint, Linted, Stored};
+use etcd_warden::internal::crd;
+use etcd_warden::lint::{Filter, Level, Lint, Linted, Source, Stored};
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

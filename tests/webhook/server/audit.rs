@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use etcd_warden::admission::{Audited, Enforcement, Policy};
-use etcd_warden::audit::{Format, Rotation, Target};
+use etcd_warden::internal::audit::{Format, Rotation, Target};
+use etcd_warden::internal::server::{Config, Rules};
 use etcd_warden::rules::Settings;
-use etcd_warden::server::{Config, Rules};
 
 use crate::support::client::{Options, connect, connect_with, post};
 use crate::support::clock::StoppedClock;
@@ -27,7 +27,8 @@ fn records(log: &str) -> Vec<serde_json::Value> {
 }
 
 fn target(config: &mut Config, target: Target, required: bool) {
-    config.audit = Some(etcd_warden::server::Audit { target, format: Format::Json, required });
+    config.audit =
+        Some(etcd_warden::internal::server::Audit { target, format: Format::Json, required });
 }
 
 #[tokio::test]

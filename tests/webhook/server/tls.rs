@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
-use etcd_warden::server::{CertificateHandle, Clients, Source};
+use etcd_warden::internal::server::{CertificateHandle, Clients, Source};
 use rustls::ProtocolVersion;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;

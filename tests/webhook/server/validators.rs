@@ -4,10 +4,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
+use etcd_warden::Stage;
 use etcd_warden::admission::{self, Audited, NoReview, Outcome, Policy};
-use etcd_warden::audit::Stage;
+use etcd_warden::internal::admission::timed_out;
+use etcd_warden::internal::server::Validator;
 use etcd_warden::rules::Settings;
-use etcd_warden::server::Validator;
 
 use crate::support::{SOON, until};
 
@@ -64,12 +65,7 @@ impl Validator for Gated {
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(
-            stage,
-            body,
-            limit,
-            &Policy::new(Settings::default(), Audited::Rejections),
-        )
+        timed_out(stage, body, limit, &Policy::new(Settings::default(), Audited::Rejections))
     }
 }
 
@@ -83,11 +79,6 @@ impl Validator for Panicking {
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(
-            stage,
-            body,
-            limit,
-            &Policy::new(Settings::default(), Audited::Rejections),
-        )
+        timed_out(stage, body, limit, &Policy::new(Settings::default(), Audited::Rejections))
     }
 }

@@ -7,7 +7,7 @@ use crate::agent::decide::Blocked;
 
 /// How long a requested promotion may still take effect, whatever etcd answered. This is longer
 /// than etcd itself waits for a decision.
-pub const PROMOTION: Duration = Duration::from_secs(30);
+pub(crate) const PROMOTION: Duration = Duration::from_secs(30);
 
 /// How far a learner's join is.
 #[derive(Clone, Debug)]

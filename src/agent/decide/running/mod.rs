@@ -11,13 +11,12 @@ mod withdrawal;
 use std::time::{Duration, Instant};
 
 pub(crate) use self::learner::JoinFacts;
-pub use self::learner::PROMOTION;
 use self::removal::EvictionStep;
 pub(crate) use self::withdrawal::Withdrawal;
 use super::Blocked;
 use super::facts::{Live, Unseen};
 use super::origin::CheckedLists;
-use crate::member::{ClusterId, Config, EvictionRequest, MemberId};
+use crate::base::member::{ClusterId, Config, EvictionRequest, MemberId};
 
 /// The member list of the agent's own cluster, or why there is none.
 pub(crate) type MemberList<'a> = Result<CheckedLists<&'a Live>, &'a Unseen>;

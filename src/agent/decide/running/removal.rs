@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::{MemberList, RunningFacts, RunningStep};
 use crate::agent::decide::facts::{Live, Member, describe_awaited};
 use crate::agent::decide::{Blocked, entry};
+use crate::base::member::{EvictionRequest, MemberId, WaitReason, quorum};
 use crate::etcd::source_names::needs_alias;
-use crate::member::{EvictionRequest, MemberId, WaitReason, quorum};
 
 /// What an agent does about a request to remove a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub(crate) fn decide_eviction(request: &EvictionRequest, members: MemberList<'_>
 /// Returns the entry of the member that this agent is asked to remove, or `None` if the member is
 /// no longer listed. Fails if the controller means another member: a member of an Etcd that joined
 /// later may have the same name.
-pub fn evicted<'a>(
+pub(crate) fn evicted<'a>(
     live: &'a Live,
     request: &EvictionRequest,
 ) -> Result<Option<&'a Member>, String> {
@@ -97,7 +97,7 @@ pub fn evicted<'a>(
 
 /// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while
 /// the others keep quorum.
-pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
+pub(crate) fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
     let own = live.member(id).filter(|own| !own.learner)?;
     let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
     let healthy = rest.iter().filter(|voter| voter.healthy_for.is_some()).count();

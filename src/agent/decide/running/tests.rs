@@ -2,7 +2,7 @@ use super::*;
 use crate::agent::decide::facts::Member;
 use crate::agent::decide::origin::{ListAnswer, OwnCluster};
 use crate::agent::testing::{CLUSTER, config, live, others, voter};
-use crate::member::WaitReason;
+use crate::base::member::WaitReason;
 
 const OWN: MemberId = MemberId(1);
 const DRAIN_TIME: Duration = Duration::from_secs(5);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::{Defragmentation, PodRequests, RunningFacts, RunningStep};
 use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::Live;
-use crate::member::{MemberId, quorum};
+use crate::base::member::{MemberId, quorum};
 
 /// How long a member waits for the kubelet to notice that the pod isn't ready.
 const NOTICED_WITHIN: Duration = Duration::from_mins(1);

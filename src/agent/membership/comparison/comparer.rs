@@ -13,10 +13,10 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{ComparisonOptions, compare};
 use crate::agent::etcd::contact::{AtClientPort, Contact};
 use crate::agent::etcd::tls::Mounted;
+use crate::base::member::comparison::{Comparison, Verdict};
+use crate::base::member::{Listed, MemberId};
+use crate::base::text::shortened;
 use crate::etcd_client::{Endpoint, Fault};
-use crate::member::comparison::{Comparison, Verdict};
-use crate::member::{Listed, MemberId};
-use crate::text::shortened;
 
 /// Longest message, in characters. A report may contain the message twice.
 const MESSAGE_CHARS_MAX: usize = 600;
@@ -24,20 +24,20 @@ const MESSAGE_CHARS_MAX: usize = 600;
 const PROOF_LIFETIME: Duration = Duration::from_hours(24);
 
 /// The members to compare, and how to reach the members.
-pub(in crate::agent) struct ComparedMembers {
-    pub(in crate::agent) members: Vec<MemberId>,
+pub(crate) struct ComparedMembers {
+    pub(crate) members: Vec<MemberId>,
     /// The members that are known to be equal.
-    pub(in crate::agent) proved: Vec<MemberId>,
-    pub(in crate::agent) allows_pause: bool,
+    pub(crate) proved: Vec<MemberId>,
+    pub(crate) allows_pause: bool,
     /// The first endpoint is a voter's.
-    pub(in crate::agent) endpoints: Vec<Endpoint>,
-    pub(in crate::agent) mounted: Mounted,
-    pub(in crate::agent) auth_revision: Option<u64>,
+    pub(crate) endpoints: Vec<Endpoint>,
+    pub(crate) mounted: Mounted,
+    pub(crate) auth_revision: Option<u64>,
 }
 
 /// The comparisons for one occasion.
 #[derive(Default)]
-pub(in crate::agent) struct Comparer {
+pub(crate) struct Comparer {
     occasion: Option<String>,
     running: Option<RunningComparison>,
     last: Option<FinishedComparison>,
@@ -62,7 +62,7 @@ struct FinishedComparison {
 
 impl Comparer {
     /// Returns the latest result for an occasion. A new occasion resets the comparer.
-    pub(in crate::agent) fn result(&mut self, occasion: Option<&str>) -> Option<Comparison> {
+    pub(crate) fn result(&mut self, occasion: Option<&str>) -> Option<Comparison> {
         if self.occasion.as_deref() != occasion {
             self.occasion = occasion.map(str::to_owned);
             self.reset();
@@ -88,14 +88,14 @@ impl Comparer {
 
     /// Aborts a running comparison, and drops the last result: a person who asks again wants a new
     /// comparison.
-    pub(in crate::agent) fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.running = None;
         self.last = None;
     }
 
     /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or a
     /// voter has left that may have been the obstacle.
-    pub(in crate::agent) fn note_members(&mut self, members: &[Listed]) {
+    pub(crate) fn note_members(&mut self, members: &[Listed]) {
         let listed = members.iter().filter(|member| !member.learner);
         let voters: BTreeSet<MemberId> = listed.clone().map(|voter| voter.id).collect();
         let has_arrived = listed.clone().any(|voter| {
@@ -114,26 +114,26 @@ impl Comparer {
         self.voters = voters;
     }
 
-    pub(in crate::agent) fn is_due(&self) -> bool {
+    pub(crate) fn is_due(&self) -> bool {
         !self.is_running() && self.last.as_ref().is_none_or(|last| last.repeat_at <= Instant::now())
     }
 
-    pub(in crate::agent) const fn is_running(&self) -> bool {
+    pub(crate) const fn is_running(&self) -> bool {
         self.running.is_some()
     }
 
     /// Whether a comparison still sends requests.
-    pub(in crate::agent) fn is_at_work(&self) -> bool {
+    pub(crate) fn is_at_work(&self) -> bool {
         self.running.as_ref().is_some_and(|attempt| !attempt.task.is_finished())
     }
 
     /// Returns the progress of a running comparison, in steps of 10 percent: each change is a write
     /// of the report.
-    pub(in crate::agent) fn percent(&self) -> Option<u64> {
+    pub(crate) fn percent(&self) -> Option<u64> {
         Some(self.running.as_ref()?.percent.load(Ordering::Relaxed) / 10 * 10)
     }
 
-    pub(in crate::agent) fn begin(&mut self, mut subject: ComparedMembers) {
+    pub(crate) fn begin(&mut self, mut subject: ComparedMembers) {
         if let Some(last) = &self.last
             && last.comparison.verdict == Verdict::NoHash
         {
@@ -158,7 +158,7 @@ fn time_until_repeat(verdict: Verdict, repeats: u32, took: Duration) -> Duration
 }
 
 impl ComparedMembers {
-    pub(in crate::agent) async fn compare(mut self, percent: Arc<AtomicU64>) -> Comparison {
+    pub(crate) async fn compare(mut self, percent: Arc<AtomicU64>) -> Comparison {
         self.proved.retain(|id| self.members.contains(id));
         let progress =
             |done: u64, all: u64| percent.store(100 * done / all.max(1), Ordering::Relaxed);

@@ -17,10 +17,10 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use crate::agent::etcd::contact::Contact;
+use crate::base::member::MemberId;
+use crate::base::member::comparison::{Comparison, Scope, Verdict};
 use crate::etcd_client::Fault;
-use crate::member::MemberId;
-use crate::member::comparison::{Comparison, Scope, Verdict};
-pub(in crate::agent) use comparer::{ComparedMembers, Comparer};
+pub(crate) use comparer::{ComparedMembers, Comparer};
 pub(crate) use ranges::find_differing_key;
 use verdict::MemberSample;
 

@@ -8,11 +8,11 @@ use tokio::time::sleep;
 
 use super::verdict::{MemberSample, are_comparable, decide};
 use crate::agent::etcd::contact::Contact;
+use crate::base::member::MemberId;
+use crate::base::member::comparison::Verdict;
+use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
 use crate::etcd_client::{Endpoint, Fault};
-use crate::member::MemberId;
-use crate::member::comparison::Verdict;
-use crate::pb::etcdserverpb::StatusResponse;
 
 /// Time for a member to apply what the cluster has committed. If a member takes longer, the round
 /// decides nothing.

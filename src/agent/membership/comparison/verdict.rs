@@ -1,11 +1,11 @@
 //! Decides what the members' hashes prove. A verdict never says which member is right.
 
 use crate::agent::etcd::contact::Contact;
+use crate::base::member::MemberId;
+use crate::base::member::comparison::{Comparison, Verdict};
+use crate::base::text::{counted, shortened};
 use crate::etcd_client::Fault;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
-use crate::member::MemberId;
-use crate::member::comparison::{Comparison, Verdict};
-use crate::text::{counted, shortened};
 
 /// Longest list of names in a message, in characters. Each group must fit into a report.
 const NAMES_MAX: usize = 160;

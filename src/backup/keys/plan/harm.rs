@@ -10,7 +10,7 @@ use crate::backup::keys::names::{
 use crate::backup::keys::object::Object;
 use crate::backup::keys::place::ControlPlane;
 use crate::backup::keys::state::{Keys, Version};
-use crate::text::{escaped, in_shell, printable};
+use crate::base::text::{escaped, in_shell, printable};
 
 /// Controllers write to the specs of these resources, and the API server forbids reverting such a
 /// write.

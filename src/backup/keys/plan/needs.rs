@@ -14,7 +14,7 @@ use crate::backup::keys::names::{
 use crate::backup::keys::object::{Object, Owner};
 use crate::backup::keys::place::ControlPlane;
 use crate::backup::keys::state::{Keys, Version};
-use crate::text::printable;
+use crate::base::text::printable;
 
 pub(super) const DERIVED: &str = "its controller maintains it";
 
@@ -42,14 +42,14 @@ const ADOPTIONS: [(&str, &str); 4] = [
 
 /// A key that an object depends on.
 #[derive(Clone, Debug)]
-pub(in crate::backup::keys) struct Prerequisite {
-    pub(in crate::backup::keys) key: Vec<u8>,
-    pub(in crate::backup::keys) role: Role,
+pub(crate) struct Prerequisite {
+    pub(crate) key: Vec<u8>,
+    pub(crate) role: Role,
 }
 
 /// What a needed key is to an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::backup::keys) enum Role {
+pub(crate) enum Role {
     /// The object's namespace, CRD, node, Service, workspace or `APIBinding`, or a PVC of a
     /// StatefulSet. Any object of that name will do.
     Place,

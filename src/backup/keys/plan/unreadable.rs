@@ -6,7 +6,7 @@ use super::needs::Cluster;
 use crate::backup::keys::details::Details;
 use crate::backup::keys::names::{CLAIMS, NAMESPACES};
 use crate::backup::keys::object::Object;
-use crate::text::{escaped, printable};
+use crate::base::text::{escaped, printable};
 
 impl Cluster<'_> {
     /// Returns why a step must not be written. `step.needs` must be filled in.

@@ -7,7 +7,7 @@ use super::object::Object;
 use super::plan::{KeyVerdict, Options, States, choose_values, plan};
 use super::state::{Keys, Pair, State, Version};
 use super::trail::Trail;
-use crate::text::printable;
+use crate::base::text::printable;
 
 mod layouts;
 

@@ -8,19 +8,19 @@ use serde_json::{Value, json};
 use super::print::{keyed, kind, print_document, print_line, print_table, version_json};
 use super::read::{MomentKeys, Read};
 use super::{KeyArgs, OUTPUT, OpenedSource, RunningArgs};
+use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::keys::continuity;
 use crate::backup::keys::filter::{ChangedKey, Filter};
 use crate::backup::keys::state::{Reader, Values};
 use crate::backup::timeline::Target;
+use crate::base::text::printable;
+use crate::base::util::moment::Moment;
 use crate::cli::backup::damage::{SalvageArgs, WalArgs, conclude, describe_suspect, verify};
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{BackupSource, describe_source, open_file, prepare};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::{Failure, usage};
-use crate::data_dir::snapshot::SnapshotFile;
-use crate::text::printable;
-use crate::util::moment::Moment;
 
 /// The flags of `backup diff`.
 #[derive(Debug, clap::Args)]
@@ -33,7 +33,7 @@ Examples:
   etcd-warden backup diff main -n shop --from 10m
   etcd-warden backup diff s3://backups/main --from before:812345 --to 14:06 --in-namespace shop"
 )]
-pub(in crate::cli::backup) struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     common: KeyArgs,
     /// A later snapshot file [default for a file: the running cluster]
@@ -48,7 +48,7 @@ pub(in crate::cli::backup) struct Args {
     running: RunningArgs,
 }
 
-pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
+pub(crate) async fn diff(args: Args) -> Result<(), Failure> {
     let opened = args.common.open(Some(&args.running), SalvageArgs::default()).await?;
     let other = match (&opened.source, &args.other) {
         (BackupSource::File(_), Some(path)) => {

@@ -13,13 +13,13 @@ use super::read::Read;
 use super::{KeyArgs, OUTPUT, OpenedSource};
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::state::{Reader, Values, Version};
+use crate::base::text::{printable, size};
 use crate::cli::Failure;
 use crate::cli::backup::damage::{SalvageArgs, add_to_json, conclude, describe_suspect, verify};
 use crate::cli::backup::source::{BackupSource, describe_source, prepare};
 use crate::cli::backup::{MomentArgs, failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::print_as_is;
-use crate::text::{printable, size};
 
 /// The flags of `backup get`.
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,7 @@ Examples:
   etcd-warden backup get s3://backups/main --in-namespace shop --kind secret
   etcd-warden backup get s3://backups/main /orders/17 --before 812345 --raw > order.bin"
 )]
-pub(in crate::cli::backup) struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     common: KeyArgs,
     /// One key [default: all that the flags select]
@@ -50,7 +50,7 @@ pub(in crate::cli::backup) struct Args {
     damage: SalvageArgs,
 }
 
-pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
+pub(crate) async fn get(args: Args) -> Result<(), Failure> {
     let filter = Filter { key: args.key.clone().map(OsString::into_vec), ..args.common.filter() };
     let opened = args.common.open(None, args.damage).await?;
     let OpenedSource { source, values, scratch } = &opened;

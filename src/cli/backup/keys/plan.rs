@@ -5,11 +5,11 @@ use serde_json::json;
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
 use super::read::{MomentKeys, Read};
 use crate::backup::keys::plan::{KeyVerdict, Later, UndoPlan, UndoStep};
+use crate::base::member::ClusterId;
+use crate::base::text::printable;
 use crate::cli::Failure;
 use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
-use crate::member::ClusterId;
-use crate::text::printable;
 
 const OMITTED_REASON: &str =
     "was created after that moment, and then deleted: --last-values or a later moment restores it";

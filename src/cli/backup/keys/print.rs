@@ -7,12 +7,12 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
 use crate::backup::keys::state::{Values, Version};
+use crate::base::text::{counted, escaped, printable};
+use crate::base::util::table::aligned;
 use crate::cli::Failure;
 use crate::cli::backup::failed;
 use crate::cli::format::{Output, yaml, yaml_item};
 use crate::cli::output::{ignore_closed_output, print_as_is, written};
-use crate::text::{counted, escaped, printable};
-use crate::util::table::aligned;
 
 pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result<Value, Failure> {
     let mut json = json!({
@@ -84,7 +84,7 @@ fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result
 
 /// Prints a table without its empty columns. `below` gets the index of a row, and returns the text
 /// that follows the row.
-pub(in crate::cli::backup) fn print_table<const N: usize>(
+pub(crate) fn print_table<const N: usize>(
     headings: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
     below: impl Fn(usize) -> Result<String, Failure>,
@@ -111,7 +111,7 @@ fn keep_used_cells<const N: usize>(row: [String; N], is_used: [bool; N]) -> Vec<
     row.into_iter().zip(is_used).filter_map(|(cell, is_used)| is_used.then_some(cell)).collect()
 }
 
-pub(in crate::cli::backup) fn print_line(line: &str) -> Result<(), Failure> {
+pub(crate) fn print_line(line: &str) -> Result<(), Failure> {
     print_as_is(format!("{line}\n").as_bytes())
 }
 

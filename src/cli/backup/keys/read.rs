@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::KeyArgs;
 use crate::backup::cursor::Harvest;
+use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::error::RecoveryError;
 use crate::backup::interval::{Visited, Visitor};
 use crate::backup::keys::filter::Filter;
@@ -21,13 +22,12 @@ use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
 use crate::backup::timeline::{Period, Target};
+use crate::base::text::{escaped, in_shell, quoted};
 use crate::cli::backup::damage::failed_in;
 use crate::cli::backup::recover::describe_time;
 use crate::cli::backup::{failed, warn};
 use crate::cli::progress::{end_progress, show_items, show_progress};
 use crate::cli::{Failure, usage};
-use crate::data_dir::snapshot::SnapshotFile;
-use crate::text::{escaped, in_shell, quoted};
 
 /// The keys of a moment.
 pub(super) struct MomentKeys {

@@ -20,6 +20,8 @@ use crate::backup::prepared::Prepared;
 use crate::backup::replay::create_private;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
+use crate::base::text::{escaped, in_shell, printable};
+use crate::base::util::moment::Moment;
 use crate::cli::backup::damage::{SalvageArgs, conclude, describe_suspect, refuse_corrupt, verify};
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{BackupSource, describe_source, prepare, unprepared};
@@ -29,8 +31,6 @@ use crate::cli::output::confirm;
 use crate::cli::progress::{end_progress, show_items};
 use crate::cli::{Failure, usage};
 use crate::etcd_client::Kind;
-use crate::text::{escaped, in_shell, printable};
-use crate::util::moment::Moment;
 
 const WHAT: &str = "What to undo (default: deletions)";
 const WRITING: &str = "Writing";
@@ -54,7 +54,7 @@ if a key is in conflict or refused. With --to now, --changed and --created rever
 selected write since --from."
 )]
 #[allow(clippy::struct_excessive_bools, reason = "they are flags")]
-pub(in crate::cli::backup) struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     common: KeyArgs,
     #[command(flatten)]
@@ -101,7 +101,7 @@ pub(in crate::cli::backup) struct Args {
     running: RunningArgs,
 }
 
-pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
+pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
     let is_json = args.common.output != Output::Text;
     if is_json && !args.yes && !args.dry_run {
         return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
@@ -377,7 +377,7 @@ impl Args {
             ))
         })?;
 
-        crate::telemetry::write(
+        crate::base::telemetry::write(
             format!("Replaced values are saved in {}.\n", path.display()).as_bytes(),
         );
         Ok(file)

@@ -25,9 +25,9 @@ use tokio::time::{Instant, sleep_until};
 use super::cache::{Name, name_of};
 use super::client::Namespaced;
 use super::watcher::Watcher;
+use crate::base::kubernetes::{CallError, Target};
 use crate::controller::kind::Resource;
 use crate::etcd::namespaces::{Namespaces, WatchScope};
-use crate::kubernetes::{CallError, Target};
 use answers::{CachedAnswer, LookupCache, Question};
 
 /// How often Secrets are read while their watch doesn't work.

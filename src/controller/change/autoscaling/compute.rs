@@ -4,6 +4,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{all_report, highest};
+use crate::base::member::Usage;
 use crate::controller::observe::Observed;
 use crate::controller::observe::quota::{QuotaDemand, quantity};
 use crate::controller::plan::Limit;
@@ -11,7 +12,6 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{CONTAINER, default_resources};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Autoscaled, ConditionType, IntOrText, OwnedCompute};
-use crate::member::Usage;
 
 /// Above this share of its request, in percent, a member gets more.
 const HIGH_PERCENT: u64 = 90;

@@ -6,12 +6,12 @@ mod storage;
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Amount;
 
+use crate::base::member::Usage;
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Plan, Progress};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
 use crate::etcd::{Autoscaled, IntOrText, Text};
-use crate::member::Usage;
 
 pub(super) use storage::wants_defragmentation;
 

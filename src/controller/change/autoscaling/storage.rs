@@ -2,13 +2,13 @@
 //! a full database.
 
 use super::{all_report, bytes, highest};
+use crate::base::text::size;
 use crate::controller::observe::Observed;
 use crate::controller::observe::quota::quantity;
 use crate::controller::plan::Limit;
 use crate::controller::problem::ProblemCode;
 use crate::etcd::Autoscaled;
 use crate::etcd::checks::Quantity;
-use crate::text::size;
 
 /// From this share of the quota, in percent, the volumes grow for the next quota.
 const GROW_VOLUMES_PERCENT: u64 = 50;
@@ -24,7 +24,7 @@ fn reaches(database: u64, percent: u64, quota: u64) -> bool {
 }
 
 /// Whether the database needs room, and a defragmentation would halve its size.
-pub(in crate::controller::change) fn wants_defragmentation(observed: &Observed) -> bool {
+pub(crate) fn wants_defragmentation(observed: &Observed) -> bool {
     let database = highest(observed, |usage| usage.database_bytes);
     let in_use = highest(observed, |usage| usage.in_use_bytes);
     let needs_room = bytes(&observed.target.quota)

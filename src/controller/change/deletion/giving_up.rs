@@ -3,10 +3,10 @@
 use jiff::SignedDuration;
 
 use super::{DeletionPlan, delete_objects, staying_members};
+use crate::base::member::WaitReason;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Write;
 use crate::etcd::{ALLOW_QUORUM_LOSS, ConditionType, Reason};
-use crate::member::WaitReason;
 
 /// How many seconds the controller waits before it gives members up, counted from the last
 /// departure. A restart takes less.

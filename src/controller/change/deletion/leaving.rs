@@ -3,6 +3,7 @@
 use super::giving_up::{advice_to_give_up, may_be_given_up};
 use super::joins::{stop_joins, unrecorded_member};
 use super::{DeletionPlan, create_pods, is_combined, stays, writes_for};
+use crate::base::member::EvictionRequest;
 use crate::controller::change::departure::{
     BlockedDeparture, evict_if_unready, next_to_leave, propose_removal,
 };
@@ -10,7 +11,6 @@ use crate::controller::change::restart::{can_restart_at_no_cost, needs_repair, p
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Plan, Priority, Proposal, Write};
-use crate::member::EvictionRequest;
 
 /// Plans the next step while members have to leave. Returns `None` once no member has to leave.
 pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPlan> {

@@ -213,7 +213,7 @@ fn writes_for(
 }
 
 /// Names the members that stay in another owner's cluster when their pods go.
-pub(in crate::controller) fn orphaned_members(observed: &Observed) -> Option<String> {
+pub(crate) fn orphaned_members(observed: &Observed) -> Option<String> {
     let named = staying_members(observed).collect::<Vec<_>>().join(", ");
     (is_combined(observed) && !named.is_empty()).then_some(named)
 }

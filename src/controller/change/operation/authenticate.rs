@@ -7,6 +7,9 @@ use super::kind::{
     NOT_READY, Next, OpFault, OperationKind, StageEntry, available_pods, check_alone, end_with,
     follow_task,
 };
+use crate::base::member::security::{Logins, PASSWORD};
+use crate::base::member::users::Users;
+use crate::base::member::{Authentication, PasswordRef, Task};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -16,18 +19,15 @@ use crate::controller::render::users::wanted_users;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{OpStage, OpState};
-use crate::member::security::{Logins, PASSWORD};
-use crate::member::users::Users;
-use crate::member::{Authentication, PasswordRef, Task};
 
-pub(in crate::controller) const NAME: &str = "syncAuthentication";
+pub(crate) const NAME: &str = "syncAuthentication";
 const DISABLED: &str = "disabled";
 
 #[derive(Debug, Deserialize)]
 pub(super) struct SyncAuthentication {}
 
 /// Lists the wanted users for the agents, and finds the latest result of their logins.
-pub(in crate::controller::change) fn shape_users(observed: &mut Derived, security: &mut Security) {
+pub(crate) fn shape_users(observed: &mut Derived, security: &mut Security) {
     let Some(wanted) = &security.wanted.authentication else { return };
     let Some(Ok(revision)) = &security.passwords else { return };
     // While the only member restarts, no pod reports, and its open task still needs the list.
@@ -55,7 +55,7 @@ fn logins(pod: &Pod) -> Option<&Logins> {
 
 /// Returns the revision of the users that the cluster has yet to get. In a shared cluster, only the
 /// cluster's owner changes users.
-pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Option<&str> {
+pub(crate) fn pending_authentication(observed: &Observed) -> Option<&str> {
     let security = &observed.security;
     let applied = observed.etcd.status.authentication_revision.as_ref();
     if security.shares_users || security.next.authentication.is_none() {
@@ -73,7 +73,7 @@ pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Opti
     is_outdated.then_some(wanted)
 }
 
-pub(in crate::controller::change) fn authentication(observed: &Observed) -> Progress {
+pub(crate) fn authentication(observed: &Observed) -> Progress {
     if let Some(Err(why)) = &observed.security.passwords {
         return Progress::stalled(why);
     }
@@ -85,7 +85,7 @@ pub(in crate::controller::change) fn authentication(observed: &Observed) -> Prog
 
 /// Returns `status.authenticationRevision`, given the records of the operations after this
 /// decision.
-pub(in crate::controller) fn authentication_revision(
+pub(crate) fn authentication_revision(
     observed: &Observed,
     records: &[Operation],
 ) -> Option<String> {

@@ -5,11 +5,11 @@ use std::num::NonZeroU64;
 use serde::Deserialize;
 
 use super::kind::{Next, OperationKind, StageEntry, available_pods, end_with, follow_task};
+use crate::base::member::{Role, Task};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::{Role, Task};
 
 pub(super) const NAME: &str = "compact";
 

@@ -3,14 +3,14 @@
 use serde::Deserialize;
 
 use super::kind::{Next, OperationKind, StageEntry, end_with, follow_task, why_no_voter};
+use crate::base::member::{Role, Task};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Duration;
 use crate::etcd::operation::OpStage;
-use crate::member::{Role, Task};
 
-pub(in crate::controller) const NAME: &str = "defragment";
+pub(crate) const NAME: &str = "defragment";
 
 /// Time limit for one member, if the spec has none.
 const TIMEOUT_SECONDS: u64 = 900;

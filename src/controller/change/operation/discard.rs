@@ -4,13 +4,13 @@
 use serde::Deserialize;
 
 use super::kind::{Next, OpFault, OperationKind, StageEntry, end_with, follow_task, why_no_voter};
+use crate::base::member::{ClusterId, Task, WaitReason};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{FormerCluster, Operation};
-use crate::member::{ClusterId, Task, WaitReason};
 
 pub(super) const NAME: &str = "discard";
 

@@ -13,6 +13,7 @@ use super::kind::{
     NOT_READY, Next, OpFault, OperationKind, SHARED, StageEntry, available_pods, end_with,
     follow_task,
 };
+use crate::base::member::Task;
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
 use crate::controller::etcd::Etcd;
@@ -23,7 +24,6 @@ use crate::controller::render::Destination;
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::{OpStage, OpState};
 use crate::etcd::{Minor, Operation};
-use crate::member::Task;
 
 pub(super) const NAME: &str = DOWNGRADE;
 /// The parameter that holds the earlier minor version, once the snapshot is taken.
@@ -172,9 +172,7 @@ fn request_task(observed: &Observed, operation: &Operation, stage: OpStage, task
 
 /// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read
 /// older snapshots.
-pub(in crate::controller::change) fn snapshot_after_downgrade(
-    observed: &Observed,
-) -> Option<String> {
+pub(crate) fn snapshot_after_downgrade(observed: &Observed) -> Option<String> {
     let last = observed.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
     if !last.is(OpState::Succeeded) {
         return None;

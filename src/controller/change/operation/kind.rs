@@ -1,12 +1,12 @@
 //! What a kind of operation has to decide, and what kinds share.
 
+use crate::base::member::{ClusterId, MemberId};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::node::{CHECK_REQUESTS, command_to_replace};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Progress, Proposal, Write};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionType, Operation, OperationResult};
-use crate::member::{ClusterId, MemberId};
 
 /// Code of a request for a member that the Etcd doesn't have.
 pub(crate) const NO_MEMBER: &str = "ERR_NO_SUCH_MEMBER";

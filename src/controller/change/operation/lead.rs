@@ -5,12 +5,12 @@ use serde::Deserialize;
 use super::kind::{
     Next, OpFault, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter,
 };
+use crate::base::member::Task;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::Task;
 
 pub(super) const NAME: &str = "lead";
 

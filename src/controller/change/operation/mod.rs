@@ -38,18 +38,17 @@ use crate::etcd::operation::{OpStage, OpState};
 use crate::etcd::{Operation, OwnedStatus};
 use kind::OperationKind;
 
-pub(in crate::controller) use authenticate::{
+pub(crate) use authenticate::{
     NAME as SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
 };
 pub(super) use authenticate::{authentication, shape_users};
-pub(in crate::controller) use defragment::NAME as DEFRAGMENTATION;
+pub(crate) use defragment::NAME as DEFRAGMENTATION;
 pub(crate) use kind::{NO_MEMBER, OpFault};
 pub(super) use records::advance;
-pub(in crate::controller) use records::preflight;
-pub(in crate::controller) use remedy::Remedy;
+pub(crate) use records::preflight;
+pub(crate) use remedy::Remedy;
 pub(super) use rotate_ca::CaRotation;
-pub(crate) use sources::annotation_of;
-pub(in crate::controller) use sources::unusable_requests;
+pub(crate) use sources::{annotation_of, unusable_requests};
 
 /// Reads the parameters of a kind.
 type ReadParameters = fn(&Value) -> serde_json::Result<Box<dyn OperationKind>>;
@@ -80,7 +79,7 @@ fn read<K: OperationKind + DeserializeOwned + 'static>(
 }
 
 /// Lists the names of all kinds of operations.
-pub fn operation_kinds() -> impl Iterator<Item = &'static str> {
+pub(crate) fn operation_kinds() -> impl Iterator<Item = &'static str> {
     KINDS.iter().map(|(name, _)| *name)
 }
 
@@ -152,7 +151,7 @@ pub(super) fn shape(observed: &mut Derived) {
 }
 
 /// A restart counts as an update, and a snapshot disrupts nothing: neither is maintenance.
-pub(in crate::controller) fn is_maintenance(operation: &Operation) -> bool {
+pub(crate) fn is_maintenance(operation: &Operation) -> bool {
     operation.is(OpState::InProgress)
         && ![restart::NAME, snapshot::NAME].contains(&operation.kind.as_str())
 }

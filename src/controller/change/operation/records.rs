@@ -6,13 +6,13 @@ use super::OpRequest;
 use super::downgrade::snapshot_after_downgrade;
 use super::kind::{Next, OpFault, OperationKind, StageEntry, admit, check_running};
 use super::sources::{RequestedOperation, is_withdrawn, requested};
+use crate::base::text::{escaped, shortened};
 use crate::controller::observe::succession::Succession;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Draft, Write};
 use crate::controller::render::with;
 use crate::etcd::operation::{MESSAGE_MAX, OpSource, OpState};
 use crate::etcd::{Operation, OperationResult};
-use crate::text::{escaped, shortened};
 
 /// How long an operation may wait without progress, unless the task sets a timeout.
 const DEFAULT_TIMEOUT_SECONDS: u32 = 3600;
@@ -25,7 +25,7 @@ const ENDED_MAX: usize = 5;
 
 /// Advances the stored operations, and records new requests. A new operation does nothing before
 /// its record is read back.
-pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Draft) {
+pub(crate) fn advance(observed: &Observed, draft: &mut Draft) {
     // The records are in the order of admission.
     let mut records = Vec::new();
     for mut operation in std::mem::take(&mut draft.status.operations) {
@@ -86,10 +86,7 @@ fn create_record(
 
 /// Checks that the controller would accept a request now: first the admission, and then the
 /// operation's first step.
-pub(in crate::controller) fn preflight(
-    observed: &Observed,
-    request: &OpRequest,
-) -> Result<(), OpFault> {
+pub(crate) fn preflight(observed: &Observed, request: &OpRequest) -> Result<(), OpFault> {
     check_admission(observed, request)?;
     if observed.succession().is_some_and(Succession::is_stopped) {
         return Ok(());

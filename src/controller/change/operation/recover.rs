@@ -5,11 +5,11 @@ use serde::Deserialize;
 
 use super::kind::{NOT_READY, OpFault};
 use super::succession::{DataOrigin, Successor};
+use crate::base::member::ClusterId;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
 use crate::etcd::ConditionType;
-use crate::member::ClusterId;
 
 pub(super) const NAME: &str = "recover";
 

@@ -9,7 +9,7 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::node::command_to_replace;
 
 #[derive(Clone, Copy)]
-pub(in crate::controller) enum Remedy<'a> {
+pub(crate) enum Remedy<'a> {
     Restore,
     Recover,
     /// This member gets a new volume.
@@ -18,7 +18,7 @@ pub(in crate::controller) enum Remedy<'a> {
 
 impl Remedy<'_> {
     /// Returns the command, or why the controller would reject the operation now.
-    pub(in crate::controller) fn command(self, observed: &Observed) -> Result<String, OpFault> {
+    pub(crate) fn command(self, observed: &Observed) -> Result<String, OpFault> {
         let request = match self {
             Self::Restore => OpRequest::new(restore::NAME, json!({"moment": "latest"})),
             Self::Recover => OpRequest::new(recover::NAME, json!({})),

@@ -15,6 +15,7 @@ use super::kind::{
     NO_MEMBER, NOT_READY, Next, OpFault, OperationKind, StageEntry, available_pods, end_with,
     follow_task, has_only_one_member, ordinal, why_no_voter,
 };
+use crate::base::member::{EvictionRequest, MemberId, RemovalRequest, Task};
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_quorum, is_down, seen_in_cluster};
@@ -23,7 +24,6 @@ use crate::controller::observe::{CORRUPT, Membership, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::{EvictionRequest, MemberId, RemovalRequest, Task};
 
 pub(super) const NAME: &str = "replaceMember";
 

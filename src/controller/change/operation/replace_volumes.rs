@@ -15,6 +15,7 @@ use serde::Deserialize;
 
 use super::kind::{NOT_READY, Next, OpFault, OperationKind, StageEntry, why_no_voter};
 use super::replace_member::{ReplaceMember, await_handshake, is_removed};
+use crate::base::member::{MemberId, Role, WaitReason};
 use crate::controller::change::objects::renewed_set;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
@@ -24,7 +25,6 @@ use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Quantity;
 use crate::etcd::operation::OpStage;
-use crate::member::{MemberId, Role, WaitReason};
 
 pub(super) const NAME: &str = REPLACE_VOLUMES;
 

@@ -4,12 +4,12 @@ use serde::Deserialize;
 
 use super::kind::{NOT_READY, OpFault};
 use super::succession::{DataOrigin, NO_DATA, Successor};
+use crate::base::member::ClusterId;
+use crate::base::util::moment::Moment;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::render::{backup_store, has_local_store};
 use crate::etcd::RESTORE_PREFIX;
-use crate::member::ClusterId;
-use crate::util::moment::Moment;
 
 pub(super) const NAME: &str = "restore";
 

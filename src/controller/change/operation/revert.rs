@@ -6,9 +6,9 @@ use serde::Deserialize;
 use super::discard::find_former_cluster;
 use super::kind::OpFault;
 use super::succession::{DataOrigin, Successor};
+use crate::base::member::{ClusterId, quorum};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
-use crate::member::{ClusterId, quorum};
 
 pub(super) const NAME: &str = "revert";
 

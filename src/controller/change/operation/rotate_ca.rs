@@ -7,13 +7,13 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
 use super::kind::{NOT_READY, Next, OpFault, OperationKind, StageEntry, check_alone};
+use crate::base::pki::cluster::ClusterCa;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, Secrets, authority};
 use crate::etcd::desired::{CA_KEY, OwnSecret, Port};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionStatus, ConditionType, Operation};
-use crate::pki::cluster::ClusterCa;
 
 pub(super) const NAME: &str = "rotateCA";
 /// The parameter with the end of the overlap.
@@ -34,7 +34,7 @@ const fn default_overlap() -> u32 {
 
 /// What a rotation asks of the CAs.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::controller::change) enum CaRotation {
+pub(crate) enum CaRotation {
     /// Each CA must be from this time or later.
     Issue(Timestamp),
     Overlap,
@@ -44,7 +44,7 @@ pub(in crate::controller::change) enum CaRotation {
 
 impl CaRotation {
     /// Returns the rotation that is under way according to the stored status.
-    pub(in crate::controller::change) fn from_etcd(etcd: &Etcd) -> Option<Self> {
+    pub(crate) fn from_etcd(etcd: &Etcd) -> Option<Self> {
         let mut running =
             etcd.status.active_operations().filter(|operation| operation.kind == NAME);
         running.find_map(|operation| match operation.stage()? {

@@ -5,13 +5,13 @@
 use serde::Deserialize;
 
 use super::kind::{Next, OpFault, OperationKind, StageEntry};
+use crate::base::member::{Role, SnapshotRequest};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Write;
 use crate::controller::render::Destination;
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::{Role, SnapshotRequest};
 
 pub(super) const NAME: &str = "onDemandSnapshot";
 const FAILED: &str = "ERR_CREATE_SNAPSHOT";

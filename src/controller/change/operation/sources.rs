@@ -7,6 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
 use super::{OpRequest, authenticate, defragment, downgrade, lead, replace_volumes, restart};
+use crate::base::member::MemberId;
+use crate::base::text::sha256;
 use crate::controller::change::autoscaling::wants_defragmentation;
 use crate::controller::change::image::downgrade_target;
 use crate::controller::change::source_stop::{LeadershipTransfer, transfer};
@@ -17,8 +19,6 @@ use crate::controller::ops_task::OpsTask;
 use crate::etcd::checks::Schedule;
 use crate::etcd::operation::{OpSource, OpState};
 use crate::etcd::{DEFRAGMENT, LEAD, Operation, RESTART};
-use crate::member::MemberId;
-use crate::text::sha256;
 
 /// How long an annotation for `lead` or `defragment`, or a time of the schedule, counts. A missed
 /// request isn't repeated later.
@@ -279,7 +279,7 @@ fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), UnreadableR
 
 /// Lists the requests in annotations that can't be read. A request for a leader doesn't count once
 /// the named member has left.
-pub(in crate::controller) fn unusable_requests(
+pub(crate) fn unusable_requests(
     etcd: &Etcd,
     departed: &BTreeMap<String, MemberId>,
 ) -> impl Iterator<Item = String> {

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use super::{SecretPlanner, data};
+use crate::base::pki::cluster::ClusterCa;
 use crate::controller::change::operation::CaRotation;
 use crate::controller::change::tls::advice_to_interrupt;
 use crate::controller::observe::secrets::{authority, authority_keys};
@@ -13,7 +14,6 @@ use crate::controller::render::protection::TlsLevel;
 use crate::controller::secret::{Secret, SecretData};
 use crate::etcd::checks;
 use crate::etcd::desired::Port;
-use crate::pki::cluster::ClusterCa;
 
 /// The type of the Secret with the CAs.
 pub(super) const TYPE: &str = "etcd-warden.dev/ca";

@@ -7,15 +7,15 @@ use jiff::Timestamp;
 use zeroize::Zeroizing;
 
 use super::{SecretPlanner, data, random};
+use crate::base::member::Scheme;
+use crate::base::member::security::{APPLICATION, PASSWORD};
+use crate::base::pki::check::KeyMaterial;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::render::protection::binding_host;
 use crate::controller::render::users::binding_of_source;
 use crate::controller::secret::{Secret, SecretData};
 use crate::etcd::desired::{Binding, CA_KEY, Holder, Port};
-use crate::member::Scheme;
-use crate::member::security::{APPLICATION, PASSWORD};
-use crate::pki::check::KeyMaterial;
 
 const GATEWAY_CERTIFICATE: &str = "gateway.crt";
 const GATEWAY_KEY: &str = "gateway.key";

@@ -5,10 +5,10 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{SecretPlanner, data};
+use crate::base::pki::check::KeyMaterial;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::secret::Secret;
 use crate::etcd::desired::{CA_KEY, OwnSecret};
-use crate::pki::check::KeyMaterial;
 
 /// A certificate that expires this soon is replaced in any case.
 pub(super) const EXPIRY_MARGIN: SignedDuration = SignedDuration::from_mins(10);

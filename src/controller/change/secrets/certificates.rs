@@ -8,6 +8,9 @@ use serde_json::{Value, json};
 
 use super::authorities::{CERTIFICATE_MINUTES_MIN, lifetime};
 use super::{SecretPlanner, data};
+use crate::base::member::security::{APPLICATION, ROOT};
+use crate::base::pki::check::KeyMaterial;
+use crate::base::pki::cluster::{CertSubject, ClusterCa};
 use crate::controller::change::client_ca::{ISSUER, is_from_issuer, issuer_title};
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
@@ -19,9 +22,6 @@ use crate::controller::render::{BELONGS_TO, common_labels, members_service, owne
 use crate::controller::secret::SecretData;
 use crate::etcd::desired::{CA_KEY, Holder, Issuer, Port};
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
-use crate::member::security::{APPLICATION, ROOT};
-use crate::pki::check::KeyMaterial;
-use crate::pki::cluster::{CertSubject, ClusterCa};
 
 /// Lists the certificates of a port, each with the suffix of its Secret's name.
 fn subjects(
@@ -105,7 +105,7 @@ fn canonical(host: String) -> String {
 }
 
 /// Names the Certificates of cert-manager that an Etcd needs.
-pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
+pub(crate) fn certificate_names(etcd: &Etcd) -> Vec<String> {
     let mut names = Vec::new();
     for port in Port::ALL {
         let Some((issuer @ Issuer::CertManager(_), tls)) = etcd.desired().issuer(port) else {

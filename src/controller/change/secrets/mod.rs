@@ -10,16 +10,16 @@ mod renewal;
 use data_encoding::HEXLOWER;
 use zeroize::Zeroizing;
 
+use crate::base::member::security::{ROOT, TOKEN_KEY};
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::protection::overlapping_cas;
 use crate::controller::secret::{Secret, SecretData};
 use crate::etcd::desired::{OwnSecret, Port};
-use crate::member::security::{ROOT, TOKEN_KEY};
 
-pub(in crate::controller) use certificates::certificate_names;
-pub(in crate::controller) use renewal::time_to_renewal;
+pub(crate) use certificates::certificate_names;
+pub(crate) use renewal::time_to_renewal;
 
 const OPAQUE: &str = "Opaque";
 

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::authorities::{CA_MINUTES_MIN, CERTIFICATE_MINUTES_MIN, lifetime};
 use super::bundle::EXPIRY_MARGIN;
+use crate::base::pki::cluster::milestones;
 use crate::controller::observe::Inputs;
-use crate::pki::cluster::milestones;
 
 /// Returns the time until a certificate in the Etcd's Secrets becomes valid, is due, or expires.
 /// Waking for a certificate that needs no renewal costs no request.
-pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration> {
+pub(crate) fn time_to_renewal(inputs: &Inputs) -> Option<Duration> {
     let mut lives = Vec::new();
     if let Some(tls) = &inputs.etcd.spec.security.tls {
         lives.push(lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN));

@@ -5,13 +5,13 @@
 use serde_json::json;
 
 use super::{Takeover, TakeoverStage, hand_over, interim_role, relabel};
+use crate::base::member::ClusterRecord;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::LiveObject;
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, DRUID, MANAGED_BY, MANAGER, members_service};
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::at;
-use crate::member::ClusterRecord;
 
 impl Takeover<'_> {
     /// Returns the first stage that isn't done.

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{Takeover, has_agent, is_ready};
+use crate::base::member::{Config, TlsFiles};
 use crate::controller::kind::Kind;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::render::protection::Protection;
@@ -11,7 +12,6 @@ use crate::etcd::annotations::PREFIX;
 use crate::etcd::desired::{CONTAINER, Port};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{ConditionStatus, ConditionType, Minor, OwnedSecurity};
-use crate::member::{Config, TlsFiles};
 
 /// What is checked, and the fault if the check fails.
 pub(crate) type TakeoverCheck = (&'static str, Option<String>);

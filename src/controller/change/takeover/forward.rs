@@ -7,6 +7,7 @@ use super::{
     DRUID_FINALIZER, Takeover, TakeoverStage, hand_over, has_agent, has_druid_finalizer,
     interim_role, relabel,
 };
+use crate::base::member::ClusterId;
 use crate::controller::change::restart::propose;
 use crate::controller::change::returning::progress_of_member;
 use crate::controller::kind::{Kind, Resource};
@@ -17,7 +18,6 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::annotations::TAKEOVER;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::{at, items_of};
-use crate::member::ClusterId;
 
 /// Key of etcd-druid's configuration, in the same ConfigMap as the agents'.
 const DRUID_CONFIG: &str = "etcd.conf.yaml";

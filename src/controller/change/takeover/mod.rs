@@ -10,6 +10,7 @@ mod tests;
 
 use serde_json::{Value, json};
 
+use crate::base::member::Config;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::condition::RawCondition;
@@ -19,7 +20,6 @@ use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names,
 use crate::etcd::ConditionType;
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 use crate::etcd::raw::at;
-use crate::member::Config;
 
 pub(crate) use checks::TakeoverCheck;
 
@@ -79,7 +79,7 @@ struct Takeover<'a> {
 }
 
 /// Keeps the number of members until the takeover is complete.
-pub(in crate::controller) fn shape(observed: &mut Derived) {
+pub(crate) fn shape(observed: &mut Derived) {
     let Some(inventory) = &observed.inventory else { return };
     if TakeoverState::from_etcd(&observed.etcd) != Some(TakeoverState::InProgress) {
         return;
@@ -92,7 +92,7 @@ pub(in crate::controller) fn shape(observed: &mut Derived) {
 }
 
 /// Decides the next stage. Returns `None` for an Etcd that the controller runs like any other Etcd.
-pub(in crate::controller) fn next(observed: &Derived) -> Option<(TakeoverState, Plan)> {
+pub(crate) fn next(observed: &Derived) -> Option<(TakeoverState, Plan)> {
     let takeover =
         Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
     let mut plan = Plan::new(observed);
@@ -121,7 +121,7 @@ pub(crate) struct TakeoverPreview {
     pub(crate) config: Option<Config>,
 }
 
-pub(in crate::controller) fn preview(inputs: Inputs) -> TakeoverPreview {
+pub(crate) fn preview(inputs: Inputs) -> TakeoverPreview {
     let inventory = inputs.inventory.clone().unwrap_or_default();
     let observed = Derived::new(inputs);
     let takeover = Takeover { etcd: &observed.etcd, inventory: &inventory, observed: &observed };
@@ -133,7 +133,7 @@ pub(in crate::controller) fn preview(inputs: Inputs) -> TakeoverPreview {
 }
 
 /// Whether the inventory of an Etcd has to be read.
-pub(in crate::controller) fn may_concern(etcd: &Etcd) -> bool {
+pub(crate) fn may_concern(etcd: &Etcd) -> bool {
     if has_druid_finalizer(etcd) || wants_back(etcd) {
         return true;
     }
@@ -158,7 +158,7 @@ fn interim_role(etcd: &str) -> String {
 }
 
 /// Lists the objects of an inventory.
-pub(in crate::controller) fn object_names(etcd: &str) -> impl Iterator<Item = (Kind, String)> {
+pub(crate) fn object_names(etcd: &str) -> impl Iterator<Item = (Kind, String)> {
     names(etcd)
         .into_iter()
         .chain([Kind::Role, Kind::RoleBinding].map(|kind| (kind, interim_role(etcd))))
@@ -283,7 +283,7 @@ impl<'a> Takeover<'a> {
 
     fn record(self) -> Option<&'a LiveObject> {
         self.observed
-            .own_object(Kind::ConfigMap, &crate::member::ClusterRecord::name(&self.etcd.name))
+            .own_object(Kind::ConfigMap, &crate::base::member::ClusterRecord::name(&self.etcd.name))
     }
 
     fn pod(self, ordinal: u32) -> Option<&'a Value> {

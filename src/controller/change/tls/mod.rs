@@ -8,6 +8,7 @@
 mod port;
 mod stored_dormancy;
 
+use crate::base::member::Authentication;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::Security;
@@ -18,10 +19,9 @@ use crate::controller::render::{config, selector};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::ConditionType;
 use crate::etcd::desired::{Port, SecretNames};
-use crate::member::Authentication;
 use port::PortSwitch;
 
-pub(in crate::controller) use stored_dormancy::DORMANT;
+pub(crate) use stored_dormancy::DORMANT;
 
 /// Sets the target's next TLS and authentication settings.
 pub(super) fn shape(observed: &mut Derived) -> Security {
@@ -51,7 +51,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 
 /// Says why no Etcd may join `source` yet: authentication can't be enabled once the cluster has
 /// members of other owners.
-pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
+pub(crate) fn why_not_joinable(source: &Etcd) -> Option<String> {
     let Etcd { name, namespace, status, .. } = source;
     let is_to_enable = match status.find(ConditionType::AuthenticationReady) {
         Some(_) => status.authentication_revision.is_none(),
@@ -76,7 +76,7 @@ fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
 /// Names a member that has the next TLS settings, and no handshake with a peer. One working
 /// direction is enough for etcd, so such a member is ready, and the cluster would fail only when
 /// the last member follows.
-pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<String> {
+pub(crate) fn failed_handshake(observed: &Observed) -> Option<String> {
     let (former, changed): (Vec<&Pod>, Vec<&Pod>) =
         observed.pods.iter().partition(|pod| has_former_tls(observed, pod));
     let peers = &observed.security.next.peers;

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use crate::base::member::{Config, Scheme};
 use crate::controller::change::client_ca;
 use crate::controller::observe::Derived;
 use crate::controller::observe::membership::has_lost_quorum;
@@ -9,7 +10,6 @@ use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::Security;
 use crate::controller::render::protection::{Side, TlsLevel};
 use crate::etcd::desired::{Certificates, Port};
-use crate::member::{Config, Scheme};
 
 impl Side {
     /// Takes a step towards a level, if the last step is complete. A step that is under way can be

@@ -3,7 +3,7 @@
 use crate::etcd::{ConditionType, OwnedStatus};
 
 /// How the condition `Supported` names an `authSecretRef` that an earlier release has ignored.
-pub(in crate::controller) const DORMANT: &str = "spec.etcd.authSecretRef: ";
+pub(crate) const DORMANT: &str = "spec.etcd.authSecretRef: ";
 
 /// Whether the stored status says that `spec.etcd.authSecretRef` has no effect. This is the
 /// fallback for an Etcd whose ConfigMap doesn't record that.

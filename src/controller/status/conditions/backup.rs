@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{Assessment, finding, stopped};
+use crate::base::member::BackupReport;
 use crate::controller::change::verification::{failed_verification, is_verifying};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan};
@@ -10,7 +11,6 @@ use crate::controller::render::{Destination, verification_name};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::checks::{Duration, Schedule};
 use crate::etcd::{ConditionType, OwnedBackup, Reason};
-use crate::member::BackupReport;
 
 /// How late the newest recoverable moment may be. A backup process reports that moment every five
 /// minutes.

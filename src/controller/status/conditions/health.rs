@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::{Assessment, finding, stopped};
+use crate::base::member::{Alarm, ClusterId, Listed, MemberId, Volume, WaitReason, quorum};
+use crate::base::text::size;
 use crate::controller::change::bootstrap::incomplete_bootstrap;
 use crate::controller::change::operation::DEFRAGMENTATION;
 use crate::controller::observe::membership::{
@@ -14,8 +16,6 @@ use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::Reason;
 use crate::etcd::operation::OpState;
-use crate::member::{Alarm, ClusterId, Listed, MemberId, Volume, WaitReason, quorum};
-use crate::text::size;
 
 /// A member is ready only as a voter that answers a linearizable read, so one ready member proves a
 /// quorum. A member that reports no quorum proves nothing, even if the kubelet hasn't noticed yet.

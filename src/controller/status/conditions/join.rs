@@ -3,11 +3,11 @@
 
 use super::stored_messages::without_uncompared_members;
 use super::{Assessment, finding};
+use crate::base::member::comparison::Verdict;
 use crate::controller::observe::Observed;
 use crate::controller::observe::stored_clearances::{OF_THE_OTHERS, UNCOMPARED};
 use crate::controller::plan::Plan;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
-use crate::member::comparison::Verdict;
 
 pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let join = observed.join()?;

@@ -11,10 +11,10 @@ mod stored_messages;
 
 use super::unsupported::{unsupported_fields, unsupported_security, unsupported_sizes};
 use super::{MESSAGE_MAX, time};
+use crate::base::text::{escaped, shortened};
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Plan;
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
-use crate::text::{escaped, shortened};
 use backup::{backup_ready, backup_verified, verification_scheduled};
 use health::{all_members_ready, cluster_id_mismatch, data_volumes_ready, ready, writable};
 use join::{bootstrapped, members_agree, sources_left};

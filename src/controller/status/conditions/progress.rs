@@ -2,6 +2,7 @@
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 use super::{Assessment, finding, stopped};
+use crate::base::member::comparison::Verdict;
 use crate::controller::observe::deadline::PATIENCE;
 use crate::controller::observe::membership::new_members;
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
@@ -10,7 +11,6 @@ use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
 use crate::controller::status::unnamed::UnnamedVoters;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
-use crate::member::comparison::Verdict;
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.stateful_set().is_none() {

@@ -2,6 +2,7 @@
 //! used or wanted.
 
 use super::{Assessment, finding};
+use crate::base::member::Authentication;
 use crate::controller::change::operation::{
     SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
 };
@@ -15,7 +16,6 @@ use crate::controller::render::protection::TlsLevel;
 use crate::etcd::Reason;
 use crate::etcd::desired::Port;
 use crate::etcd::operation::OpSource;
-use crate::member::Authentication;
 
 /// Returns why a Secret can't be read, written or issued. Such an error is the cause of any fault
 /// in the Secret's content.

@@ -2,7 +2,7 @@
 //! certificates becomes.
 
 use super::*;
-use crate::pki::check::KeyMaterial;
+use crate::base::pki::check::KeyMaterial;
 
 /// CAs, certificate and key.
 type Files = [String; 3];

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 
 use super::super::*;
 use super::issuers;
+use crate::base::member::format::decode;
+use crate::base::member::security::Logins;
+use crate::base::member::users::{DeclaredUser, Users};
+use crate::base::member::{
+    Authentication, BackupReport, PasswordRef, Task, TaskRequest, TaskResult,
+};
 use crate::controller::render::image;
 use crate::etcd::operation::OpStage;
-use crate::member::format::decode;
-use crate::member::security::Logins;
-use crate::member::users::{DeclaredUser, Users};
-use crate::member::{Authentication, BackupReport, PasswordRef, Task, TaskRequest, TaskResult};
 
 #[derive(Clone)]
 pub(super) struct Cluster {

@@ -4,12 +4,12 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use super::super::*;
+use crate::base::pki::cluster::{CertSubject, ClusterCa};
 use crate::controller::secret::Secret;
-use crate::pki::cluster::{CertSubject, ClusterCa};
 
 const LIFE: Duration = Duration::from_hours(8760);
 
-pub(in crate::controller) fn secret(name: &str, values: &[(&str, &str)]) -> Secret {
+pub(crate) fn secret(name: &str, values: &[(&str, &str)]) -> Secret {
     let data = values
         .iter()
         .map(|(key, value)| ((*key).to_owned(), value.as_bytes().to_vec().into()))
@@ -18,7 +18,7 @@ pub(in crate::controller) fn secret(name: &str, values: &[(&str, &str)]) -> Secr
 }
 
 /// Returns a Secret with a certificate of the CA that has this name.
-pub(in crate::controller) fn signed(
+pub(crate) fn signed(
     name: &str,
     issuer: &str,
     hosts: impl Iterator<Item = String>,

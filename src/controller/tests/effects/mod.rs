@@ -4,10 +4,10 @@
 mod client_ca;
 mod cluster;
 mod declarations;
-pub(super) mod issuers;
+pub(crate) mod issuers;
 mod outcome;
 #[path = "../../../../tests/support/spec_values.rs"]
-pub(super) mod spec_values;
+pub(crate) mod spec_values;
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use super::super::*;
 use super::cluster::Cluster;
+use crate::base::member::format::decode;
+use crate::base::pki::check::KeyMaterial;
 use crate::controller::render::POD_HASH;
 use crate::controller::render::protection::{Protection, Side, TlsLevel};
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::{Certificates, Port, SecretNames};
-use crate::member::format::decode;
-use crate::pki::check::KeyMaterial;
 
 /// Returns, for the id of each announcement, whether a change from `old` to `new` deserves it.
 pub(super) fn deserved_warnings(old: &Cluster, new: &Cluster) -> BTreeMap<&'static str, bool> {

@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 
+use crate::base::util::credentials::{is_plain_url, names_credential};
 use crate::etcd::names::is_container;
 use crate::etcd::{
     StoreType, is_host, is_key, is_label_value, is_qualified_name, is_rfc1123_subdomain,
 };
-use crate::util::credentials::{is_plain_url, names_credential};
 
 /// Length of the longest word that an enum keeps although it is invalid. The longest values of the
 /// spec's enums have 14 letters.

@@ -20,7 +20,7 @@ const FIELD_PATH: Content = Content::IfValid(|path| {
 });
 
 /// Derives the layout of the type `kind` from its schema.
-pub(in crate::etcd) fn layout(kind: &str, schema: &Value) -> Layout {
+pub(crate) fn layout(kind: &str, schema: &Value) -> Layout {
     from_shape(&Shape::from_schema(schema), kind, "")
 }
 

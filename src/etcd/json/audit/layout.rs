@@ -21,12 +21,12 @@ pub enum Layout {
 }
 
 impl Layout {
-    pub(in crate::etcd) fn list(item: Self) -> Self {
+    pub(crate) fn list(item: Self) -> Self {
         Self::List(item.into())
     }
 
     /// Adds a field to an object.
-    pub(in crate::etcd) fn with_field(mut self, name: &'static str, field: Self) -> Self {
+    pub(crate) fn with_field(mut self, name: &'static str, field: Self) -> Self {
         if let Self::Object(fields) = &mut self {
             fields.push((name, field));
         }

@@ -1,10 +1,10 @@
 //! Edits of the source cluster after the join, and what a join leaves unused.
 
+use crate::base::text::phrase::{Phrase, bare, phrase, quote, value};
 use crate::rules::finding::{Report, WarningCollector, invalid, warning};
 use crate::rules::input::hash::{HashMap, HashSet};
 use crate::rules::input::source_edits::{describe_endpoints_edit, describe_members_edit};
 use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address};
-use crate::text::phrase::{Phrase, bare, phrase, quote, value};
 
 /// Rejects another name for a source member that keeps a peer URL: the member would be removed from
 /// the cluster.

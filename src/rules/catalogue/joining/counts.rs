@@ -1,11 +1,11 @@
 //! The numbers of source members, peer URLs and client endpoints, and of the voters after the join.
 
+use crate::base::text::phrase::{Mistake, phrase};
 use crate::etcd::Operator;
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty, longer_than};
 use crate::rules::finding::{Report, WarningCollector, field_warning, required, too_many, warning};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{BOOTSTRAP, Settings, View};
-use crate::text::phrase::{Mistake, phrase};
 
 /// The most voters that etcd's documentation advises.
 const VOTERS_MAX: usize = 7;

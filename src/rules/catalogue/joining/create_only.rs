@@ -1,8 +1,8 @@
 //! Only a new Etcd can join an existing cluster.
 
+use crate::base::text::phrase::{phrase, removal};
 use crate::rules::finding::{Report, forbidden};
 use crate::rules::input::{BOOTSTRAP, Change};
-use crate::text::phrase::{phrase, removal};
 
 /// Rejects adding an existing cluster after the Etcd was created.
 pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {

@@ -3,6 +3,7 @@
 
 use std::fmt::Display;
 
+use crate::base::text::phrase::{Phrase, bare, phrase, value};
 use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, Bootstrap, EtcdConfig, Field, UrlsOfMembers};
 use crate::rules::common::lists::is_empty;
@@ -15,7 +16,6 @@ use crate::rules::input::source_edits::{
     describe_advertised_edit, describe_endpoints_edit, describe_members_edit, is_reordered,
 };
 use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change};
-use crate::text::phrase::{Phrase, bare, phrase, value};
 
 /// Rejects changes of the source members and client endpoints before the join is complete.
 pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {

@@ -1,11 +1,11 @@
 //! The names of source members: RFC 1123 labels that no other member has.
 
+use crate::base::text::phrase::{bare, phrase};
 use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::common::url_syntax::explain_template;
 use crate::rules::finding::{Report, duplicate, fingerprint, invalid, required};
 use crate::rules::input::hash::HashMap;
 use crate::rules::input::{BOOTSTRAP, MEMBER_NAME_PREFIX, Settings, View};
-use crate::text::phrase::{bare, phrase};
 
 /// The fix for a stored name. After the join, `bootstrap-member-renamed` rejects another name.
 const KEEP_NAME_FIX: &str = "leave it until that member leaves the cluster";

@@ -3,13 +3,13 @@
 
 use std::fmt::Display;
 
+use crate::base::text::phrase::{phrase, plain, quote, value};
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, Operator};
 use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid, warning};
 use crate::rules::input::own_names::OwnNames;
 use crate::rules::input::{Settings, UrlAt, View, by_address};
-use crate::text::phrase::{phrase, plain, quote, value};
 
 pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, settings: &Settings, report: &mut Report) {
     check_syntax(view, &view.peer_urls, UrlKind::SourcePeers, report);

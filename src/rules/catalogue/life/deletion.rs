@@ -1,12 +1,12 @@
 //! The protection from deletion, and what a deletion does.
 
+use crate::base::text::phrase::{Phrase, bare, phrase, string};
 use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, Status};
 use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
 use crate::rules::input::shared::{
     SharedCluster, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
 };
 use crate::rules::input::{NAME, Settings, View, items};
-use crate::text::phrase::{Phrase, bare, phrase, string};
 
 const PROTECTION_FIELD: &str = "metadata.annotations[etcd-warden.dev/deletion-protection]";
 

@@ -1,12 +1,12 @@
 //! Warnings that announce what a change does to the members and their backups.
 
+use crate::base::text::phrase::{Phrase, bare, phrase, plain, removal};
 use crate::etcd::effects::BackupEffect;
 use crate::etcd::{Effect, RESTORE};
 use crate::rules::common::effects::announce;
 use crate::rules::finding::{WarningCollector, field_warning, warning};
 use crate::rules::input::sizes::{QUOTA, quota};
 use crate::rules::input::{Change, RESTORE_FIELD, STORE};
-use crate::text::phrase::{Phrase, bare, phrase, plain, removal};
 
 /// Maximum number of fields in a warning, which has room for 256 characters.
 const LISTED_FIELDS_MAX: usize = 4;

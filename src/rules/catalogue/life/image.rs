@@ -1,10 +1,10 @@
 //! The image of etcd.
 
+use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote};
+use crate::base::text::quoted;
 use crate::etcd::{Minor, Operator, Release, StoreType};
 use crate::rules::finding::{Report, WarningCollector, forbidden, invalid, unsupported, warning};
 use crate::rules::input::{Change, IMAGE, Settings, View};
-use crate::text::phrase::{Mistake, Phrase, phrase, plain, quote};
-use crate::text::quoted;
 
 const ALLOW_DOWNGRADE: &str = "spec.etcd.allowDowngrade";
 

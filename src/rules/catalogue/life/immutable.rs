@@ -1,9 +1,9 @@
 //! The immutable fields, from which the StatefulSet or the members' identities are created once.
 
+use crate::base::text::phrase::{Phrase, phrase, quote, removal, value};
 use crate::etcd::{Field, Operator, Spec, Text};
 use crate::rules::finding::{Finding, Report, forbidden};
 use crate::rules::input::{Change, MEMBER_NAME_PREFIX};
-use crate::text::phrase::{Phrase, phrase, quote, removal, value};
 
 const REPLACE_VOLUMES: &str = "spec.replaceVolumes";
 

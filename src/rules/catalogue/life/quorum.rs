@@ -1,5 +1,6 @@
 //! Hibernation, deletion and the `leave` finalizer of an Etcd whose votes a shared cluster needs.
 
+use crate::base::text::phrase::{Phrase, phrase, string};
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
 use crate::rules::finding::{Report, forbidden};
@@ -8,7 +9,6 @@ use crate::rules::input::shared::{
     OtherVoters, SharedCluster, allows_quorum_loss, are_sources_removed, quorum_lost_by_deletion,
 };
 use crate::rules::input::{Change, NAME, Settings, View};
-use crate::text::phrase::{Phrase, phrase, string};
 
 const ALLOW_QUORUM_LOSS_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-quorum-loss]";
 const SOURCES_REMOVED_FIELD: &str = "metadata.annotations[etcd-warden.dev/sources-removed]";

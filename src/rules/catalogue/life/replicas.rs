@@ -1,5 +1,6 @@
 //! The number of members.
 
+use crate::base::text::phrase::{bare, phrase, value};
 use crate::etcd::{Field, Operator, REPLICAS_MAX, Status};
 use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
@@ -9,7 +10,6 @@ use crate::rules::input::replicas::{
 };
 use crate::rules::input::shared::SharedCluster;
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
-use crate::text::phrase::{bare, phrase, value};
 
 /// Checks that `replicas` is present, and neither negative nor far too large.
 pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report) {

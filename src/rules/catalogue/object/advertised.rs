@@ -2,6 +2,7 @@
 
 use std::net::Ipv6Addr;
 
+use crate::base::text::phrase::{phrase, removal};
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, Operator, UrlsOfMembers};
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty};
@@ -12,7 +13,6 @@ use crate::rules::input::additional_urls::members_field;
 use crate::rules::input::hash::{HashMap, HashSet};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{ADVERTISED, Settings, View, items};
-use crate::text::phrase::{phrase, removal};
 
 const EXTERNAL_ADDRESSES: &str = "spec.externallyManagedMemberAddresses";
 

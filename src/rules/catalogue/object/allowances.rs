@@ -2,13 +2,13 @@
 
 use std::collections::HashSet;
 
+use crate::base::text::phrase::{Phrase, phrase, removal};
 use crate::etcd::allowances::{Allowances, LocalStores};
 use crate::etcd::extras::malformed_volume;
 use crate::etcd::{Operator, StoreType};
 use crate::rules::finding::{Finding, warning};
 use crate::rules::input::embedded::volumes;
 use crate::rules::input::{NAME, NAMESPACE, STORE, Settings, View};
-use crate::text::phrase::{Phrase, phrase, removal};
 
 const WARNING_ID: &str = "not-allowed";
 

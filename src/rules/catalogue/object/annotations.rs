@@ -4,13 +4,13 @@
 use std::borrow::Cow;
 use std::fmt::Display;
 
+use crate::base::text::phrase::{Phrase, choice, key, phrase, removal};
+use crate::base::text::typos::rank_similar;
 use crate::etcd::annotations::{PREFIX, has_similar_domain};
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
 use crate::etcd::{ANNOTATIONS, Annotation, Field, Operator, RESTORE, StoreType, StringMap, Text};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, unsupported};
 use crate::rules::input::{STORE, STORE_PROVIDER, Settings, View};
-use crate::text::phrase::{Phrase, choice, key, phrase, removal};
-use crate::text::typos::rank_similar;
 
 const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 const POD_SECCOMP: &str = "seccomp.security.alpha.kubernetes.io/pod";

@@ -1,10 +1,10 @@
 //! The store of backups, and their periods.
 
+use crate::base::text::phrase::{bare, phrase, quote, removal, string, value};
 use crate::etcd::checks::Duration;
 use crate::etcd::{Field, StoreType, Text};
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid, required};
 use crate::rules::input::{STORE, STORE_PREFIX, Settings, View};
-use crate::text::phrase::{bare, phrase, quote, removal, string, value};
 
 const DELTA_PERIOD: &str = "spec.backup.deltaSnapshotPeriod";
 const GARBAGE_PERIOD: &str = "spec.backup.garbageCollectionPeriod";

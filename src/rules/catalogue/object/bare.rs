@@ -3,13 +3,13 @@
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{phrase, value};
 use crate::etcd::annotations::LAST_APPLIED;
 use crate::etcd::raw::at;
 use crate::etcd::switches;
 use crate::rules::catalogue::BARE_KEY;
 use crate::rules::finding::{Finding, field_warning};
 use crate::rules::input::security::{AUTHENTICATION, ISSUED, SECURITY};
-use crate::text::phrase::{phrase, value};
 
 /// Returns a warning for each bare key of an object, unless the old object had the same bare key.
 pub(crate) fn bare_keys(new: &Value, old: Option<&Value>) -> Vec<Finding> {

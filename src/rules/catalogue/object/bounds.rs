@@ -2,13 +2,13 @@
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{Mistake, Phrase, bare, phrase, value};
 use crate::etcd::checks::{QUOTA_MAX, Quantity, above_quota_max};
 use crate::etcd::raw::at;
 use crate::etcd::{Compute, ComputeBounds, Field, IntOrText, StorageBounds};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{Mistake, Phrase, bare, phrase, value};
 
 const COMPUTE_FIELD: &str = "spec.autoscaling.compute";
 

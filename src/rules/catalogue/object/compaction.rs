@@ -1,11 +1,11 @@
 //! Automatic compaction.
 
+use crate::base::text::phrase::{phrase, removal, string};
 use crate::etcd::Field;
 use crate::etcd::checks::Duration;
 use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, required};
 use crate::rules::input::compaction::{CompactionMode, RETENTION};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, removal, string};
 
 /// Checks that the retention is valid in the compaction mode.
 pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report) {

@@ -1,5 +1,6 @@
 //! Warnings about manifests that break a cluster of etcd-druid.
 
+use crate::base::text::phrase::{bare, phrase, removal, value};
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
 use crate::etcd::{Minor, RESTORE, RESTORE_PREFIX};
 use crate::rules::catalogue::DRUID_PREFIX;
@@ -8,7 +9,6 @@ use crate::rules::input::replicas::{REPLICAS, hibernated_size};
 use crate::rules::input::security::SECURITY;
 use crate::rules::input::sizes::{CAPACITY, capacity};
 use crate::rules::input::{CLIENT_TLS, Change, IMAGE, RESTORE_FIELD, STORE_PREFIX, View};
-use crate::text::phrase::{bare, phrase, removal, value};
 
 const HIBERNATED_FIELD: &str = "metadata.annotations[etcd-warden.dev/hibernated-replicas]";
 const WITHOUT_RUNTIME: &str = "druid.gardener.cloud/disable-etcd-runtime-component-creation";

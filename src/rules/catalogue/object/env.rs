@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use k8s_openapi::api::core::v1::EnvVar;
 
+use crate::base::text::phrase::{phrase, quote, removal, string, value};
 use crate::etcd::is_key;
 use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
@@ -14,7 +15,6 @@ use crate::rules::finding::{Finding, Report};
 use crate::rules::input::embedded::{VARIABLES, nodes, parse_go_bytes};
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, quote, removal, string, value};
 
 /// Checks that a pod can have each variable, and that etcd starts with the variable.
 pub(super) fn env(view: &View<'_>, settings: &Settings, report: &mut Report) {

@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{phrase, value};
+use crate::base::text::shortened;
 use crate::etcd::ciphers::{OF_HTTP2, SUITES};
 use crate::etcd::desired::Port;
 use crate::etcd::settings::{self, CIPHERS};
@@ -10,8 +12,6 @@ use crate::rules::common::nodes::describe_range;
 use crate::rules::finding::{Finding, Report, invalid, invalid_number};
 use crate::rules::input::etcd_settings::{SETTINGS, cipher_suites};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, value};
-use crate::text::shortened;
 
 /// Maximum length of a setting's name in a field path, in characters.
 const NAME_MAX: usize = 80;

@@ -6,6 +6,7 @@ use std::fmt::Display;
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{Phrase, phrase, plain, quote, removal};
 use crate::etcd::StoreType;
 use crate::etcd::desired::Port;
 use crate::etcd::effects::ignored_fields;
@@ -19,7 +20,6 @@ use crate::rules::input::etcd_settings::{SETTINGS, setting};
 use crate::rules::input::schedules::VERIFICATION;
 use crate::rules::input::security::{ISSUED, TLS_FIELDS};
 use crate::rules::input::{STORE, STORE_PROVIDER, View};
-use crate::text::phrase::{Phrase, phrase, plain, quote, removal};
 
 pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
     let provider = view.store().and_then(|store| store.provider.text());

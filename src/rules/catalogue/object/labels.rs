@@ -1,10 +1,10 @@
 //! The syntax and the size of labels, annotations and finalizers.
 
+use crate::base::text::phrase::{phrase, string, value};
 use crate::etcd::Operator;
 use crate::etcd::{Field, StringMap, is_label_value, is_qualified_name};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required};
 use crate::rules::input::{Settings, View, items};
-use crate::text::phrase::{phrase, string, value};
 
 /// The API server's limit for all annotations of an object, in bytes.
 const ANNOTATION_BYTES_MAX: usize = 256 * 1024;

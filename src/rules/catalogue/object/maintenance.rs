@@ -2,12 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use crate::base::text::phrase::{Phrase, phrase, removal, string, value};
+use crate::base::text::typos::nearest;
 use crate::etcd::checks::{Duration, Schedule};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required};
 use crate::rules::input::schedules::WINDOW;
 use crate::rules::input::{STORE, Settings, View};
-use crate::text::phrase::{Phrase, phrase, removal, string, value};
-use crate::text::typos::nearest;
 
 /// How long a window may be open, in seconds.
 const OPEN_SECONDS: RangeInclusive<u64> = 1800..=31 * 86_400;

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use k8s_openapi::api::core::v1::VolumeMount;
 
+use crate::base::text::phrase::{phrase, removal};
 use crate::etcd::is_rfc1123_label;
 use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
@@ -13,7 +14,6 @@ use crate::rules::finding::{Report, duplicate};
 use crate::rules::input::embedded::{MOUNTS, nodes, volumes};
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, removal};
 
 /// Checks that volumes have valid and different names, and that a container can have each mount.
 pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut Report) {

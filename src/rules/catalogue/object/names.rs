@@ -1,9 +1,9 @@
 //! The name of an Etcd, and the prefix of its members' names.
 
+use crate::base::text::phrase::{phrase, quote, string, value};
 use crate::etcd::{Field, LABEL_MAX, Operator, hyphenated, is_dns1035_label, is_rfc1123_label};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
-use crate::text::phrase::{phrase, quote, string, value};
 
 const GENERATE_NAME: &str = "metadata.generateName";
 /// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller

@@ -1,10 +1,10 @@
 //! The warning about an Etcd outside the controller's namespaces.
 
+use crate::base::text::phrase::{bare, phrase};
 use crate::etcd::Operator;
 use crate::etcd::namespaces::Namespaces;
 use crate::rules::finding::{Finding, warning};
 use crate::rules::input::{NAMESPACE, Settings, View};
-use crate::text::phrase::{bare, phrase};
 
 /// Returns the warning if no controller would carry out a request for an Etcd.
 pub(crate) fn no_controller(

@@ -1,10 +1,10 @@
 //! The ports of a pod.
 
+use crate::base::text::phrase::phrase;
 use crate::etcd::METRICS_PORT;
 use crate::rules::finding::{Finding, Report, duplicate_number};
 use crate::rules::input::ports::{PodPort, backup_port, etcd_ports};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::phrase;
 
 /// Checks that all ports differ, including defaults. Reports a collision at the later field that
 /// the manifest sets.

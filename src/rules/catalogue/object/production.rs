@@ -1,6 +1,7 @@
 //! The rules that are off until an administrator requires TLS, authentication or backups. These
 //! rules count only what the operator that runs the cluster acts on.
 
+use crate::base::text::phrase::{choice, phrase, removal, value};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{Field, Operator, Spec};
 use crate::rules::finding::{Finding, Report, forbidden, required, unsupported};
@@ -8,7 +9,6 @@ use crate::rules::input::security::{
     AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_CLIENTS, TLS_FIELDS,
 };
 use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
-use crate::text::phrase::{choice, phrase, removal, value};
 
 const MOVE_CLIENTS_TO_TLS_FIX: &str = "write \"tls: {}\" and \"plainClients: true\", move the \
                                        clients to https, and then remove plainClients";

@@ -1,12 +1,12 @@
 //! Warnings about the quota.
 
+use crate::base::text::phrase::{bare, phrase, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::settings::WALS;
 use crate::rules::finding::{WarningCollector, field_warning, warning};
 use crate::rules::input::View;
 use crate::rules::input::etcd_settings::setting;
 use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, has_fixed_capacity, quota};
-use crate::text::phrase::{bare, phrase, value};
 
 /// The largest quota that etcd's documentation advises.
 const ADVISED_QUOTA_MAX: Quantity = Quantity::gibibytes(8);

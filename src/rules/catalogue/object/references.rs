@@ -3,12 +3,12 @@
 
 use std::fmt::Display;
 
+use crate::base::text::phrase::{phrase, quote, removal, string};
 use crate::etcd::{Field, Text, is_key, is_rfc1123_label};
 use crate::rules::common::names::check_object_name;
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::secrets::{SecretReference, secret_references};
 use crate::rules::input::{IMAGE, NAMESPACE, Settings, View, items};
-use crate::text::phrase::{phrase, quote, removal, string};
 
 /// Maximum length of an image, as in the CRD.
 const IMAGE_LENGTH_MAX: usize = 1024;

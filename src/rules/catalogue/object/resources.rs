@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{Mistake, bare, choice, phrase, plain, removal, string};
 use crate::etcd::checks::Quantity;
 use crate::etcd::is_qualified_name;
 use crate::etcd::raw::at;
@@ -9,7 +10,6 @@ use crate::rules::finding::{Report, fingerprint, invalid};
 use crate::rules::input::embedded::{RESOURCES, nodes};
 use crate::rules::input::sizes::{HUGE_PAGES, ResourceAmount, USUAL_RESOURCES, visit_resources};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{Mistake, bare, choice, phrase, plain, removal, string};
 
 /// Below this limit of memory or disk, the container is killed before etcd has started.
 const LIMIT_MIN: Quantity = Quantity::mebibytes(16);

@@ -1,10 +1,10 @@
 //! The backup that a new cluster begins with.
 
+use crate::base::text::phrase::{phrase, plain, removal, string};
+use crate::base::util::moment::Moment;
 use crate::etcd::{Field, RESTORE, RESTORE_PREFIX};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required, unsupported};
 use crate::rules::input::{BOOTSTRAP, RESTORE_FIELD, STORE, STORE_PROVIDER, Settings, View};
-use crate::text::phrase::{phrase, plain, removal, string};
-use crate::util::moment::Moment;
 
 /// Checks that the backup is named, and in a store.
 pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {

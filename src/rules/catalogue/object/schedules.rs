@@ -1,11 +1,11 @@
 //! Schedules. Each field's own check reports a text that isn't a cron expression.
 
+use crate::base::text::phrase::{phrase, quote, string};
 use crate::etcd::Operator;
 use crate::etcd::checks::{Schedule, check_druid_schedule};
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid};
 use crate::rules::input::schedules::{self, WINDOW, druid_schedules};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, quote, string};
 
 /// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs the
 /// cluster.

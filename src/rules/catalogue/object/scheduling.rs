@@ -1,5 +1,6 @@
 //! `spec.schedulingConstraints`: the API server must accept a pod with these constraints.
 
+use crate::base::text::phrase::{phrase, removal};
 use crate::etcd::is_rfc1123_label;
 use crate::rules::common::nodes::describe_range;
 use crate::rules::common::selectors::{
@@ -10,7 +11,6 @@ use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS, TOLE
 use crate::rules::input::hash::HashSet;
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, removal};
 
 const NODE_OPERATORS: [&str; 6] = ["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"];
 

@@ -5,6 +5,7 @@
 
 use std::sync::LazyLock;
 
+use crate::base::text::phrase::{phrase, value};
 use crate::etcd::Operator;
 use crate::etcd::crd::spec_schema;
 use crate::etcd::shape::{Misfit, Shape};
@@ -14,7 +15,6 @@ use crate::rules::common::types::wrong_type;
 use crate::rules::finding::{Report, required};
 use crate::rules::input::embedded::{self, EmbeddedField};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, value};
 
 /// Checks that every value has the JSON type of its field.
 pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {

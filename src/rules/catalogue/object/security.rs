@@ -1,6 +1,8 @@
 //! `spec.security`: certificates must be possible to issue, and a source cluster must accept the
 //! certificates and the password.
 
+use crate::base::text::phrase::{phrase, removal, value};
+use crate::base::text::typos::count_edits;
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::{Desired, Port, TlsSource};
 use crate::etcd::json::own::Own as _;
@@ -15,8 +17,6 @@ use crate::rules::input::security::{
     AUTH_SECRET, CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, is_automatic,
 };
 use crate::rules::input::{Settings, View, items};
-use crate::text::phrase::{phrase, removal, value};
-use crate::text::typos::count_edits;
 
 const CA_SECRET: &str = "spec.security.tls.caSecretName";
 const PASSWORD_KEY: &str = "spec.security.authentication.passwordKey";

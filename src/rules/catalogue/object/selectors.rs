@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::base::text::phrase::{bare, phrase};
 use crate::etcd::desired::{PART_OF, member_labels};
 use crate::etcd::raw::{at, items_of};
 use crate::rules::finding::{WarningCollector, warning};
 use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS};
 use crate::rules::input::{NAME, NAMESPACE, View};
-use crate::text::phrase::{bare, phrase};
 
 const SELECTOR_DEPENDENCIES: &[&str] =
     &[NAME, NAMESPACE, "spec.labels.**", "spec.schedulingConstraints.**"];

@@ -1,5 +1,6 @@
 //! The warning about values that are valid, but probably not what was meant.
 
+use crate::base::text::phrase::{Mistake, phrase, plain, quote, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::ciphers::OF_HTTP2;
 use crate::etcd::desired::{Port, TlsSource};
@@ -18,7 +19,6 @@ use crate::rules::input::sizes::{
     visit_resources,
 };
 use crate::rules::input::{BOOTSTRAP, View};
-use crate::text::phrase::{Mistake, phrase, plain, quote, value};
 
 /// The most members that etcd's documentation advises.
 const MEMBERS_MAX: i64 = 7;

@@ -1,10 +1,10 @@
 //! The declared users.
 
+use crate::base::text::phrase::{bare, phrase, plain, quote};
 use crate::etcd::Release;
 use crate::etcd::users::{self, USERS};
 use crate::rules::finding::{Report, WarningCollector, invalid, warning};
 use crate::rules::input::{IMAGE, Settings, View};
-use crate::text::phrase::{bare, phrase, plain, quote};
 
 /// Checks that the declared users can be created.
 pub(super) fn users_(view: &View<'_>, _: &Settings, report: &mut Report) {

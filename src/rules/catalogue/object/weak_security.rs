@@ -1,5 +1,6 @@
 //! Warnings about TLS and authentication that protect less than they seem to, or less than before.
 
+use crate::base::text::phrase::{phrase, removal};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{CERT_MANAGER, DEFAULT_ISSUER_KIND, Effect, IssuerRef, Operator, Security};
 use crate::rules::common::effects::announce;
@@ -9,7 +10,6 @@ use crate::rules::input::security::{
 };
 use crate::rules::input::shared::is_protected;
 use crate::rules::input::{Change, View};
-use crate::text::phrase::{phrase, removal};
 
 pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     let operator = warnings.operator;

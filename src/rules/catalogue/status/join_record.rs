@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
+use crate::base::text::phrase::{phrase, string};
 use crate::etcd::effects::leaving_sources;
 use crate::etcd::{BOOTSTRAPPED, ConditionStatus, Field, Operator, Snapshot, SourceMember, Status};
 use crate::rules::finding::{Report, forbidden};
 use crate::rules::input::{Change, View, items};
-use crate::text::phrase::{phrase, string};
 
 /// Returns `status.bootstrapWithExistingCluster`.
 fn join_record<'a>(view: &View<'a>) -> &'a Field<Snapshot<'a>> {

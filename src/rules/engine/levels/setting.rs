@@ -4,9 +4,9 @@
 use std::fmt;
 
 use super::RuleLevel;
+use crate::base::text::quoted;
 use crate::etcd::is_rfc1123_label;
 use crate::rules::{WITHOUT_LEVEL, ids};
-use crate::text::quoted;
 
 /// Stands for every rule that would reject.
 const WILDCARD: &str = "*";

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use etcd_warden::agent::etcd::tls::Paths;
-use etcd_warden::agent::process::settings::{Settings as EtcdFile, StartMode};
-use etcd_warden::etcd::{Release, settings};
-use etcd_warden::member::Config;
+use etcd_warden::internal::agent::{Paths, Settings as EtcdFile, StartMode};
+use etcd_warden::internal::etcd::Release;
+use etcd_warden::internal::member::Config;
+use etcd_warden::internal::settings;
 
 use crate::etcds::etcd;
 use crate::harness::Output;

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use etcd_warden::etcd::settings;
+use etcd_warden::internal::settings;
 use serde_json::{Value, json};
 
 use crate::harness::api::{Answer, Api, ETCDS};

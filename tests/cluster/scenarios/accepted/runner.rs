@@ -4,9 +4,8 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use etcd_warden::controller::render::{Installation, Rendered, Target, render_for};
-use etcd_warden::controller::{Etcd, Kind};
-use etcd_warden::member::Config;
+use etcd_warden::internal::controller::{Etcd, Installation, Kind, Rendered, Target, render_for};
+use etcd_warden::internal::member::Config;
 use serde_json::{Value, json};
 
 use super::member::Member;

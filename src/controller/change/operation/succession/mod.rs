@@ -23,13 +23,13 @@ mod switch;
 use jiff::SignedDuration;
 
 use super::kind::{Next, OpFault, OperationKind, check_alone, ordinal};
+use crate::base::member::{ClusterId, RestoreRequest};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
 use crate::controller::observe::Observed;
 use crate::controller::observe::copies::LostCopies;
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::{ClusterId, RestoreRequest};
 use prepare::prepare;
 use switch::{start, switch};
 

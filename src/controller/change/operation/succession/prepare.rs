@@ -5,6 +5,7 @@
 use jiff::Timestamp;
 
 use super::{ANSWER_TIMEOUT, DataOrigin, NO_DATA, SPLIT_WARNING, Successor, awake_size};
+use crate::base::member::{BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Task, Volume};
 use crate::controller::change::operation::OpFault;
 use crate::controller::change::operation::kind::{
     MEMBER_FAILED, NOT_READY, Next, StageEntry, follow_task, why_no_voter,
@@ -16,7 +17,6 @@ use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{Operation, OperationResult};
-use crate::member::{BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Task, Volume};
 
 const INSPECTION_MESSAGE: &str = "the members are asked how far their data goes";
 

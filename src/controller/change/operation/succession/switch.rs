@@ -5,13 +5,13 @@ use jiff::SignedDuration;
 
 use super::prepare::check_claims;
 use super::unstoppable_pods;
+use crate::base::member::WaitReason;
 use crate::controller::change::operation::kind::{Next, StageEntry, why_no_voter};
 use crate::controller::observe::node::Placement;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
-use crate::member::WaitReason;
 
 const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 

@@ -1,10 +1,10 @@
 //! Checks the PVC template of an ephemeral volume.
 
+use crate::base::text::phrase::removal;
 use crate::etcd::checks::Quantity;
 use crate::rules::common::selectors::{check_labels, check_selector};
 use crate::rules::finding::{Finding, Report};
 use crate::rules::input::node::JsonNode;
-use crate::text::phrase::removal;
 
 const READ_WRITE_ONCE_POD: &str = "ReadWriteOncePod";
 

@@ -1,10 +1,10 @@
 //! What the API server demands of the volumes outside of a pod, beyond their schema.
 
+use crate::base::text::phrase::phrase;
 use crate::etcd::is_rfc1123_subdomain;
 use crate::rules::common::nodes::has_no_parent;
 use crate::rules::finding::{Finding, Report};
 use crate::rules::input::node::JsonNode;
-use crate::text::phrase::phrase;
 
 /// What a field of a source must be.
 enum FieldDemand {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::text::phrase::{phrase, plain, string, value};
 use crate::etcd::Path;
 use crate::rules::common::downward;
 use crate::rules::common::nodes::has_no_parent;
 use crate::rules::finding::{Finding, Report, duplicate};
 use crate::rules::input::node::JsonNode;
-use crate::text::phrase::{phrase, plain, string, value};
 
 /// The sources that have a list of files.
 const FILE_SOURCES: [&str; 3] = ["secret", "configMap", "downwardAPI"];

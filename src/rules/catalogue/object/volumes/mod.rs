@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 
 use k8s_openapi::api::core::v1::Volume;
 
+use crate::base::text::phrase::{phrase, removal, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
@@ -16,7 +17,6 @@ use crate::rules::common::types::check_shape;
 use crate::rules::finding::Report;
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View, embedded};
-use crate::text::phrase::{phrase, removal, value};
 
 /// Checks that a pod can have each volume, and that a node can mount the volume.
 pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report) {

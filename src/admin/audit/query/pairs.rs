@@ -1,0 +1,232 @@
+//! Finds the requests that `/mutate` recorded and `/validate` never saw: the CRD has rejected those
+//! requests in between. A provisional record proves no rejection, and is never reported.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+
+use super::item::Recorded;
+use crate::webhook::audit::Decision;
+
+/// Longest time from `/mutate` to `/validate`, in milliseconds: a webhook has 30 s at most.
+const STAGE_GAP_MILLIS: i64 = 35_000;
+/// How far the clocks of two servers may differ, in milliseconds.
+const CLOCK_SKEW_MILLIS: i64 = 5_000;
+/// How long the reader of a followed log waits for the record of `/validate`.
+const PARTNER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often that reader checks for overdue partners while no record arrives.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// Memory for the records that wait for their partner, on each of the two sides, in bytes.
+const BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Memory for one waiting record, without the line.
+const RECORD_BYTES: usize = 128;
+
+/// Orders records by request, then by time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PairKey {
+    /// The hash of the request.
+    request: u64,
+    millis: i64,
+    /// The number of the record.
+    number: u64,
+}
+
+/// A record's place in the order of arrival.
+#[derive(Clone, Copy, Debug)]
+struct Arrival {
+    key: PairKey,
+    bytes: usize,
+    /// The value of [`Pairs::waited`] when the record arrived.
+    waited: Duration,
+}
+
+/// Records of one stage, of which the oldest make room for new ones.
+#[derive(Debug, Default)]
+struct UnpairedRecords {
+    records: BTreeMap<PairKey, Option<Box<Recorded>>>,
+    order: VecDeque<Arrival>,
+    bytes: usize,
+}
+
+impl UnpairedRecords {
+    fn add(&mut self, key: PairKey, recorded: Option<Recorded>, waited: Duration) {
+        let bytes =
+            RECORD_BYTES + recorded.as_ref().map_or(0, |recorded| 2 * recorded.line().len());
+        self.records.insert(key, recorded.map(Box::new));
+        self.order.push_back(Arrival { key, bytes, waited });
+        self.bytes += bytes;
+    }
+
+    /// Removes the record of the same request that is nearest in time, at most `before`
+    /// milliseconds earlier or `after` milliseconds later. Returns whether there was such a record.
+    fn remove_partner(
+        &mut self,
+        PairKey { request, millis, .. }: PairKey,
+        before: i64,
+        after: i64,
+    ) -> bool {
+        let first_at = |millis| PairKey { request, millis, number: 0 };
+        let earlier = self.records.range(first_at(millis - before)..first_at(millis)).next_back();
+        let later = self.records.range(first_at(millis)..first_at(millis + after)).next();
+
+        let candidates = earlier.into_iter().chain(later).map(|(key, _)| *key);
+        let nearest = candidates.min_by_key(|key| key.millis.abs_diff(millis));
+        nearest.is_some_and(|key| self.records.remove(&key).is_some())
+    }
+
+    /// Drops the oldest entries while there are too many, or while they are due. Stops early at an
+    /// entry that has kept the whole record, and returns that record.
+    fn drop_oldest(&mut self, is_due: impl Fn(&Arrival) -> bool) -> Option<Recorded> {
+        loop {
+            let is_full = self.bytes > BYTES_MAX;
+            let Arrival { key, bytes, .. } =
+                self.order.pop_front_if(|oldest| is_full || is_due(oldest))?;
+            self.bytes -= bytes;
+            if let Some(Some(recorded)) = self.records.remove(&key) {
+                return Some(*recorded);
+            }
+        }
+    }
+}
+
+/// Pairs the records of the two webhooks. The records may come in any order, since two servers may
+/// be involved.
+#[derive(Debug)]
+pub(crate) struct Pairs {
+    hasher: RandomState,
+    added: u64,
+    found: UnpairedRecords,
+    decided: UnpairedRecords,
+    /// Records from before this time are a backlog. Their partners may be far behind in another
+    /// log.
+    started: Timestamp,
+    /// How long the reader of a followed log has waited for records. While it is busy, a partner
+    /// may be among the unread records, so that time doesn't count.
+    waited: Duration,
+    /// The value of `waited` at the last record of the backlog.
+    waited_at_backlog: Duration,
+}
+
+impl Pairs {
+    pub(crate) fn new(started: Timestamp) -> Self {
+        Self {
+            hasher: RandomState::new(),
+            added: 0,
+            found: UnpairedRecords::default(),
+            decided: UnpairedRecords::default(),
+            started,
+            waited: Duration::ZERO,
+            waited_at_backlog: Duration::ZERO,
+        }
+    }
+
+    /// Waits briefly for the next item of the followed logs. Call [`Pairs::next_alone`] afterwards.
+    pub(crate) fn receive<T>(&mut self, items: &Receiver<T>) -> Result<T, RecvTimeoutError> {
+        let began = Instant::now();
+        let item = items.recv_timeout(CHECK_INTERVAL);
+        self.waited += began.elapsed();
+        item
+    }
+
+    /// The two reviews of one request have different uids, and the API server changes the object in
+    /// between.
+    fn key(&mut self, recorded: &Recorded) -> PairKey {
+        let entry = &recorded.entry;
+        // The API server also turns `generateName` into a name.
+        let is_generated = entry.operation == "CREATE"
+            && memchr::memmem::find(recorded.line(), br#""generateName""#).is_some();
+        let name = (!is_generated).then_some(&entry.object.name);
+        let what = (&entry.operation, &entry.subresource, entry.dry_run);
+        let request = self.hasher.hash_one((
+            what,
+            &entry.user.name,
+            &entry.object.namespace,
+            name,
+            entry.rules(),
+        ));
+
+        self.added += 1;
+        PairKey { request, millis: entry.time.at.as_millisecond(), number: self.added }
+    }
+
+    /// Adds a record. Returns the record, unless the decision is `found`.
+    pub(crate) fn add(&mut self, mut recorded: Recorded) -> Option<Recorded> {
+        if recorded.entry.time.at < self.started {
+            self.waited_at_backlog = self.waited;
+        }
+        if recorded.entry.decision == Decision::Allowed {
+            return Some(recorded);
+        }
+
+        let key = self.key(&recorded);
+        if recorded.entry.decision == Decision::Found {
+            if !self.decided.remove_partner(key, CLOCK_SKEW_MILLIS, STAGE_GAP_MILLIS) {
+                recorded.shrink();
+                // A provisional record waits too, so that the matching record of `/validate` isn't
+                // paired with a wrong one.
+                self.found.add(key, (!recorded.is_provisional()).then_some(recorded), self.waited);
+            }
+            return None;
+        }
+
+        if !self.found.remove_partner(key, STAGE_GAP_MILLIS, CLOCK_SKEW_MILLIS) {
+            self.decided.add(key, None, self.waited);
+            self.decided.drop_oldest(|_| false);
+        }
+        Some(recorded)
+    }
+
+    /// Returns a record of `/mutate` without a partner. Before the end of the log, returns only a
+    /// record whose partner is overdue, or that no longer fits in memory.
+    pub(crate) fn next_alone(&mut self, is_end: bool) -> Option<Recorded> {
+        self.found.drop_oldest(|arrival| {
+            is_end || arrival.waited.max(self.waited_at_backlog) + PARTNER_TIMEOUT <= self.waited
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::audit::query::item::tests::recorded;
+
+    const STARTED: &str = "2026-11-29T16:00:00Z";
+    const EARLIER: &str = "2026-11-29T15:00:00Z";
+
+    fn found(time: &str, number: u32) -> Recorded {
+        recorded(|record| {
+            record.decision = Decision::Found;
+            record.time = time.to_owned();
+            record.object.name = number.to_string();
+        })
+    }
+
+    /// Adds a record each second, and returns the names of those that were reported meanwhile.
+    fn stream(pairs: &mut Pairs, time: &str) -> Vec<String> {
+        let mut alone = Vec::new();
+        for number in 0..5 {
+            pairs.add(found(time, number));
+            pairs.waited += Duration::from_secs(1);
+            alone.extend(pairs.next_alone(false).map(|recorded| recorded.entry.object.name));
+        }
+        alone
+    }
+
+    #[test]
+    fn steady_stream_delays_no_record() {
+        let mut pairs = Pairs::new(STARTED.parse().unwrap());
+        assert_eq!(stream(&mut pairs, STARTED), ["0", "1", "2", "3"]);
+    }
+
+    #[test]
+    fn partner_is_awaited_until_the_backlog_is_read() {
+        let mut pairs = Pairs::new(STARTED.parse().unwrap());
+        assert_eq!(stream(&mut pairs, EARLIER), [""; 0]);
+
+        pairs.waited += PARTNER_TIMEOUT;
+        assert_eq!(std::iter::from_fn(|| pairs.next_alone(false)).count(), 5);
+    }
+}

@@ -1,0 +1,201 @@
+//! Validates the reviews in the audit log again, with the current rules.
+
+use std::cell::LazyCell;
+use std::collections::HashSet;
+
+use serde_json::Value;
+
+use crate::admin::audit::query::{Entry, Evidence};
+use crate::base::util::tree::Tree;
+use crate::etcd::raw::at;
+use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, RuleLevel};
+use crate::webhook::admission::{EtcdRequest, Policy, Unchecked, check_review, rejecting_rules};
+use crate::webhook::audit::{Decision, RecordedLevels, Redacted, is_removed_within, restored};
+
+/// Where a review has its objects.
+const OBJECTS: [&str; 2] = ["request.object", "request.oldObject"];
+
+/// A verdict on a recorded review.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Replayed {
+    /// The review violates no rule.
+    Accepted,
+    /// The review violates these rules, sorted and without duplicates.
+    Rejected(Vec<String>),
+    /// The record lacks something that the rules need.
+    NotValidated(Missing),
+}
+
+/// Why a record can't be validated again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Missing {
+    /// The record has no manifest.
+    Manifest,
+    /// The record of an update lacks the stored object, because an earlier release didn't record
+    /// stored objects.
+    Stored,
+    /// The record is about a Scale, and lacks the Scale's Etcd.
+    ScaledEtcd,
+    /// The review was rejected because of another Etcd, which the record doesn't contain.
+    OtherEtcd,
+    /// The review was rejected without a rule: the review timed out, came before the Etcd was
+    /// known, or was sent because of a wrong webhook configuration.
+    Rule,
+}
+
+impl Missing {
+    /// Returns the text after the number in a summary of `count` records: `N <words>`.
+    pub(crate) const fn words(self, count: u64) -> &'static str {
+        match self {
+            Self::Manifest => "without a manifest",
+            Self::Stored if count == 1 => {
+                "update without what was stored (recorded by an earlier release)"
+            }
+            Self::Stored => "updates without what was stored (recorded by an earlier release)",
+            Self::ScaledEtcd if count == 1 => "Scale (the Etcd behind it is not in its record)",
+            Self::ScaledEtcd => "Scales (the Etcd behind one is not in its record)",
+            Self::OtherEtcd => "rejected because of another Etcd (which is not in the record)",
+            Self::Rule => {
+                "rejected for no rule (a time-out, an incomplete review, or a wrong webhook \
+                 configuration)"
+            }
+        }
+    }
+
+    /// Returns a short id for programs.
+    pub(crate) const fn id(self) -> &'static str {
+        match self {
+            Self::Manifest => "manifest",
+            Self::Stored => "stored",
+            Self::ScaledEtcd => "scaledEtcd",
+            Self::OtherEtcd => "otherEtcd",
+            Self::Rule => "rule",
+        }
+    }
+}
+
+/// Returns the recorded decision without the rules that had the level `warn`. Under
+/// `--enforcement warn`, a review that would have been rejected counts as rejected.
+pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Replayed {
+    let rejects =
+        |rule: &&str| levels.get(*rule).is_none_or(|level| level != RuleLevel::Warn.word());
+    let rules: Vec<String> = entry.rules().into_iter().filter(rejects).map(str::to_owned).collect();
+    match entry.decision {
+        Decision::Allowed => Replayed::Accepted,
+        _ if entry.violations.is_empty() => Replayed::NotValidated(Missing::Rule),
+        // Only a request that would have been rejected has a code.
+        Decision::Warned if entry.code.is_none() && entry.enforcement.is_none() => {
+            Replayed::Accepted
+        }
+        _ if rules.is_empty() => Replayed::Accepted,
+        _ => Replayed::Rejected(rules),
+    }
+}
+
+/// The decision on a record may depend on a value that was removed from the record.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ValueRemoved;
+
+/// Returns the decision of the current rules under a policy.
+pub(crate) fn decide_again(
+    entry: &Entry,
+    evidence: Evidence,
+    recorded_levels: &RecordedLevels,
+    policy: &Policy,
+) -> Result<Replayed, ValueRemoved> {
+    let body = match recreate_review(entry, evidence) {
+        Ok(body) => body,
+        Err(missing) => return Ok(Replayed::NotValidated(missing)),
+    };
+    let found = match check_review(body.to_string().as_bytes(), policy, None) {
+        Ok(found) => found,
+        Err(Unchecked::Rejected(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
+        Err(Unchecked::NoReview(_)) => return Ok(Replayed::NotValidated(Missing::Manifest)),
+    };
+
+    let levels = policy.levels.in_namespace(&entry.object.namespace);
+    let then: ViolatedFields<'_> =
+        entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
+    let now: ViolatedFields<'_> =
+        found.violations().map(|found| (found.id, &*found.field)).collect();
+    let objects = LazyCell::new(|| OBJECTS.map(|object| Tree::from_value(at(&body, object))));
+    // Any rule may read such a value, also for a violation at another field.
+    let lacks_invalid_value = LazyCell::new(|| {
+        let redact = |object| Redacted::new(Tree::from_value(at(&body, object)), None);
+        OBJECTS.into_iter().any(|object| redact(object).lacks_invalid_value())
+    });
+
+    let may_reject =
+        |rule: &str| levels.changed(rule).is_none_or(|level| level == RuleLevel::Reject);
+
+    for violated @ &(rule, field) in then.symmetric_difference(&now) {
+        let is_undecided = if rule == BARE_KEY {
+            // A record lacks the last-applied annotation, which is where kubectl keeps a key
+            // without a value.
+            levels.of_warning(rule) == RuleLevel::Reject && then.contains(violated)
+        } else {
+            let is_removed = objects.iter().any(|object| is_removed_within(object, field));
+            may_reject(rule) && (is_removed || *lacks_invalid_value)
+        };
+        if is_undecided {
+            return Err(ValueRemoved);
+        }
+    }
+
+    // A rule that was off has never read the removed values.
+    let rules = rejecting_rules(&found);
+    let is_switched_on = |(rule, level): (&String, &String)| {
+        level == RuleLevel::Off.word() && may_reject(rule) && !rules.contains(&rule.as_str())
+    };
+    if recorded_levels.iter().any(is_switched_on)
+        && objects.iter().any(|object| is_removed_within(object, ""))
+    {
+        return Err(ValueRemoved);
+    }
+
+    if rules.is_empty() {
+        return Ok(Replayed::Accepted);
+    }
+    Ok(Replayed::Rejected(rules.into_iter().map(str::to_owned).collect()))
+}
+
+/// The rule and the field of each violation.
+type ViolatedFields<'v> = HashSet<(&'v str, &'v str)>;
+
+/// Recreates the AdmissionReview of a record.
+fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {
+    let subresource = entry.subresource.as_deref();
+    if subresource == Some("scale") {
+        return Err(Missing::ScaledEtcd);
+    }
+    if recorded_decision(entry, &RecordedLevels::new()) == Replayed::NotValidated(Missing::Rule) {
+        return Err(Missing::Rule);
+    }
+    if entry.rules().iter().any(|rule| [BACKUP_STORE_SHARED, DRUID_PREFIX].contains(rule)) {
+        return Err(Missing::OtherEtcd);
+    }
+
+    let manifest = evidence.manifest.ok_or(Missing::Manifest)?;
+    let (object, old_object) = match entry.operation.as_str() {
+        "CREATE" => (manifest, Value::Null),
+        "DELETE" => (Value::Null, manifest),
+        _ => {
+            let before = evidence.before.ok_or(Missing::Stored)?;
+            let old = restored(manifest.clone(), &before).ok_or(Missing::Stored)?;
+            (manifest, old)
+        }
+    };
+
+    let request = EtcdRequest {
+        // The recorded uid may be longer than the limit for reviews.
+        uid: "replayed",
+        operation: &entry.operation,
+        subresource,
+        namespace: &entry.object.namespace,
+        name: &entry.object.name,
+        user: &entry.user.name,
+        object: &object,
+        old_object: &old_object,
+    };
+    Ok(request.to_review())
+}

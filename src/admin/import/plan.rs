@@ -1,0 +1,500 @@
+//! Derives the Etcd that joins a cluster, and names what would stop the join. The plan is a pure
+//! function, and uses the agent's preflight.
+
+use serde_json::{Value, json};
+
+use super::Survey;
+use super::notes::notes;
+use super::wish::{Wish, names_in_spec};
+use crate::agent::decide::facts;
+use crate::agent::membership::preflight::{self, Joiner, Room};
+use crate::base::member::comparison::{SEE_PAGE, Verdict};
+use crate::base::pb::etcdserverpb::Member;
+use crate::base::text::{printable, shortened};
+use crate::etcd::checks::Quantity;
+use crate::etcd::json::path::is_within;
+use crate::etcd::raw::at;
+use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
+use crate::etcd_client::{DEFAULT_TXN_OPS, V2Keys};
+use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
+
+const GIBIBYTE: u64 = 1 << 30;
+/// The quota of an etcd that sets none.
+const DEFAULT_QUOTA_BYTES: u64 = 2 * GIBIBYTE;
+/// The releases that the tests run.
+const TESTED_RELEASES: [Release; 3] =
+    [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
+
+/// The Etcd that joins a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct Import {
+    pub(crate) manifest: Value,
+    /// What would stop the join, each with its fix.
+    pub(crate) faults: Vec<String>,
+    /// What a person must prepare or check.
+    pub(crate) notes: Vec<String>,
+}
+
+/// Returns etcd's own image for new members of a cluster that runs this release: of the same minor,
+/// or else of the oldest supported minor.
+pub(crate) fn image_for(running: Release) -> String {
+    let tested = TESTED_RELEASES.into_iter().find(|tested| tested.minor >= running.minor);
+    format!("gcr.io/etcd-development/etcd:v{}", tested.unwrap_or(running).max(running))
+}
+
+/// Lists what keeps a cluster from being taken over in place. Unlike a join, a takeover needs every
+/// member.
+pub(crate) fn faults(survey: &Survey) -> Vec<String> {
+    let live = survey.live();
+    let unhealthy = live.members.iter().filter(|member| member.unhealthy.is_some());
+    obstacles(survey, &Value::Null).chain(unhealthy.map(facts::Member::trouble)).collect()
+}
+
+/// Lists what the agents of a manifest would wait for.
+fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> + use<> {
+    let bytes = |path| Quantity::read(at(manifest, path).as_str()?)?.rounded_up();
+    let candidate = Joiner {
+        release: at(manifest, "spec.etcd.image").as_str().and_then(release_of_image),
+        quota_bytes: bytes("spec.etcd.quota").unwrap_or(u64::MAX),
+        room: Room {
+            database: survey.size(),
+            free: bytes("spec.storageCapacity").unwrap_or(u64::MAX),
+        },
+        begins_join: true,
+        finds_v2_keys: survey.v2_keys == V2Keys::Present,
+    };
+    preflight::obstacles(&survey.live(), &candidate).into_iter().map(|blocked| blocked.message)
+}
+
+/// Returns the release of an image. A tag such as `3.5` stands for a recent release.
+fn release_of_image(image: &str) -> Option<Release> {
+    Release::of_image(image).or_else(|| {
+        TESTED_RELEASES.into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image))
+    })
+}
+
+/// Says why the comparison of the source's members would prevent a learner's promotion.
+fn disagreement(survey: &Survey) -> Option<String> {
+    /// Longest key in a message, in characters.
+    const KEY_MAX: usize = 200;
+
+    let comparison = survey.comparison.as_ref()?;
+    let key = survey.differing_key.as_ref().map(|key| {
+        let key = shortened(&printable(key), KEY_MAX);
+        format!(". The first key whose value or revision differs is {key}")
+    });
+    match comparison.verdict {
+        Verdict::Equal | Verdict::NoHash => None,
+        Verdict::Different => {
+            Some(format!("{}{}. {SEE_PAGE}", comparison.message, key.unwrap_or_default()))
+        }
+        Verdict::Undecided => {
+            Some(format!("the members can't be compared now: {}. {SEE_PAGE}", comparison.message))
+        }
+    }
+}
+
+/// A member of the source's own minor crashes in a cluster whose downgrade is enabled.
+fn enabled_downgrade(survey: &Survey) -> Option<String> {
+    let target = survey.settings.downgrade_target.as_ref()?;
+    Some(format!(
+        "a downgrade to etcd {target} is enabled, so new members would crash: finish it, or run \
+         etcdctl downgrade cancel"
+    ))
+}
+
+/// Derives the manifest, with the faults that would stop the join, and the notes.
+pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
+    let mut manifest = manifest(survey, wish);
+    if let Some(patch) = &wish.patch {
+        json_patch::merge(&mut manifest, patch);
+    }
+
+    let faults = obstacles(survey, &manifest).collect();
+    let mut import = Import { faults, notes: notes(survey, wish, &manifest), manifest };
+    import.faults.extend(disagreement(survey));
+    import.faults.extend(enabled_downgrade(survey));
+    import.faults.extend(other_scheme(survey, wish));
+
+    let namespace = wish.namespace.as_deref().unwrap_or("default");
+    let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
+    if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
+        import.faults = vec![format!(
+            "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give \
+             another name to add a second Etcd",
+            wish.name
+        )];
+    }
+
+    // A member without a name breaks rules, too, so the rules are only asked if there is no other
+    // fault.
+    if import.faults.is_empty() {
+        import.faults = rule_violations(&import.manifest, namespace);
+    }
+
+    import
+}
+
+/// Lists the violations for which the webhook would reject the manifest.
+fn rule_violations(manifest: &Value, namespace: &str) -> Vec<String> {
+    let text = manifest.to_string();
+    let Some(etcd) = Etcd::parse(&text) else { return Vec::new() };
+
+    let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
+    let view = View::new(&etcd, namespace);
+    let verdict = rules::validate(&Request::Create(&view), &settings, "");
+
+    let mut faults = Vec::new();
+    for violation in &verdict.violations {
+        let is_about_peer_urls = view.members.iter().any(|(index, _)| {
+            is_within(&violation.field, &format!("{BOOTSTRAP}.members[{index}].peerUrls"))
+        });
+        let remedy = if is_about_peer_urls {
+            " (in the source: etcdctl member update ID --peer-urls=URL)"
+        } else {
+            ""
+        };
+        faults.push(format!("{}: {}{remedy}", violation.field, violation.message));
+    }
+    faults
+}
+
+fn is_https(url: &str) -> bool {
+    url.starts_with("https:")
+}
+
+fn has_peer_tls(survey: &Survey) -> bool {
+    survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| is_https(url))
+}
+
+fn is_reachable(url: &str) -> bool {
+    Address::with_underscores(url, Address::read)
+        .is_ok_and(|address| address.unreachable().is_none())
+}
+
+fn advertised_urls(survey: &Survey) -> impl Iterator<Item = &String> {
+    survey.members.iter().flat_map(|member| &member.client_urls).filter(|url| is_reachable(url))
+}
+
+/// Returns the endpoints for the new pods: the given endpoints, unless these belong to a tunnel
+/// from this machine.
+fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
+    const ENDPOINTS_MAX: usize = 10;
+
+    let has_tls = wish.endpoints.iter().any(|url| is_https(url));
+    let given: Vec<&String> = wish.endpoints.iter().filter(|url| is_reachable(url)).collect();
+    let advertised: Vec<&String> = advertised_urls(survey).collect();
+    let candidates = if !given.is_empty() {
+        given
+    } else if !advertised.is_empty() {
+        advertised
+    } else {
+        wish.endpoints.iter().collect()
+    };
+
+    let mut urls: Vec<String> = Vec::new();
+    for url in candidates {
+        if is_https(url) == has_tls && !urls.contains(url) {
+            urls.push(url.clone());
+        }
+    }
+    urls.truncate(ENDPOINTS_MAX);
+    urls
+}
+
+/// Names the scheme that the new pods need, if the cluster was reached through a local port with
+/// the other scheme.
+fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
+    let url = advertised_urls(survey).next()?;
+    if !client_endpoints(survey, wish).is_empty() {
+        return None;
+    }
+
+    Some(if is_https(url) {
+        format!(
+            "the members advertise only TLS, which the new pods have to use: give --endpoints \
+             {url} with --cacert, --cert and --key"
+        )
+    } else {
+        format!(
+            "the members advertise no TLS, so the new pods can't use it: give --endpoints {url}"
+        )
+    })
+}
+
+fn manifest(survey: &Survey, wish: &Wish) -> Value {
+    let of_source = survey
+        .statuses
+        .values()
+        .map(|status| status.db_size_quota.unsigned_abs())
+        .max()
+        .unwrap_or_default();
+    let quota =
+        DEFAULT_QUOTA_BYTES.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
+
+    let members = survey.members.iter().zip(names_in_spec(survey, wish));
+    let members = members.map(
+        |(member, name)| json!({"name": name, "peerUrls": peer_urls(member, has_peer_tls(survey))}),
+    );
+    let mut manifest = json!({
+        "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND, "metadata": {"name": wish.name},
+        "spec": {
+            "replicas": wish.replicas, "labels": {}, "backup": {},
+            // Room for a defragmentation, and for the WAL.
+            "storageCapacity": format!("{}Gi", 2 * quota + 2),
+            "etcd": {
+                "quota": format!("{quota}Gi"),
+                // The gateway is on in a plain etcd, and APISIX needs the gateway.
+                "enableGRPCGateway": true,
+                "bootstrapWithExistingCluster": {
+                    "members": members.collect::<Vec<_>>(),
+                    "clientEndpoints": client_endpoints(survey, wish)
+                },
+            },
+        },
+    });
+
+    let secret = |purpose: &str| json!({"name": format!("{}-{purpose}", wish.name)});
+    let peers = match wish.peer_auto_tls {
+        _ if !has_peer_tls(survey) => json!({}),
+        Some(true) => json!({"security": {"peerAutoTLS": true}}),
+        _ => {
+            json!({
+                "etcd": {
+                    "peerUrlTls": {
+                        "tlsCASecretRef": secret("peer"),
+                        "serverTLSSecretRef": secret("peer")
+                    }
+                }
+            })
+        }
+    };
+
+    let clients = match wish.client_auto_tls {
+        _ if !wish.endpoints.iter().any(|url| is_https(url)) => json!({}),
+        true => json!({"security": {"clientAutoTLS": true}}),
+        false => json!({"etcd": {"clientUrlTls": {
+            "tlsCASecretRef": secret("server"),
+            "serverTLSSecretRef": secret("server"),
+            "clientTLSSecretRef": secret("client"),
+        }}}),
+    };
+
+    let image = wish.image.clone().or_else(|| survey.release().map(image_for));
+    let others = json!({
+        "etcd": {
+            "image": image,
+            "authSecretRef": survey.has_authentication.then(|| secret("password"))
+        }
+    });
+    for spec in [peers, clients, others].into_iter().chain(kept_settings(survey)) {
+        json_patch::merge(
+            &mut manifest,
+            &json!({"metadata": {"namespace": wish.namespace}, "spec": spec}),
+        );
+    }
+    manifest
+}
+
+/// Returns the parts of a spec that keep what the source's clients may rely on.
+fn kept_settings(survey: &Survey) -> impl Iterator<Item = Value> {
+    let history = json!({"sharedConfig": {"autoCompactionRetention": "0"}});
+    let history = survey.settings.has_whole_history.then_some(history);
+    let txn_ops = survey.settings.txn_ops.filter(|limit| *limit > DEFAULT_TXN_OPS);
+    let txn_ops = txn_ops.map(|limit| json!({"etcd": {"settings": {"max-txn-ops": limit}}}));
+    history.into_iter().chain(txn_ops)
+}
+
+/// Chooses the peer URLs that the rules accept. If a member has no such URL, the rules say what is
+/// wrong with the member's URLs.
+fn peer_urls(member: &Member, has_tls: bool) -> Vec<&String> {
+    const PEER_URLS_MAX: usize = 5;
+
+    let usable =
+        member.peer_urls.iter().filter(|url| is_reachable(url) && is_https(url) == has_tls);
+    let usable: Vec<&String> = usable.take(PEER_URLS_MAX).collect();
+    if usable.is_empty() { member.peer_urls.iter().collect() } else { usable }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::import::survey::{SignOfLife, Silent, SourceSettings};
+    use crate::base::member::{Alarm, ClusterId, MemberId};
+    use crate::base::pb::etcdserverpb::StatusResponse;
+
+    fn survey() -> Survey {
+        let member = |id: u64| Member {
+            id,
+            name: format!("m{id}"),
+            peer_urls: vec![format!("http://10.0.0.{id}:2380")],
+            client_urls: vec![
+                "http://localhost:2379".to_owned(),
+                format!("http://10.0.0.{id}:2379"),
+            ],
+            is_learner: false,
+        };
+
+        let status = StatusResponse {
+            version: "3.5.30".to_owned(),
+            db_size: 3 << 29,
+            leader: 1,
+            ..StatusResponse::default()
+        };
+
+        Survey {
+            v2_keys: V2Keys::NoneServed,
+            has_kubernetes_keys: false,
+            comparison: None,
+            differing_key: None,
+            settings: SourceSettings::default(),
+            cluster: ClusterId(7),
+            members: (1..=3).map(member).collect(),
+            statuses: (1..=3).map(|id| (id, status.clone())).collect(),
+            silent: [].into(),
+            alarms: Vec::new(),
+            has_authentication: false,
+        }
+    }
+
+    fn wish() -> Wish {
+        Wish {
+            name: "main".to_owned(),
+            replicas: 3,
+            endpoints: vec!["http://127.0.0.1:2379".to_owned()],
+            ..Wish::default()
+        }
+    }
+
+    #[test]
+    fn tunnel_is_replaced_by_the_advertised_urls() {
+        let Import { manifest, faults, .. } = plan(&survey(), &wish());
+        let etcd = &manifest["spec"]["etcd"];
+        assert_eq!(faults, [""; 0]);
+        assert_eq!(
+            etcd["bootstrapWithExistingCluster"]["clientEndpoints"],
+            json!([1, 2, 3].map(|id| format!("http://10.0.0.{id}:2379")))
+        );
+        assert_eq!(
+            [&etcd["quota"], &etcd["image"]],
+            ["3Gi", "gcr.io/etcd-development/etcd:v3.5.35"]
+        );
+    }
+
+    fn silence(survey: &mut Survey, evidence: SignOfLife) {
+        survey.statuses.remove(&3);
+        survey
+            .silent
+            .insert(3, Silent { why: "http://10.0.0.3:2379: refused".to_owned(), evidence });
+    }
+
+    #[test]
+    fn member_is_down_only_on_proof() {
+        for evidence in [SignOfLife::None, SignOfLife::Runs(None)] {
+            let mut survey = survey();
+            silence(&mut survey, evidence);
+            let Import { faults, notes, .. } = plan(&survey, &wish());
+            assert_eq!(faults, [""; 0]);
+            assert!(
+                notes
+                    .iter()
+                    .any(|note| note.contains("10.0.0.3:2379") && note.contains("--endpoints"))
+            );
+        }
+    }
+
+    #[test]
+    fn any_names_and_many_urls_give_a_valid_manifest() {
+        for names in [["a.b", "a-b", "A_B"], ["default"; 3], ["Main.0", "ü", "ö"]] {
+            let mut survey = survey();
+            for (member, name) in survey.members.iter_mut().zip(names) {
+                member.name = name.to_owned();
+                member.peer_urls =
+                    (1..=6).map(|port| format!("http://shop_etcd_{}:{port}", member.id)).collect();
+                member.peer_urls.insert(0, format!("http://localhost:{}", member.id));
+            }
+            assert_eq!(plan(&survey, &wish()).faults, [""; 0], "{names:?}");
+        }
+    }
+
+    #[test]
+    fn defragmenting_is_advised_only_where_it_gains_room() {
+        for (file, in_use, defragment, raise) in [
+            (30, 30, false, false),
+            (90, 30, true, false),
+            (70, 69, false, true),
+            (95, 60, true, true),
+        ] {
+            let mut survey = survey();
+            let status = survey.statuses.get_mut(&2).unwrap();
+            (status.db_size, status.db_size_in_use, status.db_size_quota) = (file, in_use, 100);
+
+            let notes = plan(&survey, &wish()).notes.join("\n");
+            let advised = ["etcdctl defrag", "raise --quota"].map(|words| notes.contains(words));
+            assert_eq!(advised, [defragment, raise], "{notes}");
+        }
+    }
+
+    #[test]
+    fn unknown_quota_is_called_a_guess() {
+        assert!(
+            plan(&survey(), &wish()).notes.iter().any(|note| note.contains("quota is a guess"))
+        );
+    }
+
+    #[test]
+    fn plain_loopback_port_of_a_cluster_with_tls_is_rejected() {
+        let mut survey = survey();
+        for member in &mut survey.members {
+            member.client_urls = vec![format!("https://10.0.0.{}:2379", member.id)];
+        }
+
+        let block =
+            json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
+        for patch in [None, Some(json!({"spec": {"etcd": block}}))] {
+            let faults = plan(&survey, &Wish { patch, ..wish() }).faults;
+            assert!(
+                matches!(&faults[..], [only] if only.contains("https://10.0.0.1:2379 with --cacert")),
+                "{faults:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn each_obstacle_is_named_with_its_fix() {
+        type Change = fn(&mut Survey, &mut Wish);
+        let cases: [(Change, &str); 9] = [
+            (|survey, _| survey.members[1].name.clear(), "etcdctl member remove 2"),
+            (|survey, _| survey.members[1].is_learner = true, "is a learner"),
+            (|survey, _| silence(survey, SignOfLife::Down), "etcdctl member remove 3"),
+            (
+                |survey, _| survey.statuses.get_mut(&2).unwrap().version = "3.5.9".to_owned(),
+                "update to 3.5.26",
+            ),
+            (
+                |survey, _| {
+                    survey.alarms.push(Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) });
+                },
+                "defragment",
+            ),
+            (
+                |survey, _| survey.members[0].peer_urls[0] = "http://localhost:2380".to_owned(),
+                "etcdctl member update",
+            ),
+            (|_, wish| wish.image = Some("etcd:v3.7.0".to_owned()), "use an image of 3.5 or 3.6"),
+            (
+                |_, wish| wish.patch = Some(json!({"spec": {"etcd": {"quota": "1Gi"}}})),
+                "raise it in spec.etcd.quota",
+            ),
+            (|_, wish| wish.name = "Main".to_owned(), "[name]"),
+        ];
+
+        for (change, expected) in cases {
+            let (mut survey, mut wish) = (survey(), wish());
+            change(&mut survey, &mut wish);
+            let faults = plan(&survey, &wish).faults;
+            assert_eq!(faults.len(), 1, "{expected}: {faults:?}");
+            assert!(faults[0].contains(expected), "{expected}: {faults:?}");
+        }
+    }
+}

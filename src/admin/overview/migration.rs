@@ -1,0 +1,149 @@
+//! Where a migration stands, and what a person does next. The steps are those of
+//! `docs/migrate.md`.
+
+use super::line::{Line, Mark, clean, line};
+use super::members::{Member, Of};
+use crate::base::text::escaped;
+use crate::controller::Etcd;
+use crate::controller::status::unnamed::UNNAMED_VOTER;
+use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE};
+use crate::etcd::{BOOTSTRAPPED, ConditionType, OwnedCondition, Reason, SOURCES_LEFT};
+
+const DROP_SOURCE: &str = r#"{"spec":{"etcd":{"bootstrapWithExistingCluster":null}}}"#;
+
+/// A migration whose source hasn't left.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Migration {
+    step: Step,
+    /// The names of the source's members that are still listed.
+    sources: Vec<String>,
+    /// The command that removes a source member which the join hasn't named.
+    removal_by_hand: Option<String>,
+    has_difference: bool,
+    /// Whether a running source member can't be compared, which needs a person's decision.
+    lacks_comparison: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Join,
+    MoveClients,
+    Leave,
+    Cancel,
+}
+
+impl Migration {
+    pub(super) fn find(etcd: &Etcd, members: &[Member]) -> Option<Self> {
+        let sources: Vec<&Member> = members.iter().filter(|it| it.of == Of::Source).collect();
+        let is_joined = etcd.status.bootstrap_with_existing_cluster.is_some();
+        let names_source = etcd.spec.source().is_some();
+        let unnamed = etcd.status.recommendations.iter().find(|it| it.kind == UNNAMED_VOTER);
+        let has_left = etcd.status.holds(ConditionType::SourcesLeft)
+            || (sources.is_empty() && unnamed.is_none());
+
+        let step = match (is_joined, names_source) {
+            (false, false) => return None,
+            (true, _) if has_left => return None,
+            _ if etcd.is_terminating && sources.is_empty() => return None,
+            _ if etcd.is_terminating => Step::Cancel,
+            (false, true) => Step::Join,
+            (true, true) => Step::MoveClients,
+            (true, false) => Step::Leave,
+        };
+
+        let agreement = etcd.status.find(ConditionType::MembersAgree);
+        let are_running = sources.iter().all(|source| source.ready != Some(false));
+        Some(Self {
+            step,
+            sources: sources.iter().map(|source| source.name.clone()).collect(),
+            removal_by_hand: unnamed.map(|recommendation| escaped(&recommendation.command)),
+            has_difference: agreement.is_some_and(OwnedCondition::is_bad),
+            lacks_comparison: are_running
+                && agreement.is_some_and(|condition| condition.reason == Reason::NotCompared),
+        })
+    }
+
+    pub(super) fn lines(&self, name: &str, namespace: &str) -> Vec<Line> {
+        let etcd = format!("etcd/{} -n {}", clean(name), clean(namespace));
+        let wait = |goal: &str| format!("kubectl wait {etcd} --for={goal} --timeout=1h");
+        let clients = format!("point the clients at the Service {}-client", clean(name));
+        let (now, next, command) = match self.step {
+            Step::Join => (
+                "step 2 of 4: the new members join".to_owned(),
+                format!("{clients}, once this returns"),
+                wait(&format!("condition={BOOTSTRAPPED}")),
+            ),
+            Step::MoveClients => (
+                format!("step 3 of 4: {clients}"),
+                "let the source's members leave, after which you can't cancel".to_owned(),
+                format!("kubectl patch {etcd} --type=merge -p '{DROP_SOURCE}'"),
+            ),
+            Step::Leave if let Some(removal) = &self.removal_by_hand => (
+                "step 4 of 4: the source's members leave".to_owned(),
+                "remove the member that the join hasn't named, while all others are healthy".into(),
+                removal.clone(),
+            ),
+            Step::Leave => (
+                "step 4 of 4: the source's members leave".to_owned(),
+                "switch the source's machines off, once this returns".to_owned(),
+                wait(&format!("condition={SOURCES_LEFT}")),
+            ),
+            Step::Cancel => (
+                format!("cancelled: the cluster stays with {}", clean(&self.sources.join(", "))),
+                "point the clients back at those members, and wait".to_owned(),
+                wait("delete"),
+            ),
+        };
+
+        let until = if self.step == Step::Cancel { "" } else { " until they have left" };
+        let keep_running =
+            line(Mark::Waiting, format!("  keep the source's members running{until}"));
+        if self.has_difference {
+            let halt = line(Mark::Bad, "  halted: the members have different data");
+            let page = "etcd-warden explain docs/members-differ.md";
+            let choose = instruction("next: choose the right copy before any other step", page);
+            return [halt, keep_running].into_iter().chain(choose).collect();
+        }
+
+        let mut lines = vec![line(Mark::Plain, format!("  {now}")), keep_running];
+        if self.lacks_comparison && self.step == Step::MoveClients {
+            // The decision comes first, while the migration can still be cancelled.
+            lines.extend(ways_without_comparison(&etcd, self.step));
+            lines.extend(instruction(&format!("then: {next}"), &command));
+            return lines;
+        }
+
+        lines.extend(instruction(&format!("next: {next}"), &command));
+        if self.lacks_comparison && self.step != Step::Cancel {
+            lines.extend(ways_without_comparison(&etcd, self.step));
+        }
+        lines
+    }
+}
+
+fn instruction(text: &str, command: &str) -> [Line; 2] {
+    [line(Mark::Plain, format!("  {text}:")), line(Mark::Plain, format!("    {command}"))]
+}
+
+fn ways_without_comparison(etcd: &str, step: Step) -> Vec<Line> {
+    let annotate = |key, value: &str| format!("kubectl annotate {etcd} --overwrite {key}={value}");
+
+    let when = if step == Step::Join { " after the join" } else { "" };
+    let mut lines = vec![line(
+        Mark::Waiting,
+        format!("  a source member that isn't compared doesn't leave. Choose one way{when}:"),
+    )];
+    lines.extend(instruction(
+        "let the pods reach its client port, and compare again",
+        &annotate(COMPARE, "keys"),
+    ));
+    lines.extend(instruction(
+        "or accept that each member pauses for a hash, in which leases can expire",
+        &annotate(COMPARE, ALLOW_PAUSE),
+    ));
+    lines.extend(instruction(
+        "or check its keys yourself, and add its name to this annotation",
+        &annotate(ALLOW_SOURCE_REMOVAL, "NAME"),
+    ));
+    lines
+}

@@ -1,0 +1,219 @@
+//! Stores, finds and withdraws the requests for operations: `EtcdOpsTasks`, and annotations of the
+//! Etcd.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::core::DynamicObject;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{Named, RemoteError};
+use crate::base::kubernetes::{CallError, Target};
+use crate::base::text::escaped;
+use crate::controller::operation::{OpRequest, annotation_of};
+use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
+use crate::etcd::operation::{OpSource, OpStage, OpState};
+use crate::etcd::{ConditionType, Operation};
+
+/// A stored request.
+pub(crate) enum Submitted {
+    Task(Box<OpsTask>),
+    Annotation { name: &'static str, time: String },
+}
+
+impl Submitted {
+    pub(crate) fn task(&self) -> Option<&str> {
+        match self {
+            Self::Task(task) => Some(&task.name),
+            Self::Annotation { .. } => None,
+        }
+    }
+
+    /// Whether this request has led to the operation.
+    pub(crate) fn is(&self, operation: &Operation) -> bool {
+        match self {
+            Self::Task(task) => operation.id == task.uid,
+            Self::Annotation { name, time } => {
+                operation.is_from(OpSource::Annotation)
+                    && annotation_of(&operation.kind) == Some(name)
+                    && operation.requested_at == *time
+            }
+        }
+    }
+}
+
+impl fmt::Display for Submitted {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Task(task) => write!(formatter, "EtcdOpsTask {}", task.name),
+            Self::Annotation { name, .. } => write!(formatter, "annotation {name}"),
+        }
+    }
+}
+
+/// Requests an operation by an `EtcdOpsTask`.
+pub(crate) async fn create_task(
+    named: &Named,
+    request: &OpRequest,
+    dry_run: bool,
+) -> Result<OpsTask, CallError> {
+    let spec = json!({"etcdName": named.name, "config": {&request.kind: request.parameters}});
+    let mut task = DynamicObject::new("", &ops_tasks()).data(json!({"spec": spec}));
+    task.metadata.name = None;
+    task.metadata.generate_name = Some(format!("{}-{}-", named.name, request.kind.to_lowercase()));
+
+    let target =
+        Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
+    let params = PostParams { dry_run, ..PostParams::default() };
+    Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
+}
+
+/// Requests an operation by an annotation of the Etcd.
+pub(crate) async fn annotate(
+    named: &Named,
+    request: &OpRequest,
+    annotation: &'static str,
+    dry_run: bool,
+) -> Result<Submitted, RemoteError> {
+    // The creation times of pods have whole seconds.
+    let time = format!("{:.0}", Timestamp::now());
+    let member = request.parameters.get("member").and_then(|member| member.as_str());
+    let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
+    patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), dry_run).await?;
+    Ok(Submitted::Annotation { name: annotation, time })
+}
+
+/// Sends a merge patch for the Etcd.
+pub(crate) async fn patch(named: &Named, change: &Value, dry_run: bool) -> Result<(), RemoteError> {
+    let params = PatchParams { dry_run, ..PatchParams::default() };
+    named
+        .request("patch")
+        .call(named.api().patch(&named.name, &params, &Patch::Merge(change)))
+        .await?;
+    Ok(())
+}
+
+/// An equal request that hasn't ended.
+pub(crate) enum Earlier {
+    Operation(Box<Operation>),
+    /// A task that no controller has recorded yet.
+    Task(Box<OpsTask>),
+}
+
+/// Finds what an interrupted command has requested, for the kinds of operation that give data up
+/// each time.
+pub(crate) async fn earlier_request(
+    named: &Named,
+    request: &OpRequest,
+) -> Result<Option<Earlier>, RemoteError> {
+    if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
+        return Ok(None);
+    }
+
+    let (etcd, new) = with_all_operations(named).await?;
+    let mut active = etcd.status.operations.iter().filter(|operation| operation.is_active());
+    if let Some(operation) = active
+        .find(|operation| !has_lost_quorum(&etcd, operation) && is_for_request(operation, request))
+    {
+        return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
+    }
+
+    let task = new.into_iter().find(|task| task.requests(&request.kind, &request.parameters));
+    Ok(task.map(|task| Earlier::Task(Box::new(task))))
+}
+
+/// Whether the new cluster of an operation has lost its quorum again, and so needs another
+/// operation.
+fn has_lost_quorum(etcd: &Etcd, operation: &Operation) -> bool {
+    operation.cluster_id.is_some()
+        && operation.is_at(&[OpStage::Join])
+        && !etcd.status.holds(ConditionType::Ready)
+}
+
+fn is_for_request(operation: &Operation, request: &OpRequest) -> bool {
+    operation.kind == request.kind
+        && serde_json::from_str::<Value>(&operation.parameters)
+            .is_ok_and(|parameters| parameters == request.parameters)
+}
+
+/// Reads the Etcd once the status has all requested operations, or after a few seconds. Also
+/// returns the tasks that the status still lacks.
+pub(crate) async fn with_all_operations(
+    named: &Named,
+) -> Result<(Etcd, Vec<OpsTask>), RemoteError> {
+    const POLL_INTERVAL: Duration = Duration::from_millis(500);
+    const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+
+    let began = Instant::now();
+    loop {
+        let etcd = named.etcd().await?;
+        // A user may have no permission to list tasks.
+        let tasks =
+            Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
+        let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
+
+        let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
+        if new.is_empty() || began.elapsed() > STATUS_TIMEOUT {
+            return Ok((etcd, new));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the end of an operation that the Etcd's status has forgotten already.
+pub(crate) async fn end_of_task(
+    named: &Named,
+    submitted: Option<&Submitted>,
+) -> Option<(OpState, String)> {
+    let Submitted::Task(task) = submitted? else { return None };
+    let target = Target::in_namespace("get", TASKS, &named.namespace, &task.name);
+    let task = OpsTask::read(&target.call(named.tasks().get(&task.name)).await.ok()?);
+    task.state().filter(|state| !state.is_active()).map(|state| (state, escaped(task.message())))
+}
+
+/// Why an operation has no request that could be removed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotWithdrawable {
+    #[error("it stops if you remove spec.etcd.defragmentationSchedule")]
+    Scheduled,
+    #[error("the spec asks for it: change that")]
+    InSpec,
+    #[error("the cluster rejects writes until its databases have room")]
+    QuotaAlarm,
+}
+
+/// Removes the request for an operation.
+pub(crate) async fn withdraw_request(
+    named: &Named,
+    operation: &Operation,
+) -> Result<Result<(), NotWithdrawable>, RemoteError> {
+    if let Some(task) = &operation.task {
+        let preconditions =
+            Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
+        let params = DeleteParams { preconditions, ..DeleteParams::default() };
+        let target = Target::in_namespace("delete", TASKS, &named.namespace, task);
+        match target.call(named.tasks().delete(task, &params)).await {
+            Err(error) if !error.is_not_found() => return Err(error.into()),
+            Ok(_) | Err(_) => {}
+        }
+    } else if operation.is_from(OpSource::Annotation)
+        && let Some(annotation) = annotation_of(&operation.kind)
+    {
+        patch(
+            named,
+            &json!({"metadata": {"annotations": {annotation: null}}}),
+            /* dry_run */ false,
+        )
+        .await?;
+    } else if operation.is_from(OpSource::Schedule) {
+        return Ok(Err(NotWithdrawable::Scheduled));
+    } else if operation.is_from(OpSource::Spec) {
+        return Ok(Err(NotWithdrawable::InSpec));
+    } else {
+        return Ok(Err(NotWithdrawable::QuotaAlarm));
+    }
+    Ok(Ok(()))
+}

@@ -1,0 +1,99 @@
+//! Reads an Etcd with its pods and events.
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
+use k8s_openapi::api::events::v1::Event;
+use kube::api::ListParams;
+use serde_json::json;
+
+use super::{ControllerLease, Named, RemoteError};
+use crate::admin::overview::Summary;
+use crate::base::kubernetes::Target;
+use crate::controller::observe::Pod;
+use crate::controller::{Etcd, render};
+use crate::etcd::KIND;
+
+impl Named {
+    /// Reads all that `status` shows.
+    pub(crate) async fn summary(&self) -> Result<Summary, RemoteError> {
+        self.observe().await?.ok_or_else(|| self.missing())
+    }
+
+    /// Reads the Etcd, its pods and its events. Returns `None` if the Etcd doesn't exist.
+    pub(crate) async fn observe(&self) -> Result<Option<Summary>, RemoteError> {
+        let Some(found) = self.find().await? else { return Ok(None) };
+        let etcd = Etcd::read(&found)?;
+
+        let set = self.stateful_set().await?;
+        let pods = match &set {
+            Some(set) => self.pods(&etcd, set).await?,
+            None => Vec::new(),
+        };
+
+        let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
+        let mut summary = Summary::new(etcd, &pods, events.as_deref());
+        if let Some(lease) = ControllerLease::find(&self.cluster.client).await
+            && (summary.phase.is_some() || !lease.managed.contains(&self.namespace))
+        {
+            summary.errors.splice(..0, lease.absence(&self.namespace));
+        }
+        Ok(Some(summary))
+    }
+
+    /// Returns the UID of the StatefulSet, or `None` if there is none.
+    async fn stateful_set(&self) -> Result<Option<String>, RemoteError> {
+        let sets = self.objects::<StatefulSet>();
+        let set = self.target("get", "statefulsets.apps").call(sets.get_opt(&self.name)).await?;
+        Ok(set.and_then(|set| set.metadata.uid))
+    }
+
+    async fn pods(&self, etcd: &Etcd, set: &str) -> Result<Vec<Pod>, RemoteError> {
+        let pods = self.objects::<KubernetesPod>();
+        let labelled = ListParams::default().labels(&render::selector(&etcd.name));
+        let pods = Target::list("pods", Some(&self.namespace)).call(pods.list(&labelled)).await?;
+        let mut pods: Vec<Pod> =
+            pods.items.iter().filter_map(|pod| Pod::read(json!(pod), etcd, set)).collect();
+        for pod in &mut pods {
+            pod.expire_report(jiff::Timestamp::now());
+        }
+
+        Ok(pods)
+    }
+
+    /// Lists events. Returns `None` if the user may not list events, because the rest of the
+    /// summary is still useful.
+    async fn events(&self, selectors: &[String]) -> Result<Option<Vec<Event>>, RemoteError> {
+        let events = self.objects::<Event>();
+        let mut all = Vec::new();
+        for selector in selectors {
+            let params = ListParams::default().fields(selector);
+            match Target::list("events.events.k8s.io", Some(&self.namespace))
+                .call(events.list(&params))
+                .await
+            {
+                Ok(listed) => all.extend(listed.items),
+                Err(error) if error.is_forbidden() => return Ok(None),
+                Err(error) => return Err(error.into()),
+            }
+        }
+
+        Ok(Some(all))
+    }
+}
+
+/// Returns field selectors for the relevant events. These are the events of the Etcd, and warnings
+/// about its StatefulSet and pods while no agent runs that could report the problem: a pod that may
+/// not be created, or a missing Secret.
+fn event_selectors(etcd: &Etcd, set: Option<&str>, pods: &[Pod]) -> Vec<String> {
+    let selector = |kind: &str, uid: &str| format!("regarding.kind={kind},regarding.uid={uid}");
+    let warnings = |kind, uid| selector(kind, uid) + ",type=Warning";
+
+    let mut selectors = vec![selector(KIND, &etcd.uid)];
+    let lacks_pods = usize::try_from(etcd.spec.replicas).is_ok_and(|wanted| pods.len() < wanted);
+    if lacks_pods && let Some(uid) = set {
+        selectors.push(warnings("StatefulSet", uid));
+    }
+    selectors
+        .extend(pods.iter().filter(|pod| !pod.is_running).map(|pod| warnings("Pod", &pod.uid)));
+    selectors
+}

@@ -1,0 +1,148 @@
+//! The parts of a takeover that need the members' answers, or an administrator's permissions.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use k8s_openapi::api::admissionregistration::v1::ValidatingWebhookConfiguration;
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, ResourceExt as _};
+use serde_json::{Value, json};
+
+use super::tunnel::Tunnel;
+use super::{Named, RemoteError};
+use crate::admin::import::{Survey, faults};
+use crate::base::kubernetes::Target;
+use crate::base::member::Config;
+use crate::base::text::size;
+use crate::controller::Etcd;
+use crate::controller::takeover::{DRUID_FINALIZER, TakeoverCheck};
+use crate::etcd::Minor;
+use crate::etcd_client::ClientFactory;
+
+pub(crate) async fn survey(
+    kubectl: impl Fn() -> Command,
+    named: &Named,
+    etcd: &Etcd,
+) -> Result<Survey, RemoteError> {
+    let clients = ClientFactory::default();
+    let mut tunnels = Vec::new();
+    for ordinal in 0..etcd.spec.replicas {
+        tunnels.push(Tunnel::open(kubectl(), named, etcd, ordinal, &clients).await?);
+    }
+
+    let endpoints: Vec<_> = tunnels.iter().map(|tunnel| tunnel.endpoint.clone()).collect();
+    let survey = Survey::collect(&endpoints, None)
+        .await
+        .map_err(|error| RemoteError::Member(error.to_string()))?;
+    match survey.members.iter().find(|member| !survey.statuses.contains_key(&member.id)) {
+        Some(silent) => Err(RemoteError::Member(format!(
+            "{:?} doesn't, or isn't in a pod of this Etcd: repair or remove it",
+            silent.name
+        ))),
+        None => Ok(survey),
+    }
+}
+
+pub(crate) fn checks_of_cluster(
+    survey: &Survey,
+    config: &Config,
+    image: &str,
+) -> [TakeoverCheck; 5] {
+    let unlisted = (0..config.replicas).find(|ordinal| !lists_member(survey, config, *ordinal));
+    let unlisted = unlisted.map(|ordinal| {
+        format!(
+            "the cluster has no member {} at {}: run etcdctl member update",
+            config.member(ordinal),
+            config.peer_urls(ordinal).join(",")
+        )
+    });
+
+    let mut releases = survey.statuses.values().map(|status| &status.version);
+    let other = releases.find(|version| {
+        Minor::of_version(version) != Minor::of_image(image)
+            || Minor::of_version(version) < Some(Minor::new(3, 5))
+    });
+    let is_full = survey.size() >= config.etcd.quota_bytes;
+
+    [
+        ("all members are healthy voters, without an alarm", faults(survey).into_iter().next()),
+        ("they have the names and URLs of the spec", unlisted),
+        (
+            "the image has their minor, 3.5 or later",
+            other.map(|version| {
+                format!(
+                    "a member runs {version}, and the image is {image}: give --image, or let \
+                     etcd-druid update 3.4"
+                )
+            }),
+        ),
+        (
+            "authentication is off",
+            survey.has_authentication.then(|| {
+                "run etcdctl auth disable, and enable it by the spec afterwards".to_owned()
+            }),
+        ),
+        (
+            "the database fits the quota",
+            is_full.then(|| format!("it has {}: raise spec.etcd.quota", size(survey.size()))),
+        ),
+    ]
+}
+
+/// Whether the cluster has a member with the name and exactly the peer URLs that the spec gives
+/// this ordinal.
+fn lists_member(survey: &Survey, config: &Config, ordinal: u32) -> bool {
+    let name = config.member(ordinal);
+    let urls = config.peer_urls(ordinal);
+    survey.members.iter().any(|member| {
+        member.name == name && BTreeSet::from_iter(&member.peer_urls) == BTreeSet::from_iter(&urls)
+    })
+}
+
+/// Returns the command that deletes etcd-druid's webhook configuration, if there is one. Without
+/// etcd-druid's server, the webhook would reject every change of the objects.
+pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError> {
+    const NAME: &str = "etcd-druid";
+    let api: Api<ValidatingWebhookConfiguration> = Api::all(named.cluster.client.clone());
+    let found = Target::of_cluster("get", "validatingwebhookconfigurations", NAME)
+        .call(api.get_metadata_opt(NAME))
+        .await;
+    Ok(found?.map(|_| format!("kubectl delete validatingwebhookconfiguration {NAME}")))
+}
+
+/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller may only write its own
+/// Secrets.
+pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), RemoteError> {
+    let spec = json!(etcd.spec);
+    let mut secrets = BTreeSet::new();
+    collect_secret_names(&spec, &mut secrets);
+
+    let api = named.objects::<Secret>();
+    for name in secrets {
+        let target = |verb| Target::in_namespace(verb, "secrets", &named.namespace, name);
+        let Some(secret) = target("get").call(api.get_metadata_opt(name)).await? else {
+            continue;
+        };
+
+        let others: Vec<&String> =
+            secret.finalizers().iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
+        if others.len() < secret.finalizers().len() {
+            let patch = Patch::Merge(json!({
+                "metadata": {"resourceVersion": secret.resource_version(), "finalizers": others}
+            }));
+            target("patch").call(api.patch_metadata(name, &PatchParams::default(), &patch)).await?;
+        }
+    }
+
+    Ok(())
+}
+
+/// Collects the names in all references to Secrets, at any depth.
+fn collect_secret_names<'v>(value: &'v Value, names: &mut BTreeSet<&'v str>) {
+    for (key, value) in value.as_object().into_iter().flatten() {
+        let name = value.get("name").and_then(Value::as_str);
+        names.extend(name.filter(|name| key.ends_with("ecretRef") && !name.is_empty()));
+        collect_secret_names(value, names);
+    }
+}

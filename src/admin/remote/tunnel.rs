@@ -1,0 +1,122 @@
+//! Reaches the etcd in a pod through `kubectl port-forward`.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
+use zeroize::Zeroizing;
+
+use super::{Named, RemoteError};
+use crate::base::member::PasswordRef;
+use crate::base::member::security::{ROOT, TOKEN_KEY, without_line_end};
+use crate::base::text::escaped;
+use crate::controller::Etcd;
+use crate::controller::render::{client_secrets, root_password};
+use crate::etcd::desired::OwnSecret;
+use crate::etcd_client::tls::Files;
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, ServerTrust};
+
+/// A client of one member. Dropping this value closes the tunnel.
+pub(crate) struct Tunnel {
+    pub(crate) endpoint: Endpoint,
+    _kubectl: Child,
+}
+
+impl Tunnel {
+    /// Opens a tunnel to a member, with the certificates that the Etcd's own pods use.
+    pub(crate) async fn open(
+        kubectl: std::process::Command,
+        named: &Named,
+        etcd: &Etcd,
+        ordinal: u32,
+        clients: &ClientFactory,
+    ) -> Result<Self, RemoteError> {
+        let pod = etcd.pod_name(ordinal);
+        let port = etcd.desired().client_port();
+        let failed = |why: &str| {
+            let message = format!("can't reach {pod} by kubectl port-forward: {}", why.trim());
+            RemoteError::Member(escaped(&message))
+        };
+
+        let mut command = Command::from(kubectl);
+        command.args([
+            "port-forward",
+            "--address=127.0.0.1",
+            "--namespace",
+            &named.namespace,
+            &format!("pod/{pod}"),
+            &format!(":{port}"),
+        ]);
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true);
+
+        let mut kubectl =
+            command.spawn().map_err(|error| failed(&format!("{error}; install kubectl")))?;
+        let mut lines =
+            BufReader::new(kubectl.stdout.take().ok_or_else(|| failed("it has no output"))?)
+                .lines();
+        let first = timeout(Duration::from_secs(30), lines.next_line())
+            .await
+            .map_err(|_| failed("no answer"))?;
+        let Some(address) =
+            first.ok().flatten().and_then(|line| Some(line.split(' ').nth(2)?.to_owned()))
+        else {
+            let said =
+                kubectl.wait_with_output().await.map(|output| output.stderr).unwrap_or_default();
+            return Err(failed(&String::from_utf8_lossy(&said)));
+        };
+
+        // kubectl writes a line for each connection, and would exit at a closed pipe.
+        tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
+
+        let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
+        let found = named.pod(&pod).await.ok().flatten();
+        let files = match client_secrets(etcd, &json!(found)) {
+            Some([ca, certificate, key]) => Some(Files {
+                ca: named.secret(&ca).await?,
+                certificate: named.secret(&certificate).await?,
+                key: named.secret(&key).await?.into(),
+            }),
+            None => None,
+        };
+
+        let (scheme, trust) = match &files {
+            Some(files) => ("https", ServerTrust::SignedBy(files, Some(&host))),
+            None if etcd.spec.security.client_auto_tls => ("https", ServerTrust::Any),
+            None => ("http", ServerTrust::None),
+        };
+        let endpoint =
+            clients.connect(&format!("{scheme}://{address}"), trust, /* shares_key */ false);
+
+        Ok(Self {
+            endpoint: endpoint.map_err(|fault| RemoteError::Member(escaped(&fault.to_string())))?,
+            _kubectl: kubectl,
+        })
+    }
+}
+
+/// Returns the factory of clients that are root at an Etcd. With the members' token key, the
+/// clients need no quorum to log in.
+pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<ClientFactory, RemoteError> {
+    let Some(place) = root_password(etcd) else { return Ok(ClientFactory::default()) };
+    let key = named
+        .secret(&PasswordRef::new(OwnSecret::TokenKey.name(&etcd.name), TOKEN_KEY))
+        .await
+        .ok()
+        .map(Zeroizing::new);
+
+    let secret = match named.secret(&place).await {
+        Err(failure) if key.is_none() => return Err(failure),
+        secret => secret.ok().map(Zeroizing::new),
+    };
+    let user = secret.map(|secret| {
+        EtcdUser::with_password(ROOT, without_line_end(&String::from_utf8_lossy(&secret)))
+    });
+    Ok(ClientFactory::new(None, user).signing_with(key.as_deref().map(Vec::as_slice)))
+}

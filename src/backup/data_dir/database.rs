@@ -1,0 +1,605 @@
+//! Reads the consistent index, the revision and the keys of an etcd database. The file may be a
+//! snapshot, or in use by etcd.
+//!
+//! The database is a bbolt file: a tree of pages, after two meta pages that each point to a root.
+//! bbolt never changes a page that the newer meta page leads to, so the tree can be read while etcd
+//! writes. Only a read that outlasts etcd's next writes may find pages that were reused.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FlockOperation, flock};
+
+use super::leaf::{self, Fields, Revision};
+use super::page::{
+    self, BRANCH, BucketRoot, DEPTH_MAX, Entry, LEAF, MetaPage, PAGE_MAX, PageBuffer, bytes,
+};
+
+/// How much is read before the length of a page is known, in bytes.
+const READ_AHEAD_MAX: u64 = 16 * 1024;
+
+/// The consistent index and the revision of a database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Position {
+    /// Index of the last WAL entry that the database contains.
+    pub index: u64,
+    /// Revision of the database's last change.
+    pub revision: i64,
+}
+
+/// A database that can't be read.
+#[derive(Debug, thiserror::Error)]
+#[error("{path} is no database of etcd's, or a damaged one: {fault}", path = .path.display())]
+pub(crate) struct DatabaseError {
+    path: PathBuf,
+    fault: DatabaseFault,
+}
+
+impl DatabaseError {
+    /// Makes the error name the original file, of which the database is a copy.
+    pub(crate) fn of_original(self, path: &Path) -> Self {
+        Self { path: path.to_owned(), ..self }
+    }
+
+    pub(super) fn unreadable(path: &Path, cause: io::Error) -> Self {
+        Self { path: path.to_owned(), fault: cause.into() }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum DatabaseFault {
+    #[error("{0}")]
+    Unreadable(#[from] io::Error),
+    #[error("{0}")]
+    Damaged(&'static str),
+    #[error("page {0} {1}")]
+    Page(u64, &'static str),
+    #[error("changes before revision {0} are missing")]
+    Hole(i64),
+}
+
+/// Returns the consistent index and the revision of the database in a file.
+pub(crate) fn position(path: &Path) -> Result<Position, DatabaseError> {
+    read(path, Database::position)
+}
+
+/// Whether the older meta page leads to later writes than the newer one. The disk has then lost a
+/// write, or etcd's last commit was interrupted.
+pub(super) fn is_behind_older_root(path: &Path) -> bool {
+    read(path, |newer| has_later_writes_in_older_root(newer, path)).unwrap_or(false)
+}
+
+fn has_later_writes_in_older_root(newer: &Database, path: &Path) -> Result<bool, DatabaseFault> {
+    let Some(&root) = MetaPage::read(&newer.file).get(1) else { return Ok(false) };
+    let older = Database { file: newer.file.try_clone()?, length: newer.length, root };
+    let position = newer.position()?;
+
+    // `etcdutl snapshot restore` sets the index back to the number of members.
+    let is_restored = members(path).is_ok_and(|members| position.index <= members.len() as u64);
+    let last_key = older.bucket(b"key").and_then(|keys| keys.last()).ok().flatten();
+    let last_revision = last_key.and_then(|key| Revision::parse(&key));
+    if last_revision.is_some_and(|last| last.main > position.revision) {
+        return Ok(true);
+    }
+    Ok(older.index()? > position.index && !is_restored)
+}
+
+/// Whether etcd gives this name to a database in `member/snap`: the member's database, a received
+/// snapshot, or the copy of a defragmentation.
+pub(super) fn is_named_by_etcd(name: &str) -> bool {
+    name == "db" || name.ends_with(".snap.db") || name.starts_with("db.tmp")
+}
+
+/// Returns the revision that a database was last compacted at, or 0.
+pub(crate) fn compacted(path: &Path) -> Result<i64, DatabaseError> {
+    read(path, Database::compacted)
+}
+
+/// Returns the revision of the last change that a database still has, which is what etcdutl adds a
+/// bump to.
+pub(crate) fn last_change(path: &Path) -> Result<i64, DatabaseError> {
+    read(path, |database| Ok(database.last_change()?.unwrap_or_default()))
+}
+
+/// Returns the version that the cluster had agreed on when a database was last written, such as
+/// `3.5.0`.
+pub(crate) fn cluster_version(path: &Path) -> Result<Option<String>, DatabaseError> {
+    read(path, |database| {
+        let version = database.bucket(b"cluster")?.get(b"clusterVersion")?;
+        Ok(version.map(|version| String::from_utf8_lossy(&version).into_owned()))
+    })
+}
+
+/// Returns the alarms in a database, each as an encoded `AlarmMember`. A cluster has too few for a
+/// second page.
+pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
+    read(path, |database| {
+        let page = database.bucket(b"alarm")?.leaf(|_| 0)?;
+        Ok(entries(&page)?.iter().map(|entry| entry.key.to_vec()).collect())
+    })
+}
+
+/// Returns the members in a database, each as JSON. A page has room for more than a cluster should
+/// have.
+pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
+    read(path, |database| {
+        let page = database.bucket(b"members")?.leaf(|_| 0)?;
+        Ok(entries(&page)?.iter().map(|entry| entry.value.to_vec()).collect())
+    })
+}
+
+/// Returns the revision of the users and roles in a database.
+pub(crate) fn auth_revision(path: &Path) -> Option<u64> {
+    let Ok(Some(value)) = read(path, |database| database.bucket(b"auth")?.get(b"authRevision"))
+    else {
+        return None;
+    };
+    bytes(&value, 0).map(u64::from_be_bytes)
+}
+
+/// Whether a database records the removal of a member. etcd never gives that id to a member again.
+pub(crate) fn has_removed(path: &Path, member: u64) -> Result<bool, DatabaseError> {
+    let key = format!("{member:x}");
+    read(path, |database| Ok(database.bucket(b"members_removed")?.get(key.as_bytes())?.is_some()))
+}
+
+/// A write or a deletion of a key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Change<'a> {
+    pub(crate) revision: i64,
+    pub(crate) is_deletion: bool,
+    /// An encoded `mvccpb.KeyValue`.
+    pub(crate) pair: &'a [u8],
+    /// Where the value is. `None` if a salvage has already checked the value.
+    pub(super) place: Option<EntryInPage<'a>>,
+}
+
+impl<'a> Change<'a> {
+    pub(crate) fn decode(self) -> io::Result<Fields<'a>> {
+        let fields =
+            Fields::decode(self.pair).filter(|fields| fields.fit(self.revision, self.is_deletion));
+        fields.ok_or_else(|| {
+            io::Error::other(format!("the key of revision {} is unreadable", self.revision))
+        })
+    }
+
+    /// Whether the value looks damaged. A client may have written such a value, though.
+    pub(super) fn seems_overwritten(self) -> bool {
+        self.place.is_some_and(|EntryInPage { entry, page, page_size }| {
+            entry.seems_overwritten(page, page_size)
+        })
+    }
+}
+
+/// An entry with the page that contains the entry.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct EntryInPage<'a> {
+    entry: &'a Entry<'a>,
+    page: &'a [u8],
+    page_size: usize,
+}
+
+/// The revisions that can be read from a database.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Revisions {
+    pub(crate) compacted: i64,
+    pub(crate) last: i64,
+}
+
+/// Visits the changes after a revision, the newest first. Returns `None` if etcd has written
+/// meanwhile, so that the visits must be discarded.
+pub(crate) fn visit_changes(
+    path: &Path,
+    after: i64,
+    visit: impl FnMut(Change<'_>) -> io::Result<()>,
+) -> Result<Option<Revisions>, DatabaseError> {
+    visit_checked(path, after, /* is_strict */ false, visit)
+}
+
+/// Visits the changes like [`visit_changes`]. With `is_strict`, also fails at everything that a
+/// salvage would call damaged, apart from suspect values.
+pub(super) fn visit_checked(
+    path: &Path,
+    after: i64,
+    is_strict: bool,
+    visit: impl FnMut(Change<'_>) -> io::Result<()>,
+) -> Result<Option<Revisions>, DatabaseError> {
+    read(path, |database| {
+        let visited = database.compacted().and_then(|compacted| {
+            ChangeWalker { database, after, is_strict, compacted, oldest: None, visit }.run()?;
+            Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
+        });
+        let is_consistent =
+            Database::open(File::open(path)?)?.root.transaction == database.root.transaction;
+        is_consistent.then_some(visited).transpose()
+    })
+}
+
+fn read<T>(
+    path: &Path,
+    read: impl FnOnce(&Database) -> Result<T, DatabaseFault>,
+) -> Result<T, DatabaseError> {
+    let found =
+        File::open(path).map_err(DatabaseFault::from).and_then(|file| read(&Database::open(file)?));
+    found.map_err(|fault| DatabaseError { path: path.to_owned(), fault })
+}
+
+/// Whether no etcd uses a data directory. etcd closes the WAL before the database.
+pub(crate) fn is_closed(data: &Path) -> bool {
+    // etcd holds an exclusive lock. A file that can't be opened says nothing, and is no reason to
+    // wait.
+    let file = File::open(data.join("member/snap/db"));
+    file.map_or(true, |file| flock(&file, FlockOperation::NonBlockingLockShared).is_ok())
+}
+
+struct Database {
+    file: File,
+    /// Length of the file, in bytes.
+    length: u64,
+    root: MetaPage,
+}
+
+/// A bbolt bucket: one tree of a database.
+struct Bucket<'a> {
+    database: &'a Database,
+    tree: BucketRoot,
+}
+
+impl Database {
+    fn open(file: File) -> Result<Self, DatabaseFault> {
+        // Of the two meta pages, one may be half written.
+        let root = *MetaPage::read(&file)
+            .first()
+            .ok_or(DatabaseFault::Damaged("both meta pages are damaged"))?;
+        Ok(Self { length: file.metadata()?.len(), file, root })
+    }
+
+    fn position(&self) -> Result<Position, DatabaseFault> {
+        // The first key of an empty store gets revision 2. A compaction can remove the last change,
+        // if that change was a deletion.
+        Ok(Position {
+            index: self.index()?,
+            revision: self.last_change()?.unwrap_or(1).max(self.compacted()?),
+        })
+    }
+
+    fn index(&self) -> Result<u64, DatabaseFault> {
+        let index = self.bucket(b"meta")?.get(b"consistent_index")?;
+        // etcd 3.4 begins without an index.
+        Ok(index.and_then(|value| bytes(&value, 0)).map(u64::from_be_bytes).unwrap_or_default())
+    }
+
+    fn compacted(&self) -> Result<i64, DatabaseFault> {
+        let revision = self.bucket(b"meta")?.get(b"scheduledCompactRev")?;
+        Ok(revision.and_then(|value| bytes(&value, 0)).map(i64::from_be_bytes).unwrap_or_default())
+    }
+
+    fn last_change(&self) -> Result<Option<i64>, DatabaseFault> {
+        Ok(self.bucket(b"key")?.last()?.and_then(|key| bytes(&key, 0)).map(i64::from_be_bytes))
+    }
+
+    fn page(&self, number: u64) -> Result<Vec<u8>, DatabaseFault> {
+        let mut page = PageBuffer::default();
+        self.read_page(number, &mut page).map(|()| page.to_vec())
+    }
+
+    /// Reads a page into a buffer that may have been used before.
+    fn read_page(&self, number: u64, page: &mut PageBuffer) -> Result<(), DatabaseFault> {
+        let size = self.root.page_size;
+        let at = number.checked_mul(size as u64).filter(|at| *at < self.length);
+        let at = at.ok_or(DatabaseFault::Page(number, "is beyond its end"))?;
+
+        // Neighbours mostly have the same length, so one read is enough.
+        let expected = (page.len() as u64).min(self.length - at).min(READ_AHEAD_MAX);
+        let read = usize::try_from(expected).unwrap_or_default().max(size);
+        page.resize(read);
+        self.file.read_exact_at(page, at)?;
+
+        if page::number(page) != Some(number) || !matches!(page::flags(page), BRANCH | LEAF) {
+            return Err(DatabaseFault::Page(number, "is overwritten"));
+        }
+
+        let length = page::length(page, size);
+        if length > PAGE_MAX.min(self.length - at) {
+            return Err(DatabaseFault::Page(number, "has an impossible length"));
+        }
+
+        page.resize(usize::try_from(length).unwrap_or_default());
+        self.file.read_exact_at(page.get_mut(read..).unwrap_or_default(), at + read as u64)?;
+        Ok(())
+    }
+
+    fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, DatabaseFault> {
+        let value = Bucket { database: self, tree: BucketRoot::Page(self.root.page) }.get(name)?;
+        let value = value.ok_or(DatabaseFault::Damaged("a bucket is missing"))?;
+        let tree =
+            BucketRoot::parse(&value).ok_or(DatabaseFault::Damaged("a bucket is cut off"))?;
+        Ok(Bucket { database: self, tree })
+    }
+}
+
+/// A visit of the changes, the newest first.
+struct ChangeWalker<'a, V> {
+    database: &'a Database,
+    after: i64,
+    is_strict: bool,
+    compacted: i64,
+    /// The last change that was seen.
+    oldest: Option<Revision>,
+    visit: V,
+}
+
+impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
+    fn run(mut self) -> Result<(), DatabaseFault> {
+        let has_seen_all =
+            self.enter(&self.database.bucket(b"key")?.first_page()?, None, DEPTH_MAX)?;
+        if has_seen_all { self.check_follows(Revision::MIN) } else { Ok(()) }
+    }
+
+    /// Visits the leaves below a page, whose first key must be `first`, according to the parent.
+    /// Returns whether older changes are wanted.
+    fn enter(
+        &mut self,
+        page: &[u8],
+        first: Option<&[u8]>,
+        depth: usize,
+    ) -> Result<bool, DatabaseFault> {
+        let below =
+            depth.checked_sub(1).ok_or(DatabaseFault::Damaged("its pages lead in a circle"))?;
+        let entries = entries(page)?;
+
+        // bbolt removes empty pages. If many paths led to an empty page, the visit would never end.
+        if entries.is_empty() && depth < DEPTH_MAX {
+            return Err(DatabaseFault::Damaged("a page is empty"));
+        }
+        if self.is_strict && !is_well_formed(page, &entries, first) {
+            return Err(DatabaseFault::Page(
+                page::number(page).unwrap_or_default(),
+                "is damaged or outdated",
+            ));
+        }
+
+        let mut buffer = PageBuffer::default();
+        for (seen, entry) in entries.iter().rev().enumerate() {
+            let goes_on = if let Some(child) = entry.child {
+                self.database.read_page(child, &mut buffer)?;
+                self.enter(&buffer, Some(entry.key), below)?
+            } else {
+                self.visit_entry(
+                    EntryInPage { entry, page, page_size: self.database.root.page_size },
+                    seen == 0,
+                )?
+            };
+            if !goes_on {
+                return Ok(false);
+            }
+        }
+
+        Ok(true)
+    }
+
+    /// Visits one change. Returns whether older changes are wanted.
+    fn visit_entry(
+        &mut self,
+        place @ EntryInPage { entry, .. }: EntryInPage<'_>,
+        ends_leaf: bool,
+    ) -> Result<bool, DatabaseFault> {
+        let revision = Revision::parse(entry.key);
+        let Some(revision) =
+            revision.filter(|revision| *revision >= Revision::MIN && !entry.is_bucket)
+        else {
+            return Err(DatabaseFault::Damaged("a revision is impossible"));
+        };
+        if self.oldest.is_some_and(|oldest| oldest <= revision) {
+            return Err(DatabaseFault::Damaged("its revisions are out of order"));
+        }
+
+        if ends_leaf {
+            self.check_follows(revision.next())?;
+        }
+
+        self.oldest = Some(revision);
+        let is_wanted = revision.main > self.after;
+        if is_wanted && !leaf::is_bump(entry) {
+            let is_deletion = leaf::is_deletion(entry);
+            (self.visit)(Change {
+                revision: revision.main,
+                is_deletion,
+                pair: entry.value,
+                place: Some(place),
+            })?;
+        }
+
+        Ok(is_wanted)
+    }
+
+    /// Fails if changes are missing between `due` and the leaf that was visited last.
+    fn check_follows(&self, due: Revision) -> Result<(), DatabaseFault> {
+        match self.oldest.and_then(|oldest| leaf::find_hole(due, oldest, self.compacted)) {
+            Some(hole) if self.is_strict && !self.database.root.is_salvaged() => {
+                Err(DatabaseFault::Hole(hole.end.main))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn is_well_formed(page: &[u8], entries: &[Entry<'_>], first: Option<&[u8]>) -> bool {
+    first.is_none_or(|first| entries.first().is_some_and(|entry| entry.key == first))
+        && match page::flags(page) {
+            BRANCH => page::is_start(page),
+            LEAF => page::is_packed(page, entries),
+            _ => false,
+        }
+}
+
+impl Bucket<'_> {
+    /// Returns the value of a key.
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DatabaseFault> {
+        // In a branch, only the last child that doesn't begin after the key can contain the key.
+        let page = self.leaf(|entries| {
+            let after = entries.iter().position(|entry| entry.key > key);
+            after.unwrap_or(entries.len()).saturating_sub(1)
+        })?;
+        Ok(entries(&page)?
+            .into_iter()
+            .find(|entry| entry.key == key)
+            .map(|entry| entry.value.to_vec()))
+    }
+
+    /// Returns the last key.
+    fn last(&self) -> Result<Option<Vec<u8>>, DatabaseFault> {
+        let page = self.leaf(|entries| entries.len().saturating_sub(1))?;
+        Ok(entries(&page)?.last().map(|entry| entry.key.to_vec()))
+    }
+
+    fn first_page(&self) -> Result<Vec<u8>, DatabaseFault> {
+        match &self.tree {
+            BucketRoot::Page(number) => self.database.page(*number),
+            BucketRoot::Inline(page) => Ok(page.clone()),
+        }
+    }
+
+    /// Goes down the tree, to the child with the number that `choose` returns.
+    fn leaf(&self, choose: impl Fn(&[Entry<'_>]) -> usize) -> Result<Vec<u8>, DatabaseFault> {
+        let mut page = self.first_page()?;
+        for _ in 0..DEPTH_MAX {
+            if page::flags(&page) != BRANCH {
+                return Ok(page);
+            }
+            let children = entries(&page)?;
+            let child = children.get(choose(&children)).and_then(|entry| entry.child);
+            page = self.database.page(child.ok_or(DatabaseFault::Damaged("a branch is empty"))?)?;
+        }
+
+        Err(DatabaseFault::Damaged("its pages lead in a circle"))
+    }
+}
+
+fn entries(page: &[u8]) -> Result<Vec<Entry<'_>>, DatabaseFault> {
+    page::entries(page)
+        .ok_or_else(|| DatabaseFault::Page(page::number(page).unwrap_or_default(), "is cut off"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::data_dir::page::HEADER_BYTES;
+
+    const SIZE: usize = 4096;
+
+    /// Writes a page: its header, its table, and the keys and values.
+    fn page(number: u64, flags: u16, entries: &[(&[u8], Vec<u8>)]) -> Vec<u8> {
+        let mut page = number.to_le_bytes().to_vec();
+        page.extend(flags.to_le_bytes());
+        page.extend(u16::try_from(entries.len()).unwrap().to_le_bytes());
+        page.extend([0; 4]);
+
+        let mut data = Vec::new();
+        for (position, (key, value)) in entries.iter().enumerate() {
+            let offset = u32::try_from((entries.len() - position) * HEADER_BYTES + data.len())
+                .unwrap()
+                .to_le_bytes();
+            let length = u32::try_from(key.len()).unwrap().to_le_bytes();
+            if flags == BRANCH {
+                page.extend([offset, length].concat());
+                page.extend(value);
+                data.extend(*key);
+            } else {
+                let value_length = u32::try_from(value.len()).unwrap().to_le_bytes();
+                page.extend([[0; 4], offset, length, value_length].concat());
+                data.extend([*key, value].concat());
+            }
+        }
+
+        page.extend(data);
+        page
+    }
+
+    fn meta(number: u64, root: u64, transaction: u64) -> Vec<u8> {
+        MetaPage { pages: 9, page_size: SIZE, page: root, transaction }.encode(number)
+    }
+
+    fn bucket(root: u64, inline: &[u8]) -> Vec<u8> {
+        [&root.to_le_bytes()[..], &[0; 8], inline].concat()
+    }
+
+    fn revision(number: i64) -> Vec<u8> {
+        [&number.to_be_bytes()[..], b"_", &[0; 8]].concat()
+    }
+
+    /// Creates a database whose older root leads nowhere.
+    fn database() -> Vec<Vec<u8>> {
+        let index = page(
+            0,
+            2,
+            &[(b"consistent_index", 812_u64.to_be_bytes().to_vec()), (b"term", vec![2])],
+        );
+        let (low, high) = (revision(2), revision(7));
+        vec![
+            meta(0, 3, 9),
+            meta(1, 8, 8),
+            Vec::new(),
+            page(3, 2, &[(b"key", bucket(4, &[])), (b"meta", bucket(0, &index))]),
+            page(
+                4,
+                BRANCH,
+                &[(&low, 5_u64.to_le_bytes().to_vec()), (&high, 6_u64.to_le_bytes().to_vec())],
+            ),
+            page(5, 2, &[(&low, vec![1]), (&revision(3), vec![2])]),
+            page(6, 2, &[(&high, vec![3]), (&revision(9), vec![4])]),
+        ]
+    }
+
+    fn written(pages: &[Vec<u8>]) -> tempfile::NamedTempFile {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let padded = pages.iter().flat_map(|page| {
+            let mut page = page.clone();
+            page.resize(SIZE, 0);
+            page
+        });
+        std::fs::write(file.path(), padded.collect::<Vec<_>>()).unwrap();
+        file
+    }
+
+    #[test]
+    fn position_is_read_from_the_newest_root() {
+        let expected = Position { index: 812, revision: 9 };
+        assert_eq!(position(written(&database()).path()).unwrap(), expected);
+
+        // The other page is being written.
+        let mut torn = database();
+        torn[1] = meta(1, 8, 10);
+        torn[1][HEADER_BYTES + 20] ^= 1;
+
+        assert_eq!(position(written(&torn).path()).unwrap(), expected);
+        let mut first = database();
+        first.swap(0, 1);
+        assert_eq!(position(written(&first).path()).unwrap(), expected);
+    }
+
+    #[test]
+    fn damaged_database_is_an_error() {
+        for length in 0..6 {
+            assert!(position(written(&database()[..length]).path()).is_err(), "{length} pages");
+        }
+
+        // Every byte of the pages that lead to the position.
+        for (number, length) in [(0, 80), (3, 200), (4, 90), (6, 90)] {
+            for at in 0..length {
+                let mut pages = database();
+                if let Some(byte) = pages[number].get_mut(at) {
+                    *byte ^= 0xff;
+                }
+                // What matters is that it ends, whatever it returns.
+                let _ = position(written(&pages).path());
+            }
+        }
+
+        let mut circle = database();
+        circle[4] = page(4, BRANCH, &[(b"", 4_u64.to_le_bytes().to_vec())]);
+        assert!(position(written(&circle).path()).unwrap_err().to_string().contains("circle"));
+    }
+}

@@ -1,0 +1,20 @@
+//! Reads etcd's data directory: the write-ahead log (WAL), and the bbolt database.
+
+pub(crate) mod database;
+pub(crate) mod doubt;
+pub(crate) mod follower;
+mod format;
+mod leaf;
+pub(crate) mod owner;
+mod page;
+pub(crate) mod salvage;
+pub(crate) mod search;
+pub(crate) mod snapshot;
+pub(crate) mod wal;
+pub(crate) mod witness;
+
+/// Returns the name of the directory, next to etcd's, in which an agent keeps the data of a cluster
+/// that was replaced.
+pub(crate) fn former_name(cluster: crate::base::member::ClusterId) -> String {
+    format!("former-{cluster}")
+}

@@ -1,0 +1,270 @@
+//! Writes the salvaged data as a new database, from the leaves up.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
+use std::io::{self, BufWriter, Write as _};
+use std::os::unix::fs::FileExt as _;
+
+use prost::encoding::uint64;
+
+use super::Salvage;
+use super::tree::{BUCKETS, FoundBucket};
+use crate::backup::data_dir::leaf::Fields;
+use crate::backup::data_dir::page::{self, BRANCH, HEADER_BYTES, LEAF, MetaPage, PAGE_SIZES};
+
+const PAGE_BYTES: usize = PAGE_SIZES[0];
+/// Number of children that a branch has at most. With revisions as keys, that many fit in one page.
+const CHILDREN_MAX: usize = 100;
+/// Time to live of a lease that replaces a lost lease. The client has that long to renew the lease.
+pub(crate) const LEASE_SECONDS: u64 = 3600;
+
+/// What the new database has in place of lost parts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Repairs {
+    /// Number of keys whose lease was created again.
+    pub(crate) leased_keys: usize,
+    /// Whether authentication is turned off although the cluster may have used it, since users,
+    /// roles or the key `authEnabled` are lost.
+    pub(crate) disables_authentication: bool,
+}
+
+/// What becomes of the alarms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Alarms {
+    Cleared,
+    /// For a replay, in which the alarms must reject the same requests again.
+    Kept,
+}
+
+impl Salvage {
+    /// Writes to an empty file.
+    pub(crate) fn write(&self, file: &File, alarms: Alarms) -> io::Result<Repairs> {
+        let mut out = PageWriter::begin(file)?;
+        let mut buckets = self.buckets.entries.clone();
+        let leases = buckets.entry("lease").or_default();
+
+        let mut keys = TreeBuilder::default();
+        let mut orphans = HashMap::new();
+        self.visit_runs(&self.runs, |entry, _| {
+            let Fields { key, lease, .. } = Fields::decode(entry.value).unwrap_or_default();
+            if lease == 0 || leases.contains_key(&lease.to_be_bytes()[..]) {
+                orphans.remove(key);
+            } else {
+                orphans.insert(key.to_vec(), lease);
+            }
+            keys.add(&mut out, entry.key, entry.value)
+        })?;
+
+        // Without a lease, a lock would be held for ever.
+        for lease in orphans.values() {
+            let mut encoded = Vec::new();
+            uint64::encode(1, lease, &mut encoded);
+            uint64::encode(2, &LEASE_SECONDS, &mut encoded);
+            leases.insert(lease.to_be_bytes().into(), encoded);
+        }
+
+        let is_lost = |name| self.buckets.incomplete.contains(&name);
+        let disables_authentication = if self.buckets.has_authentication() {
+            // With only some of the users or roles, the administrator could be locked out.
+            is_lost("authUsers") || is_lost("authRoles")
+        } else {
+            // An earlier copy of the root may be from before authentication was enabled.
+            self.loss.buckets.contains(&"auth")
+        };
+
+        if disables_authentication {
+            buckets.insert("auth", FoundBucket::new());
+        }
+        // These buckets list members that the restored cluster doesn't have.
+        for name in ["members", "members_removed"] {
+            buckets.insert(name, FoundBucket::new());
+        }
+        if alarms == Alarms::Cleared {
+            buckets.insert("alarm", FoundBucket::new());
+        }
+
+        out.finish(keys, buckets)?;
+        Ok(Repairs { leased_keys: orphans.len(), disables_authentication })
+    }
+}
+
+/// Writes the database of a member that has applied nothing to an empty file.
+pub(crate) fn write_empty(file: &File) -> io::Result<()> {
+    PageWriter::begin(file)?
+        .finish(TreeBuilder::default(), BUCKETS.map(|name| (name, FoundBucket::new())).into())
+}
+
+/// Marks a database as salvaged again after etcd has written to the file, and drops the space that
+/// etcd has reserved.
+pub(crate) fn mark_as_salvaged(file: &File) -> io::Result<()> {
+    let root =
+        *MetaPage::read(file).first().ok_or_else(|| io::Error::other("it has no meta page"))?;
+    file.set_len(root.pages * root.page_size as u64)?;
+    write_meta_pages(file, root)
+}
+
+fn write_meta_pages(file: &File, root: MetaPage) -> io::Result<()> {
+    (0..2).try_for_each(|number| {
+        file.write_all_at(
+            &MetaPage { transaction: number, ..root }.encode(number),
+            number * root.page_size as u64,
+        )
+    })
+}
+
+struct PageWriter<'a> {
+    file: BufWriter<&'a File>,
+    /// Number of written pages.
+    pages: u64,
+}
+
+impl<'a> PageWriter<'a> {
+    fn begin(file: &'a File) -> io::Result<Self> {
+        let mut file = BufWriter::with_capacity(1 << 20, file);
+        file.write_all(&[0; 2 * PAGE_BYTES]).map(|()| Self { file, pages: 2 })
+    }
+
+    fn finish(mut self, keys: TreeBuilder, buckets: BTreeMap<&str, FoundBucket>) -> io::Result<()> {
+        let mut roots = BTreeMap::from([("key", keys.finish(&mut self)?)]);
+        for (name, bucket) in buckets {
+            let mut builder = TreeBuilder::default();
+            bucket.iter().try_for_each(|(key, value)| builder.add(&mut self, key, value))?;
+            roots.insert(name, builder.finish(&mut self)?);
+        }
+
+        let mut names = TreeBuilder { has_buckets: true, ..TreeBuilder::default() };
+        for (name, root) in roots {
+            names.add(&mut self, name.as_bytes(), &[root, 0].map(u64::to_le_bytes).concat())?;
+        }
+
+        let page = names.finish(&mut self)?;
+        self.file.flush()?;
+        write_meta_pages(
+            self.file.get_ref(),
+            MetaPage { pages: self.pages, page_size: PAGE_BYTES, page, transaction: 0 },
+        )
+    }
+}
+
+/// The entries of a page that isn't written yet.
+#[derive(Default)]
+struct PendingPage {
+    table: Vec<TableEntry>,
+    data: Vec<u8>,
+}
+
+/// An entry in the table of a [`PendingPage`].
+struct TableEntry {
+    /// Where the key begins in the page's `data`.
+    start: usize,
+    key_length: usize,
+    /// In a leaf the length of the value, and in a branch the number of the child.
+    last_field: u64,
+}
+
+impl PendingPage {
+    fn add(&mut self, key: &[u8], value: &[u8], last_field: u64) {
+        self.table.push(TableEntry { start: self.data.len(), key_length: key.len(), last_field });
+        self.data.extend_from_slice(key);
+        self.data.extend_from_slice(value);
+    }
+
+    const fn length(&self) -> usize {
+        HEADER_BYTES + self.table.len() * HEADER_BYTES + self.data.len()
+    }
+
+    /// Writes the page, and leaves `self` empty. Returns the page's first key and number.
+    fn write(
+        &mut self,
+        out: &mut PageWriter<'_>,
+        flags: u16,
+        has_buckets: bool,
+    ) -> io::Result<(Vec<u8>, u64)> {
+        let word = |number: usize| u32::try_from(number).map_err(io::Error::other);
+        let number = out.pages;
+        let pages = self.length().div_ceil(PAGE_BYTES);
+        let count = self.table.len();
+        let stated = u16::try_from(count).map_err(io::Error::other)?;
+        out.file.write_all(&page::header(number, flags, stated, word(pages - 1)?))?;
+
+        for (at, &TableEntry { start, key_length, last_field }) in self.table.iter().enumerate() {
+            let place = [word((count - at) * HEADER_BYTES + start)?, word(key_length)?]
+                .map(u32::to_le_bytes)
+                .concat();
+            out.file.write_all(&if flags == BRANCH {
+                [&place[..], &last_field.to_le_bytes()].concat()
+            } else {
+                let value = u32::try_from(last_field).map_err(io::Error::other)?;
+                [&u32::from(has_buckets).to_le_bytes()[..], &place, &value.to_le_bytes()].concat()
+            })?;
+        }
+
+        out.file.write_all(&self.data)?;
+        out.file.write_all(&vec![0; pages * PAGE_BYTES - self.length()])?;
+        out.pages += pages as u64;
+
+        let key_length = self.table.first().map_or(0, |entry| entry.key_length);
+        let first = self.data.get(..key_length).unwrap_or_default().to_vec();
+        self.table.clear();
+        self.data.clear();
+        Ok((first, number))
+    }
+}
+
+/// Writes a tree whose keys are added in ascending order.
+#[derive(Default)]
+struct TreeBuilder {
+    has_buckets: bool,
+    leaf: PendingPage,
+    /// The first key and the number of each written leaf.
+    written: Vec<(Vec<u8>, u64)>,
+}
+
+impl TreeBuilder {
+    fn add(&mut self, out: &mut PageWriter<'_>, key: &[u8], value: &[u8]) -> io::Result<()> {
+        let length = self.leaf.length();
+        let added = HEADER_BYTES + key.len() + value.len();
+        let room = length.next_multiple_of(PAGE_BYTES) - length;
+
+        // A leaf grows by a page rather than leave much of a page empty, so that the database stays
+        // within its quota.
+        if added > room
+            && !self.leaf.table.is_empty()
+            && (room * 8 < length || self.leaf.table.len() >= 4)
+        {
+            self.written.push(self.leaf.write(out, LEAF, self.has_buckets)?);
+        }
+
+        self.leaf.add(key, value, value.len() as u64);
+        Ok(())
+    }
+
+    /// Returns the number of the top page.
+    fn finish(mut self, out: &mut PageWriter<'_>) -> io::Result<u64> {
+        self.written.push(self.leaf.write(out, LEAF, self.has_buckets)?);
+        let mut level = self.written;
+        loop {
+            if let [(_, top)] = level[..] {
+                return Ok(top);
+            }
+
+            let mut rest = &level[..];
+            let mut above = Vec::new();
+            while !rest.is_empty() {
+                // bbolt panics at a branch with one child.
+                let count = if rest.len() == CHILDREN_MAX + 1 {
+                    CHILDREN_MAX - 1
+                } else {
+                    rest.len().min(CHILDREN_MAX)
+                };
+                let mut branch = PendingPage::default();
+                for (key, child) in rest.split_off(..count).unwrap_or_default() {
+                    branch.add(key, &[], *child);
+                }
+                above.push(branch.write(out, BRANCH, /* has_buckets */ false)?);
+            }
+
+            level = above;
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! The parts of etcd's `InternalRaftRequest` that tell whether a request must have changed the
+//! database.
+
+use bytes::Bytes;
+use prost::{Message, Oneof};
+
+use crate::base::pb::walpb::{
+    Alarm, DeleteRange, Empty, Entry, LeaseGrant, LeaseRevoke, UserHeader,
+};
+
+/// Actions of a request about an alarm.
+pub(super) const RAISE: i32 = 1;
+pub(super) const DISARM: i32 = 2;
+
+/// A client's request that can change the database.
+pub(super) struct LoggedRequest {
+    pub(super) header: UserHeader,
+    pub(super) kind: RequestKind,
+}
+
+#[derive(Message)]
+struct InternalRaftRequest {
+    #[prost(message, optional, tag = "100")]
+    header: Option<UserHeader>,
+    #[prost(
+        oneof = "RequestKind",
+        tags = "4, 5, 6, 7, 8, 9, 10, 1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, \
+                1204"
+    )]
+    kind: Option<RequestKind>,
+}
+
+#[derive(Oneof)]
+pub(super) enum RequestKind {
+    #[prost(message, tag = "4")]
+    Put(Put),
+    #[prost(message, tag = "5")]
+    Delete(DeleteRange),
+    #[prost(message, tag = "6")]
+    Txn(Txn),
+    #[prost(message, tag = "7")]
+    Compact(Empty),
+    #[prost(message, tag = "8")]
+    GrantLease(LeaseGrant),
+    #[prost(message, tag = "9")]
+    RevokeLease(LeaseRevoke),
+    #[prost(message, tag = "10")]
+    Alarm(Alarm),
+    #[prost(message, tag = "1000")]
+    EnableAuthentication(Empty),
+    #[prost(message, tag = "1011")]
+    DisableAuthentication(Empty),
+    #[prost(message, tag = "1100")]
+    AddUser(User),
+    #[prost(message, tag = "1101")]
+    DeleteUser(User),
+    #[prost(message, tag = "1103")]
+    ChangePassword(Empty),
+    #[prost(message, tag = "1104")]
+    GrantRole(Empty),
+    #[prost(message, tag = "1105")]
+    RevokeRole(Empty),
+    #[prost(message, tag = "1200")]
+    AddRole(Empty),
+    #[prost(message, tag = "1201")]
+    DeleteRole(Empty),
+    #[prost(message, tag = "1203")]
+    GrantPermission(Empty),
+    #[prost(message, tag = "1204")]
+    RevokePermission(Empty),
+}
+
+#[derive(Message)]
+pub(super) struct User {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) name: Vec<u8>,
+}
+
+#[derive(Message)]
+pub(super) struct Put {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(super) key: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(super) value: Bytes,
+    #[prost(int64, tag = "3")]
+    pub(super) lease: i64,
+    #[prost(bool, tag = "5")]
+    pub(super) ignore_value: bool,
+    #[prost(bool, tag = "6")]
+    pub(super) ignore_lease: bool,
+}
+
+#[derive(Message)]
+pub(super) struct Txn {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) compare: Vec<Compare>,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) success: Vec<Operation>,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) failure: Vec<Operation>,
+}
+
+#[derive(Message)]
+pub(super) struct Compare {
+    /// 0 is "equal".
+    #[prost(int32, tag = "1")]
+    pub(super) result: i32,
+    /// 0 is the version, 1 the create revision, and 2 the mod revision.
+    #[prost(int32, tag = "2")]
+    pub(super) target: i32,
+    #[prost(bytes = "vec", tag = "3")]
+    pub(super) key: Vec<u8>,
+    #[prost(uint64, tag = "4")]
+    pub(super) version: u64,
+    #[prost(uint64, tag = "5")]
+    pub(super) created: u64,
+    #[prost(uint64, tag = "6")]
+    pub(super) written: u64,
+    #[prost(bytes = "vec", tag = "64")]
+    pub(super) range_end: Vec<u8>,
+}
+
+/// An operation in a transaction. Exactly one field is set.
+#[derive(Message)]
+pub(super) struct Operation {
+    #[prost(message, optional, tag = "1")]
+    pub(super) read: Option<LoggedRange>,
+    #[prost(message, optional, tag = "2")]
+    pub(super) put: Option<Put>,
+    #[prost(message, optional, tag = "3")]
+    pub(super) delete: Option<DeleteRange>,
+    #[prost(message, optional, tag = "4")]
+    pub(super) txn: Option<Txn>,
+}
+
+#[derive(Message)]
+pub(super) struct LoggedRange {
+    #[prost(int64, tag = "4")]
+    pub(super) revision: i64,
+}
+
+impl LoggedRequest {
+    /// Returns `None` for an entry that only reads, logs in, extends a lease, or is about members.
+    pub(super) fn from_entry(entry: Entry) -> Option<Self> {
+        if entry.r#type != 0 {
+            return None;
+        }
+
+        let InternalRaftRequest { header, kind } =
+            InternalRaftRequest::decode(Bytes::from(entry.data)).ok()?;
+        let alone =
+            |operation| RequestKind::Txn(Txn { success: vec![operation], ..Txn::default() });
+        let kind = match kind? {
+            RequestKind::Alarm(alarm) if ![RAISE, DISARM].contains(&alarm.action) => return None,
+            RequestKind::Put(put) => alone(Operation { put: Some(put), ..Operation::default() }),
+            RequestKind::Delete(range) => {
+                alone(Operation { delete: Some(range), ..Operation::default() })
+            }
+            other => other,
+        };
+        Some(Self { header: header?, kind })
+    }
+}
+
+impl Operation {
+    /// Returns the operation's puts in order, including the puts in both branches of a nested
+    /// transaction.
+    fn puts(&self) -> Vec<&Put> {
+        self.put.iter().chain(self.txn.iter().flat_map(Txn::puts)).collect()
+    }
+}
+
+impl Txn {
+    pub(super) fn puts(&self) -> impl Iterator<Item = &Put> {
+        self.success.iter().chain(&self.failure).flat_map(Operation::puts)
+    }
+}
+
+/// Returns the member that an entry adds, changes or removes.
+pub(super) fn changed_member(entry: &Entry) -> Option<u64> {
+    #[derive(Message)]
+    struct ConfChange {
+        #[prost(uint64, tag = "3")]
+        node_id: u64,
+    }
+
+    if entry.r#type != 1 {
+        return None;
+    }
+    ConfChange::decode(entry.data.as_slice()).ok().map(|change| change.node_id)
+}

@@ -1,0 +1,62 @@
+//! Defines what the backup of a member reports, in an annotation on the member's pod.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::base::member::format::decode;
+use crate::base::member::stored_sentences::{self, OVERSHADOWS};
+use crate::base::member::{ClusterId, TaskResult};
+
+/// How far the backup of a cluster is, according to one member's backup process.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BackupReport {
+    /// Since when every second can be recovered, in UTC (RFC 3339). `None` before the first full
+    /// snapshot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// Until when every second can be recovered. The process reports this time every few minutes,
+    /// so the backup may be newer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+    /// When the backup was last verified.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verified: Option<String>,
+    /// What keeps the backup from going on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<String>,
+    /// Whether the backup goes on despite the fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fault_is_notice: bool,
+    /// The result of the last snapshot that was requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requested: Option<TaskResult>,
+}
+
+impl BackupReport {
+    /// Reads an annotation. The error explains what is wrong with the text.
+    pub fn read(annotation: &str) -> Result<Self, String> {
+        let mut report: Self = decode(annotation)?;
+        report.fault_is_notice |=
+            report.fault.as_deref().is_some_and(stored_sentences::is_backup_notice);
+        Ok(report)
+    }
+
+    /// Returns the fault of a cluster that began empty over another cluster's backups.
+    pub(crate) fn overshadows(other: ClusterId, until: Timestamp) -> String {
+        format!(
+            "{OVERSHADOWS}{other}, until {until:.0}. They stay. To go on with them, restore with \
+             --cluster {other}. If they aren't needed, back up to another prefix"
+        )
+    }
+
+    /// Returns the fault, if the backup goes on despite the fault.
+    pub(crate) fn notice(&self) -> Option<&str> {
+        if self.fault_is_notice { self.fault.as_deref() } else { None }
+    }
+
+    /// Returns the fault, if the fault stops the backup.
+    pub(crate) fn failure(&self) -> Option<&str> {
+        if self.fault_is_notice { None } else { self.fault.as_deref() }
+    }
+}

@@ -1,0 +1,92 @@
+//! Defines what the controller and the agents write for each other, and what both know about a
+//! member.
+//!
+//! | from | to | where | what |
+//! |---|---|---|---|
+//! | controller | agent | ConfigMap `<name>-config`, key [`Config::KEY`] | [`Config`]: how the member runs, and which cluster it joins |
+//! | controller | agent | ConfigMap `<name>-config`, key [`Starts::KEY`] | [`Starts`]: how often etcd was started, as observed |
+//! | controller | agent | ConfigMap `<name>-cluster`, immutable | [`ClusterRecord`]: which cluster was formed or joined, and [`FORMER_CLUSTERS`] |
+//! | controller | agent | annotation [`BOOTSTRAP_PERMIT`] on the member's pod | [`BootstrapPermit`]: how to bootstrap a cluster |
+//! | controller | agent | annotation [`REMOVAL_REQUEST`] on the member's pod | [`RemovalRequest`]: which member to remove |
+//! | controller | agent | annotation [`EVICTION_REQUEST`] on a member's pod | [`EvictionRequest`]: which member to remove, without letting it join again |
+//! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`TaskRequest`]: what to do once |
+//! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
+//! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
+//! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
+//! | controller | agent | `drain-seconds` in the members' ConfigMap | how long a member serves after it has left the Service |
+//! | controller | agent | `claim-template` in the members' ConfigMap | how the PVCs are named |
+//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`]: what the member is, and what it waits for |
+//!
+//! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't
+//! know, since the controller and the agents are of different releases while an upgrade is rolled
+//! out or rolled back.
+
+mod backup_report;
+mod cluster_record;
+pub(crate) mod comparison;
+mod config;
+mod first_annotations;
+pub(crate) mod format;
+mod id;
+mod report;
+mod requests;
+pub(crate) mod security;
+pub(crate) mod stamp;
+mod starts;
+mod stored_sentences;
+pub(crate) mod succession;
+#[cfg(test)]
+pub(crate) mod testing;
+mod usage;
+pub(crate) mod users;
+
+pub use backup_report::BackupReport;
+pub use cluster_record::ClusterRecord;
+pub use config::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, TlsFiles};
+pub(crate) use first_annotations::{find_annotation, former_annotation};
+pub use id::{ClusterId, MemberId};
+pub use report::{
+    Alarm, Eviction, Listed, Progress, Report, Role, TaskResult, Volume, WaitReason, Waiting,
+};
+pub(crate) use report::{Expiring, TooLong};
+pub(crate) use requests::Preparation;
+pub use requests::{
+    BootstrapPermit, EvictionRequest, RemovalRequest, RestoreRequest, SnapshotRequest, Task,
+    TaskRequest,
+};
+pub(crate) use security::{Authentication, PasswordRef, SecurityReport};
+pub use starts::{SeenStarts, Starts};
+pub(crate) use succession::{FORMER_CLUSTERS, LastEntry};
+pub use usage::Usage;
+
+/// Returns how many votes are a quorum of this many voters.
+pub(crate) const fn quorum(voters: usize) -> usize {
+    voters / 2 + 1
+}
+
+/// Annotation with a bootstrap permit. Written only by the controller.
+pub const BOOTSTRAP_PERMIT: &str = "etcd-warden.dev/bootstrap-permit";
+/// Annotation with a removal request. Written only by the controller.
+pub const REMOVAL_REQUEST: &str = "etcd-warden.dev/removal-request";
+/// Annotation with an eviction request. Written only by the controller.
+pub const EVICTION_REQUEST: &str = "etcd-warden.dev/eviction-request";
+/// Annotation with a task. Written only by the controller.
+pub const TASK_REQUEST: &str = "etcd-warden.dev/task-request";
+/// Annotation with a request for a snapshot. Written only by the controller. The kubelet hands the
+/// annotation to the backup process as a file.
+pub(crate) const SNAPSHOT_REQUEST: &str = "etcd-warden.dev/snapshot-request";
+/// Annotation with a member's report. Written only with the pod's own token.
+pub const MEMBER_REPORT: &str = "etcd-warden.dev/member-report";
+/// Annotation with the report of a member's backup. Written only with the pod's own token.
+pub(crate) const BACKUP_REPORT: &str = "etcd-warden.dev/backup-report";
+
+/// Key in the members' ConfigMap: how long a member keeps serving after leaving the Service.
+pub(crate) const DRAIN_KEY: &str = "drain-seconds";
+/// The default drain time. kube-proxy takes about a second to follow.
+pub(crate) const DRAIN_SECONDS: u64 = 5;
+/// Key in the members' ConfigMap that exists once the source has left. Agents then ignore the
+/// source's endpoints, which a pod keeps until it is replaced.
+pub(crate) const SOURCES_LEFT_KEY: &str = "sources-left";
+/// Key in the members' ConfigMap: the name of the volume claim template, with which the names of
+/// the PVCs begin.
+pub(crate) const CLAIM_TEMPLATE_KEY: &str = "claim-template";

@@ -1,0 +1,129 @@
+//! Defines the part `stamp` of a member's report: when the agent has written the report, and what
+//! it has found on the volume, in the keys and in the cluster.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::base::member::comparison::Comparison;
+use crate::base::member::id::MemberId;
+
+/// An agent writes its report at least this often.
+pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
+/// An older report doesn't count. An agent whose etcd keeps crashing may renew the report a minute
+/// late.
+pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
+
+/// The part `stamp` of a report. Its JSON is one flat object. Agents of 0.2.0 and earlier write no
+/// stamp.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Stamp {
+    /// When the report was written, in UTC (RFC 3339), by the clock of the member's node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) written: Option<String>,
+    #[serde(flatten)]
+    pub(crate) volume: VolumeFindings,
+    #[serde(flatten)]
+    pub(crate) keys: KeyFindings,
+    #[serde(flatten)]
+    pub(crate) cluster: ClusterFindings,
+}
+
+/// What the agent has found on the member's volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct VolumeFindings {
+    /// How many pods the voters in the member's data need, if the member waits and the Etcd has
+    /// another number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stored_replicas: Option<u32>,
+    /// The namespace from which the member's volume was copied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) copied_from: Option<String>,
+    /// The member's volume, if the volume was restored and etcd hasn't started since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) restored: Option<RestoredVolume>,
+    /// The UIDs of the restored PVCs whose data was older than this member's when this member
+    /// started.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) older_claims: Vec<String>,
+    /// Whether the member's storage is read-only or returns I/O errors.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) disk_fails: bool,
+}
+
+/// What the agent has found by comparing the members' keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct KeyFindings {
+    /// The result of the last comparison.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) comparison: Option<Comparison>,
+    /// How many percent of the keys a running comparison has read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) comparing: Option<u64>,
+}
+
+/// What the agent has found out about the cluster and its other members.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ClusterFindings {
+    /// The raft term in which the member leads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) term: Option<u64>,
+    /// Why this pod's learner was withdrawn. No other member of the Etcd tries to join meanwhile.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) shortage: Option<Shortage>,
+    /// The listed members whose names a spec can't have, each with the checksums of its peer URLs.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) peer_checksums: BTreeMap<MemberId, Vec<u64>>,
+    /// Since when the agent has found each voter unhealthy, in UTC (RFC 3339).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unhealthy_since: BTreeMap<MemberId, String>,
+    /// Since when the agent hasn't reached the peer port of each otherwise healthy voter.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unreached_since: BTreeMap<MemberId, String>,
+    /// The quota in bytes of each member of another owner that has raised an alarm.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) quotas: BTreeMap<MemberId, u64>,
+    /// Whether the member that the agent is to remove isn't the one that the request describes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rejects_eviction: bool,
+}
+
+/// How much of the leader's quota a copy of the database would have needed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Shortage {
+    pub(crate) needed_bytes: u64,
+    /// How much the clients wrote meanwhile.
+    pub(crate) revisions_per_minute: u64,
+    /// The free pages of the file that the writes couldn't use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fragmented_bytes: Option<u64>,
+}
+
+/// A restored volume, with the last entry of the WAL. By raft's rule, the greater value is the
+/// newer volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RestoredVolume {
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+    /// The UID of the volume's PVC.
+    pub(crate) claim: String,
+    /// Whether the data lists the volume's member as a learner.
+    pub(crate) learner: bool,
+}
+
+impl Stamp {
+    pub(crate) fn time(&self) -> Option<Timestamp> {
+        self.written.as_ref()?.parse().ok()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}

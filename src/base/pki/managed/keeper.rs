@@ -1,0 +1,288 @@
+//! The leader's task: keeps the Secret and the CA bundles up to date.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use futures_util::StreamExt;
+use futures_util::stream::select;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::access::{Access, CaError};
+use super::authority::WebhookCa;
+use super::hooks::{ConfigurationKind, KINDS, WebhookConfiguration};
+use super::plan::{CaObservation, RotationStep};
+use super::repair::RecentRepairs;
+use super::secret::{CaSecret, StoredCas};
+use super::status::{CaTask, Status};
+use crate::base::kubernetes::Backoff;
+
+/// How often the leader checks everything, even without a change.
+const ROUND_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Keeps the CA and the CA bundles up to date while this replica is the leader.
+#[derive(Clone)]
+pub struct Keeper {
+    access: Access,
+    status: Arc<Status>,
+}
+
+/// State that is kept between rounds. A new leader starts with the default.
+#[derive(Default)]
+struct LeaderTerm {
+    /// Since when both configurations have been seen to trust the next CA.
+    trusted_since: Option<Instant>,
+    repairs: [RecentRepairs; 2],
+    /// The fingerprints of the last applied bundles.
+    applied: [Option<Vec<u8>>; 2],
+    /// When a delayed repair is due.
+    due: Option<Instant>,
+}
+
+impl Keeper {
+    /// Creates a keeper, which does nothing before [`Self::run`].
+    pub fn new(access: Access, status: Arc<Status>) -> Self {
+        Self { access, status }
+    }
+
+    /// Runs until `over` is cancelled, because this replica is no longer the leader.
+    pub async fn run(self, over: CancellationToken) {
+        let [validating, mutating] =
+            KINDS.map(|kind| self.access.watch_configuration(kind).boxed());
+        let mut changes = pin!(select(validating, mutating));
+        let mut term = LeaderTerm::default();
+        let mut backoff = Backoff::new(Duration::from_secs(1), ROUND_INTERVAL);
+        let mut wait = Duration::ZERO;
+        loop {
+            tokio::select! {
+                biased;
+                () = over.cancelled() => break,
+                Some(change) = changes.next() => {
+                    self.status.set_fault(
+                        CaTask::Watch,
+                        change.as_ref().err().map(ToString::to_string)
+                    );
+                    if change.is_err() {
+                        continue;
+                    }
+                }
+                () = sleep(wait) => {}
+            }
+
+            let round = tokio::select! {
+                biased;
+                () = over.cancelled() => break,
+                round = self.round(&mut term) => round,
+            };
+            wait = self.wait_after(&round, &term, &mut backoff);
+            self.status.set_fault(CaTask::Keeper, round.err().map(|problem| problem.to_string()));
+        }
+
+        // Another replica is responsible now.
+        self.status.set_fault(CaTask::Keeper, None);
+        self.status.set_fault(CaTask::Watch, None);
+    }
+
+    fn wait_after(
+        &self,
+        round: &Result<bool, CaError>,
+        term: &LeaderTerm,
+        backoff: &mut Backoff,
+    ) -> Duration {
+        let Ok(has_more) = round else {
+            // A delayed repair isn't a failure, so the back-off must not delay the repair further.
+            return term
+                .until_due()
+                .map_or_else(|| backoff.failed(), |due| due.min(ROUND_INTERVAL));
+        };
+        backoff.succeeded();
+        if *has_more { Duration::ZERO } else { self.pause(term) }
+    }
+
+    fn pause(&self, term: &LeaderTerm) -> Duration {
+        // Tests use lifetimes of seconds, which must be kept, too.
+        let settings = &self.access.settings;
+        let settle = if settings.settle.is_zero() { ROUND_INTERVAL } else { settings.settle / 4 };
+        let usual =
+            ROUND_INTERVAL.min(settle).min(settings.ca_life / 60).max(Duration::from_millis(100));
+        term.until_due().map_or(usual, |due| due.min(usual))
+    }
+
+    /// Checks everything, and takes at most one step. Returns whether to check again at once,
+    /// because there may be a next step.
+    async fn round(&self, term: &mut LeaderTerm) -> Result<bool, CaError> {
+        let mut hooks = self.access.read_configurations().await?;
+        let CaSecret { authorities, metadata } = self.access.read_secret().await?;
+        let step = self.plan_step(&authorities, &hooks, term);
+        if self.take_step(step, &authorities, metadata).await? {
+            return Ok(true);
+        }
+
+        let kept = self.keep_bundles(&authorities.bundle(), &mut hooks, term).await;
+        term.update(authorities.next.as_ref(), &hooks);
+        kept?;
+
+        match KINDS.iter().zip(&hooks).find(|(_, hooks)| hooks.is_none()) {
+            None => Ok(false),
+            Some((kind, _)) => Err(CaError::NoConfiguration {
+                kind: kind.name,
+                name: self.access.settings.configuration.clone(),
+            }),
+        }
+    }
+
+    fn plan_step(
+        &self,
+        authorities: &StoredCas,
+        hooks: &[Option<WebhookConfiguration>; 2],
+        term: &LeaderTerm,
+    ) -> RotationStep {
+        let trusted: Vec<_> =
+            hooks.iter().flatten().flat_map(WebhookConfiguration::trusted).collect();
+        let settled =
+            term.trusted_since.is_some_and(|since| since.elapsed() >= self.access.settings.settle);
+        CaObservation { authorities, trusted: &trusted, settled, now: SystemTime::now() }.step()
+    }
+
+    /// Writes the result of a step to the Secret. Returns whether the Secret has changed.
+    async fn take_step(
+        &self,
+        step: RotationStep,
+        authorities: &StoredCas,
+        metadata: Option<ObjectMeta>,
+    ) -> Result<bool, CaError> {
+        let life = self.access.settings.ca_life;
+        let event = match &step {
+            RotationStep::Keep => return Ok(false),
+            RotationStep::Begin => "a CA was made, and signs",
+            RotationStep::Announce(_) => {
+                "a new CA was made: it is announced in the webhook configurations, and signs later"
+            }
+            RotationStep::Promote => "the new CA signs from now on",
+            RotationStep::Forget(_) => "a CA has expired, and is trusted no more",
+        };
+
+        let promotes = step == RotationStep::Promote;
+        let Some(written) =
+            step.applied(authorities, || WebhookCa::make(SystemTime::now(), life))?
+        else {
+            return Ok(false);
+        };
+
+        self.access.write_secret(&written, metadata).await?;
+        self.status.metrics.rotations.inc_by(u64::from(promotes));
+        tracing::info!(secret = %self.access.settings.secret, "{event}");
+        Ok(true)
+    }
+
+    /// Repairs the bundles that differ. An error for one configuration doesn't prevent the repair
+    /// of the other.
+    async fn keep_bundles(
+        &self,
+        bundle: &str,
+        hooks: &mut [Option<WebhookConfiguration>; 2],
+        term: &mut LeaderTerm,
+    ) -> Result<(), CaError> {
+        term.due = None;
+        let mut kept = Ok(());
+        for (index, kind) in KINDS.into_iter().enumerate() {
+            let Some(found) = hooks.get_mut(index).and_then(Option::as_mut) else { continue };
+            if !found.all_have_bundle(bundle) {
+                let repaired = self.repair(index, kind, bundle, found, term).await;
+                kept = kept.and(repaired);
+            }
+        }
+
+        kept
+    }
+
+    async fn repair(
+        &self,
+        index: usize,
+        kind: ConfigurationKind,
+        bundle: &str,
+        found: &mut WebhookConfiguration,
+        term: &mut LeaderTerm,
+    ) -> Result<(), CaError> {
+        let Some(repairs) = term.repairs.get_mut(index) else { return Ok(()) };
+        let Some(applied) = term.applied.get_mut(index) else { return Ok(()) };
+
+        let now = Instant::now();
+        let overwritten = applied.as_ref().is_some_and(|applied| *applied != found.fingerprint());
+        if overwritten && repairs.due(now) > now {
+            let due = repairs.due(now);
+            term.due = Some(term.due.map_or(due, |other| other.min(due)));
+            return Err(CaError::BundleConflict {
+                kind: kind.name,
+                name: self.access.settings.configuration.clone(),
+                writer: describe_writer(found),
+            });
+        }
+
+        let after = self.access.apply_bundle(kind, found, bundle).await?;
+        if overwritten {
+            self.status.metrics.repairs.inc();
+            let repeat = repairs.repaired(now);
+            let note = self.describe_overwrite(kind, found, repeat);
+            tracing::warn!("{note}");
+            self.access.publish_event(kind, &found.uid, note).await;
+        } else {
+            tracing::info!(kind = kind.name, name = %self.access.settings.configuration, "CA bundle applied");
+        }
+
+        *applied = Some(after.fingerprint());
+        *found = after;
+        Ok(())
+    }
+
+    fn describe_overwrite(
+        &self,
+        kind: ConfigurationKind,
+        found: &WebhookConfiguration,
+        repeat: bool,
+    ) -> String {
+        let often = if repeat {
+            ", again and again: the next repairs are made later and later"
+        } else {
+            ""
+        };
+        let name = &self.access.settings.configuration;
+        format!(
+            "clientConfig.caBundle of {} {name:?} was overwritten by {} and restored{often}; that \
+             client must leave the field alone",
+            kind.name,
+            describe_writer(found)
+        )
+    }
+}
+
+/// Names the client that has overwritten a CA bundle.
+fn describe_writer(hooks: &WebhookConfiguration) -> String {
+    hooks.writer().unwrap_or_else(|| "a client that removed it".to_owned())
+}
+
+impl LeaderTerm {
+    /// Returns how long until a delayed repair is due. Returns `None` if no repair is delayed, or
+    /// if the repair is overdue.
+    fn until_due(&self) -> Option<Duration> {
+        self.due?.checked_duration_since(Instant::now()).filter(|wait| !wait.is_zero())
+    }
+
+    /// Updates since when the next CA has been trusted. Ignores configurations that don't exist.
+    fn update(&mut self, next: Option<&WebhookCa>, hooks: &[Option<WebhookConfiguration>; 2]) {
+        let trusted = next.is_some_and(|next| {
+            hooks.iter().flatten().all(|hooks| hooks.all_trust(&next.certificate))
+        });
+        self.trusted_since = trusted.then(|| self.trusted_since.unwrap_or_else(Instant::now));
+
+        // If the configuration is created again, the missing bundle must not be reported as
+        // overwritten.
+        for (applied, hooks) in self.applied.iter_mut().zip(hooks) {
+            if hooks.is_none() {
+                *applied = None;
+            }
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Every replica's task: signs the replica's own leaf certificate, and renews the certificate in
+//! time.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::access::{Access, CaError};
+use super::authority::{Certificate, Leaf, WebhookCa, two_thirds};
+use super::hooks::{KINDS, WebhookConfiguration};
+use super::status::{CaTask, Status};
+use crate::base::kubernetes::Backoff;
+use crate::base::pki::Validity;
+
+/// How often the replica checks the wall clock and the Secret.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Signs this replica's leaf certificates.
+pub struct Leaves<F> {
+    access: Access,
+    status: Arc<Status>,
+    serve: F,
+    /// Validity of the served certificate, and the CA that signed the certificate.
+    served: Option<(Validity, Certificate)>,
+    /// Whether the configurations have been seen to trust the signing CA.
+    trusted: bool,
+}
+
+/// What to do with the leaf certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LeafAction {
+    Keep,
+    Renew,
+    /// Renew the leaf with another CA than before.
+    Replace,
+}
+
+impl<F: FnMut(Leaf) + Send> Leaves<F> {
+    /// Creates the signer, which calls `serve` with each new leaf certificate.
+    pub fn new(access: Access, status: Arc<Status>, serve: F) -> Self {
+        Self { access, status, serve, served: None, trusted: false }
+    }
+
+    /// Runs until `stop` is cancelled.
+    pub async fn run(mut self, stop: CancellationToken) -> io::Result<()> {
+        let mut backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
+        while let Some(result) = stop.run_until_cancelled(Box::pin(self.reconcile())).await {
+            let wait = match &result {
+                Err(_) if !self.trusted => backoff.failed(),
+                _ => self.pause(),
+            };
+            let fault = result.unwrap_or_else(|problem| Some(problem.to_string()));
+            self.status.set_fault(CaTask::Leaf, fault);
+            stop.run_until_cancelled(sleep(wait)).await;
+        }
+
+        Ok(())
+    }
+
+    fn pause(&self) -> Duration {
+        CHECK_INTERVAL.min(self.access.settings.leaf_life / 20).max(Duration::from_millis(100))
+    }
+
+    /// Checks the clock, the Secret and the configurations, and serves a new leaf certificate if
+    /// one is due. Returns a problem that needs attention although the reconciliation succeeded.
+    async fn reconcile(&mut self) -> Result<Option<String>, CaError> {
+        let now = SystemTime::now();
+        let authorities = self.access.read_secret().await?.authorities;
+        let Some(current) = authorities.current else {
+            return Err(if authorities.next.is_some() {
+                CaError::CaOnlyAnnounced
+            } else {
+                CaError::NoCa
+            });
+        };
+
+        let hooks = self.access.read_configurations().await;
+        let action = decide_action(self.served.as_ref(), &current.certificate, now);
+        if action != LeafAction::Keep {
+            self.sign(&current, action, hooks.as_ref().ok(), now)?;
+        }
+
+        let hooks = hooks?;
+        self.check_trust(&current.certificate, &hooks)?;
+        self.trusted = true;
+        self.status.mark_trusted();
+        Ok(current.certificate.validity.has_not_begun(now).then(|| {
+            "the CA begins in the future: this machine's clock is behind, or the one of who made \
+             it is ahead"
+                .to_owned()
+        }))
+    }
+
+    fn sign(
+        &mut self,
+        current: &WebhookCa,
+        action: LeafAction,
+        hooks: Option<&[Option<WebhookConfiguration>; 2]>,
+        now: SystemTime,
+    ) -> Result<(), CaError> {
+        if current.certificate.validity.has_expired(now) {
+            return Err(CaError::CaExpired);
+        }
+
+        let serves_valid =
+            self.served.as_ref().is_some_and(|(validity, _)| !validity.has_expired(now));
+        let distrusted =
+            hooks.is_none_or(|hooks| find_distrusting(hooks, &current.certificate).is_some());
+        if action == LeafAction::Replace && serves_valid && distrusted {
+            return Err(CaError::NewCaUntrusted);
+        }
+
+        let settings = &self.access.settings;
+        let name = format!("{}.{}.svc", settings.service, settings.namespace);
+        let leaf = current.sign(&name, now, settings.leaf_life)?;
+        tracing::info!(%name, not_after = leaf.validity.not_after, "leaf signed");
+        self.served = Some((leaf.validity, current.certificate.clone()));
+        (self.serve)(leaf);
+        self.status.metrics.leaves.inc();
+        self.status.metrics.ca_not_after.set(current.certificate.validity.not_after);
+        Ok(())
+    }
+
+    fn check_trust(
+        &self,
+        current: &Certificate,
+        hooks: &[Option<WebhookConfiguration>; 2],
+    ) -> Result<(), CaError> {
+        let signer = self.served.as_ref().map_or(current, |(_, signer)| signer);
+        match find_distrusting(hooks, signer) {
+            None => Ok(()),
+            Some(kind) => Err(CaError::ReplicaUntrusted {
+                kind,
+                name: self.access.settings.configuration.clone(),
+            }),
+        }
+    }
+}
+
+/// Returns the kind of the first existing configuration that doesn't trust a CA.
+fn find_distrusting(
+    hooks: &[Option<WebhookConfiguration>; 2],
+    authority: &Certificate,
+) -> Option<&'static str> {
+    let found = KINDS
+        .iter()
+        .zip(hooks)
+        .find(|(_, hooks)| hooks.as_ref().is_some_and(|hooks| !hooks.all_trust(authority)));
+    found.map(|(kind, _)| kind.name)
+}
+
+fn decide_action(
+    served: Option<&(Validity, Certificate)>,
+    current: &Certificate,
+    now: SystemTime,
+) -> LeafAction {
+    match served {
+        None => LeafAction::Renew,
+        Some((_, signer)) if signer != current => LeafAction::Replace,
+        // After the clock was set back, the leaf certificate may not be valid yet.
+        Some((validity, _)) if now >= two_thirds(*validity) || validity.has_not_begun(now) => {
+            LeafAction::Renew
+        }
+        Some(_) => LeafAction::Keep,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::pki::managed::authority::from_unix_seconds;
+
+    #[test]
+    fn leaf_is_due_at_two_thirds_or_with_new_ca() {
+        let life = Duration::from_mins(150);
+        let made = from_unix_seconds(1_000_000);
+        let ca = WebhookCa::make(made, life * 9).unwrap();
+        let other = WebhookCa::make(made, life * 9).unwrap().certificate;
+        let leaf = ca.sign("warden.shop.svc", made, life).unwrap();
+        let served = (leaf.validity, ca.certificate.clone());
+
+        assert_eq!(decide_action(None, &ca.certificate, made), LeafAction::Renew);
+        for (second, expected) in [
+            (0, LeafAction::Keep),
+            (5999, LeafAction::Keep),
+            (6000, LeafAction::Renew),
+            (99_999, LeafAction::Renew),
+        ] {
+            let now = made + Duration::from_secs(second);
+            assert_eq!(decide_action(Some(&served), &ca.certificate, now), expected, "{second}");
+        }
+
+        assert_eq!(
+            decide_action(Some(&served), &ca.certificate, made - Duration::from_secs(3601)),
+            LeafAction::Renew
+        );
+        assert_eq!(decide_action(Some(&served), &other, made), LeafAction::Replace);
+    }
+}

@@ -1,0 +1,14 @@
+//! Creates and checks the CAs and certificates of the admission server and of etcd clusters.
+
+pub(crate) mod check;
+pub(crate) mod cluster;
+mod files;
+mod found;
+mod inspect;
+mod issue;
+pub(crate) mod managed;
+mod store;
+
+pub(crate) use files::{CertsError, Done, Files};
+pub(crate) use inspect::{Validity, fingerprints, is_automatic, issuer, names, parse, validity};
+pub use store::ensure;

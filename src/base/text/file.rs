@@ -1,0 +1,65 @@
+//! Reads the text files that users give, also as Windows PowerShell saves them.
+
+use std::path::Path;
+use std::{fs, io, mem};
+
+use zeroize::Zeroizing;
+
+/// The text of a file in UTF-8, or in UTF-16 with a byte order mark, without that mark. The text
+/// may be a secret, so no copy stays in freed memory.
+pub(crate) struct FileText {
+    text: Zeroizing<String>,
+    has_invalid_bytes: bool,
+}
+
+impl FileText {
+    /// Reads and decodes a file.
+    pub(crate) fn read(path: &Path) -> io::Result<Self> {
+        Ok(Self::decode(&Zeroizing::new(fs::read(path)?)))
+    }
+
+    /// Decodes the content of a file.
+    pub(crate) fn decode(bytes: &[u8]) -> Self {
+        let (text, _, has_invalid_bytes) = encoding_rs::UTF_8.decode(bytes);
+        Self { text: Zeroizing::new(text.into_owned()), has_invalid_bytes }
+    }
+
+    /// Returns the text, or fails if a byte is invalid. A password with a replaced byte would be
+    /// another password.
+    pub(crate) fn exact(self) -> io::Result<String> {
+        if self.has_invalid_bytes {
+            let why = "the text isn't UTF-8, or UTF-16 with a byte order mark: save it as UTF-8";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+        }
+        Ok(self.lossy())
+    }
+
+    /// Returns the text with U+FFFD for invalid bytes. That is what kubectl makes of a manifest,
+    /// and PEM allows any bytes between its sections.
+    pub(crate) fn lossy(mut self) -> String {
+        mem::take(&mut *self.text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::text::testing::saved_by_powershell;
+
+    #[test]
+    fn byte_order_mark_chooses_the_encoding() {
+        for bytes in saved_by_powershell("größe\n") {
+            assert_eq!(FileText::decode(&bytes).exact().unwrap(), "größe\r\n");
+        }
+        assert_eq!(FileText::decode(b"\xfe\xff\0a").exact().unwrap(), "a");
+        assert_eq!(FileText::decode("ä\u{fffd}".as_bytes()).exact().unwrap(), "ä\u{fffd}");
+    }
+
+    #[test]
+    fn invalid_bytes_are_replaced_only_on_request() {
+        for bytes in [&b"a\xfc"[..], b"\xff\xfea\0b", b"\xff\xfea\0\0\xd8"] {
+            assert!(FileText::decode(bytes).exact().is_err(), "{bytes:?}");
+            assert_eq!(FileText::decode(bytes).lossy(), "a\u{fffd}", "{bytes:?}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Removes credentials from URLs, and defines the marks that replace removed values.
+
+mod malformed;
+mod urls;
+
+use std::borrow::Cow;
+
+use crate::base::text::replace_ranges;
+use malformed::find_suspect_end;
+pub(crate) use malformed::is_plain_url;
+pub(crate) use urls::without_credentials;
+
+/// Replaces a value.
+pub(crate) const REMOVED: &str = "(removed)";
+/// Replaces a stored value that an update changes, so that the two still differ.
+pub(crate) const REMOVED_OLD: &str = "(removed-old)";
+
+/// Whether a text is a mark.
+pub(crate) fn is_mark(text: &str) -> bool {
+    [REMOVED, REMOVED_OLD].contains(&text)
+}
+
+/// Whether a key says that its value is a credential.
+pub(crate) fn names_credential(key: &str) -> bool {
+    const WORDS: [&str; 8] =
+        ["pass", "pwd", "token", "secret", "credential", "apikey", "accesskey", "privatekey"];
+
+    let mut key = key.to_ascii_lowercase();
+    key.retain(|character| !matches!(character, '-' | '_'));
+    WORDS.iter().any(|word| key.contains(word))
+}
+
+/// Replaces the credentials of the URLs in a manifest's value by `mark`. Returns `None` if there
+/// are none. A URL keeps its form, so that rules still find a user or a query in it.
+/// `is_url_field` is whether the value's field takes only a URL.
+pub(crate) fn without_url_credentials(
+    value: &str,
+    is_url_field: bool,
+    mark: &str,
+) -> Option<String> {
+    if is_url_field && is_plain_url(value) {
+        return None;
+    }
+
+    let mut clean = replace_ranges(value, &urls::find_in_value(value), mark);
+    if let Some(start) = find_suspect_end(&clean, is_url_field) {
+        clean.to_mut().replace_range(start.., mark);
+    }
+
+    match clean {
+        Cow::Borrowed(_) => None,
+        Cow::Owned(clean) => Some(clean),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn url_keeps_its_form_and_is_cleaned_once() {
+        for (url, clean) in [
+            ("https://me:x@host:1/path?sig=x", "https://(removed)@host:1/path?(removed)"),
+            ("me:x@host:1", "(removed)@host:1"),
+        ] {
+            assert_eq!(without_url_credentials(url, true, REMOVED).as_deref(), Some(clean));
+            assert_eq!(without_url_credentials(clean, true, REMOVED), None);
+        }
+    }
+}

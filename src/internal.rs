@@ -1,0 +1,117 @@
+//! What the program's `main`, its tests, benchmarks and fuzzers need beyond the library. Anything
+//! here may change in any release.
+
+pub use crate::cli::run;
+
+pub mod admission {
+    pub use crate::webhook::admission::outcome::{review_with_stored, timed_out};
+    pub use crate::webhook::admission::stored::{Asked, Lookup, Stored};
+}
+
+pub mod agent {
+    pub use crate::agent::etcd::tls::Paths;
+    pub use crate::agent::process::settings::{METRICS_PORT, Settings, StartMode};
+    pub use crate::agent::volume::record::{MembershipState, Record, RecordFile, RecordState};
+}
+
+pub mod audit {
+    pub use crate::webhook::audit::{Format, Rotation, Target};
+}
+
+pub mod backup {
+    pub use crate::backup::cipher::{NoKey, Opener};
+    pub use crate::backup::object::{Note, Object, Part};
+    pub use crate::backup::part::PartContent;
+    pub use crate::backup::snapshot::{Check, Metadata};
+    pub use crate::backup::tools::Tools;
+}
+
+pub mod controller {
+    pub use crate::controller::render::{Installation, Rendered, Target, render_for};
+    pub use crate::controller::status::why_ignored;
+    pub use crate::controller::{Etcd, Kind, Metrics, conditions};
+}
+
+pub mod crd {
+    pub use crate::etcd::crd::cel::validations;
+    pub use crate::etcd::crd::{
+        BOUNDS, Enforcement, Strength, TYPE_RULE, definition, fill_in, schema,
+    };
+}
+
+pub mod etcd {
+    pub use crate::etcd::annotations::ANNOTATIONS;
+    pub use crate::etcd::backup_place::BackupPlace;
+    pub use crate::etcd::release::{Minor, Release};
+    pub use crate::etcd::resource::status::OwnedCondition;
+}
+
+pub mod etcd_client {
+    pub use crate::etcd_client::Endpoint;
+    pub use crate::etcd_client::endpoint::KeyHash;
+}
+
+pub mod kubernetes {
+    pub use crate::base::kubernetes::Cluster;
+}
+
+pub mod lease {
+    pub use crate::base::lease::Metrics;
+}
+
+pub mod lint {
+    pub use crate::lint::diagnostics::text::{Style, render};
+    pub use crate::lint::entries::entries;
+    pub use crate::lint::own::OWN;
+}
+
+pub mod managed {
+    pub use crate::base::pki::managed::{
+        Access, Keeper, Leaf, Leaves, Metrics, Settings, State, Status,
+    };
+}
+
+pub mod member {
+    pub use crate::base::member::format::{decode, encode};
+    pub use crate::base::member::{
+        Alarm, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, Config,
+        EVICTION_REQUEST, Endpoints, EtcdSettings, Eviction, EvictionRequest, Listed,
+        MEMBER_REPORT, MemberId, Owner, Progress, REMOVAL_REQUEST, RemovalRequest, Report,
+        RestoreRequest, Role, Scheme, SeenStarts, SnapshotRequest, Source, Starts, TASK_REQUEST,
+        Task, TaskRequest, TaskResult, TlsFiles, Usage, Volume, WaitReason, Waiting,
+    };
+}
+
+pub mod pb {
+    pub use crate::base::pb::backuppb::record::Content;
+    pub use crate::base::pb::backuppb::{Header, Mark, Record};
+    pub use crate::base::pb::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType};
+    pub use crate::base::pb::walpb::Entry;
+}
+
+pub mod pki {
+    pub use crate::base::pki::ensure;
+}
+
+pub mod rules {
+    pub use crate::rules::catalogue::{Check, Page, RULES, Rule, Section, WARNINGS, ids};
+}
+
+pub mod server {
+    pub use crate::webhook::server::{
+        Addresses, Attached, Audit, CertificateHandle, Clients, Config, Limits, Rules, RunError,
+        Server, Shutdown, Source, Tls, TlsVersion, Validator,
+    };
+}
+
+pub mod settings {
+    pub use crate::etcd::settings::{Settings, entries, known};
+}
+
+pub mod stored_etcds {
+    pub use crate::webhook::stored_etcds::Metrics;
+}
+
+pub mod telemetry {
+    pub use crate::base::telemetry::register;
+}

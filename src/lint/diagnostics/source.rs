@@ -1,0 +1,129 @@
+//! A named text, with the lookup of lines and columns.
+
+use crate::lint::manifest::Span;
+
+/// Distance, in bytes, between positions whose number of preceding characters is stored. Thus a
+/// column in a line of a megabyte is found without counting the megabyte.
+const CHECKPOINT_BYTES: usize = 4096;
+
+/// A text with a name.
+#[derive(Clone, Debug)]
+pub struct Source {
+    /// The name as given: a path, or a name such as `<stdin>`.
+    pub name: String,
+    text: String,
+    /// Where each line begins.
+    lines: Vec<usize>,
+    /// Byte offsets, each with the number of characters before the offset.
+    checkpoints: Vec<(usize, usize)>,
+}
+
+/// A line and a column in a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position {
+    /// From 1.
+    pub line: usize,
+    /// From 1, in characters (Unicode code points).
+    pub column: usize,
+}
+
+/// A range of a text, in lines and columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Region {
+    /// The first character.
+    pub start: Position,
+    /// The position after the last character.
+    pub end: Position,
+}
+
+impl Source {
+    /// Returns a text with a name. Removes a byte order mark.
+    pub fn new(name: impl Into<String>, text: impl Into<String>) -> Self {
+        let mut text = text.into();
+        if text.starts_with('\u{feff}') {
+            text.drain(..'\u{feff}'.len_utf8());
+        }
+
+        let breaks = text.match_indices('\n').map(|(at, _)| at + 1);
+        let lines = std::iter::once(0).chain(breaks).collect();
+        let checkpoints = place_checkpoints(&text);
+        Self { name: name.into(), text, lines, checkpoints }
+    }
+
+    /// Returns the text.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns where a span begins and ends.
+    pub fn region(&self, span: Span) -> Region {
+        Region { start: self.position(span.start), end: self.position(span.end.max(span.start)) }
+    }
+
+    /// Returns the line and column of a byte.
+    pub fn position(&self, at: usize) -> Position {
+        let line = self.line_of(at);
+        let before = self.characters_before(at.min(self.text.len()));
+        let column = before.saturating_sub(self.characters_before(self.line_start(line)));
+        Position { line: line + 1, column: column + 1 }
+    }
+
+    fn characters_before(&self, at: usize) -> usize {
+        let known = self.checkpoints.partition_point(|(place, _)| *place <= at).saturating_sub(1);
+        let (place, before) = self.checkpoints.get(known).copied().unwrap_or_default();
+        before + self.text.get(place..at).unwrap_or_default().chars().count()
+    }
+
+    /// Returns the number of a byte's line, from 0.
+    pub(super) fn line_of(&self, at: usize) -> usize {
+        self.lines.partition_point(|start| *start <= at).saturating_sub(1)
+    }
+
+    /// Returns where a line begins. `line` counts from 0.
+    pub(super) fn line_start(&self, line: usize) -> usize {
+        self.lines.get(line).copied().unwrap_or(self.text.len())
+    }
+
+    /// Returns a line as a span without the line break. `line` counts from 0.
+    pub(crate) fn line(&self, line: usize) -> Span {
+        let start = self.line_start(line);
+        let text = Span::new(start, self.line_start(line + 1)).of(&self.text);
+        Span::new(start, start + text.trim_end_matches(['\n', '\r']).len())
+    }
+}
+
+fn place_checkpoints(text: &str) -> Vec<(usize, usize)> {
+    let mut checkpoints = vec![(0, 0)];
+    let mut at = 0;
+    let mut characters = 0;
+    while at + CHECKPOINT_BYTES < text.len() {
+        let next = text.floor_char_boundary(at + CHECKPOINT_BYTES);
+        characters += text.get(at..next).unwrap_or_default().chars().count();
+        at = next;
+        checkpoints.push((at, characters));
+    }
+    checkpoints
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_are_counted_in_characters_however_long_a_line_is() {
+        let line = "aä日😀".repeat(3 * CHECKPOINT_BYTES);
+        let source = Source::new("x", format!("short\n{line}\nä"));
+        let start = "short\n".len();
+        for (count, (at, _)) in line.char_indices().enumerate().step_by(997) {
+            assert_eq!(
+                source.position(start + at),
+                Position { line: 2, column: count + 1 },
+                "{at}"
+            );
+        }
+
+        let end = Position { line: 2, column: 4 * 3 * CHECKPOINT_BYTES + 1 };
+        assert_eq!(source.position(start + line.len()), end);
+        assert_eq!(source.position(usize::MAX), Position { line: 3, column: 2 });
+    }
+}

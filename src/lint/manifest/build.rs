@@ -1,0 +1,470 @@
+//! Builds values with positions from a parser's events.
+
+use super::node::{Child, Content, Node, Span};
+use super::{Comment, DEPTH_MAX, Document, Duplicate, REPLACE_VARIABLES, SyntaxError, scalar};
+use crate::base::text::quoted;
+use granit_parser::{
+    ErrorKind, Event, Options, Parser, ScalarStyle, StrInput, StructureStyle, Tag,
+};
+use std::collections::{BTreeMap, HashMap};
+use std::rc::Rc;
+
+/// Maximum number of values that aliases may add to a document. go-yaml begins to reject documents
+/// at this number.
+const ALIASED_MAX: usize = 400_000;
+/// Maximum length of the text that aliases may add to a file, in bytes. An API server accepts
+/// requests of 3 MiB.
+const ALIASED_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum number of keys, values and comments in a file, with those that aliases repeat. Each item
+/// takes up to 200 bytes.
+const VALUES_MAX: usize = 1_000_000;
+/// Maximum length of a key in JSON, in characters. YAML allows 1,024, and an annotation's key has
+/// at most 317.
+const JSON_KEY_MAX: usize = 64 * 1024;
+
+/// How much of a file's limits the documents have used so far.
+#[derive(Debug, Default)]
+pub(super) struct Budget {
+    values: usize,
+    /// Length of the text that aliases have repeated, in bytes.
+    repeated: usize,
+}
+
+impl Budget {
+    /// Whether a limit is exceeded, so that no further document is read.
+    pub(super) const fn is_exhausted(&self) -> bool {
+        self.values > VALUES_MAX || self.repeated > ALIASED_BYTES_MAX
+    }
+}
+
+/// What one document's text contains.
+pub(super) struct BuiltDocument {
+    /// The document, or `None` if there are only comments.
+    pub(super) document: Option<Document>,
+    /// Text after the document's end, which kubectl ignores.
+    pub(super) unread: Option<Span>,
+    /// The comments, if there is no document.
+    pub(super) loose: Vec<Comment>,
+}
+
+impl BuiltDocument {
+    /// Whether the document is neither a list nor a mapping.
+    pub(super) fn is_scalar(&self) -> bool {
+        let content = self.document.as_ref().map(|document| &document.root.node.content);
+        content.is_some_and(|content| matches!(content, Content::Scalar(_)))
+    }
+}
+
+/// Reads the document in a part of a text.
+pub(super) fn build(
+    text: &str,
+    chunk: Span,
+    budget: &mut Budget,
+) -> Result<BuiltDocument, SyntaxError> {
+    let mut builder = Builder::new(text, chunk, budget)?;
+    let root = builder.read_document()?;
+    let unread = match &root {
+        Some(root) => builder.read_rest(root)?,
+        None => None,
+    };
+
+    let Builder { comments, mut duplicates, .. } = builder;
+    duplicates.sort_by_key(|duplicate| duplicate.second);
+    let Some(node) = root else {
+        return Ok(BuiltDocument { document: None, unread, loose: comments });
+    };
+
+    let root = Child { key: None, alias: None, node };
+    Ok(BuiltDocument {
+        document: Some(Document { root, comments, duplicates }),
+        unread,
+        loose: Vec::new(),
+    })
+}
+
+struct Builder<'t> {
+    text: &'t str,
+    chunk: Span,
+    parser: Parser<'t, StrInput<'t>>,
+    anchors: HashMap<usize, Rc<Node>>,
+    comments: Vec<Comment>,
+    duplicates: Vec<Duplicate>,
+    /// Number of values read so far. Values that an alias repeats don't count.
+    written: usize,
+    budget: &'t mut Budget,
+}
+
+/// A parser event, with a position in the whole text.
+type SpannedEvent<'t> = (Event<'t>, Span);
+
+impl<'t> Builder<'t> {
+    fn new(text: &'t str, chunk: Span, budget: &'t mut Budget) -> Result<Self, SyntaxError> {
+        let part = chunk.of(text);
+        if let Some((at, character)) =
+            part.char_indices().find(|(_, character)| is_forbidden(*character))
+        {
+            let message =
+                format!("control character U+{:04X} can't stand in YAML", u32::from(character));
+            return Err(SyntaxError::at(text, chunk.start + at, message));
+        }
+
+        Ok(Self {
+            text,
+            chunk,
+            parser: Parser::new_from_str_with_options(part, parser_options(super::is_json(part))),
+            anchors: HashMap::new(),
+            comments: Vec::new(),
+            duplicates: Vec::new(),
+            written: 0,
+            budget,
+        })
+    }
+
+    /// Returns the next event that isn't a comment.
+    fn next_event(&mut self) -> Result<SpannedEvent<'t>, SyntaxError> {
+        loop {
+            let next = self
+                .parser
+                .next_event()
+                .unwrap_or_else(|| Ok((Event::StreamEnd, granit_parser::Span::default())));
+            let (event, place) = next.map_err(|error| self.scan_error(&error))?;
+            let bytes = place.byte_range().unwrap_or_default();
+            let span = Span::new(self.chunk.start + bytes.start, self.chunk.start + bytes.end);
+
+            match event {
+                _ if self.budget.values > VALUES_MAX => return Err(self.too_many_values(span)),
+                Event::Comment(text, _) => {
+                    self.budget.values += 1;
+                    self.comments.push(Comment { span, text: text.into_owned() });
+                }
+                event => return Ok((event, span)),
+            }
+        }
+    }
+
+    fn too_many_values(&self, at: Span) -> SyntaxError {
+        let message = format!("the file has more than {VALUES_MAX} keys, values and comments");
+        SyntaxError::at(self.text, at.start, message).with_help("split it into several files")
+    }
+
+    fn scan_error(&self, error: &granit_parser::ScanError) -> SyntaxError {
+        let at = self.chunk.start + error.marker().byte_offset().unwrap_or_default();
+        let found = match error.kind() {
+            ErrorKind::UnknownAnchor => unknown_anchor(self.text, at),
+            ErrorKind::RecursionLimitExceeded => SyntaxError::too_deep(self.text, at),
+            _ => SyntaxError::at(self.text, at, error.info()),
+        };
+
+        let is_tab = self.text.get(..at).is_some_and(|before| before.ends_with('\t'));
+        let is_tab = is_tab || found.span.of(self.text) == "\t";
+        let spaces = is_tab.then(|| "indent with spaces".to_owned());
+        let help =
+            self.template_help(at).or(spaces).or(found.help).or_else(|| self.directive_help());
+        SyntaxError { help, ..found }
+    }
+
+    /// Returns help for a directive. kubectl splits the text at `---`, and so reads a directive as
+    /// a separate document, and fails.
+    fn directive_help(&self) -> Option<String> {
+        let line = self.chunk.of(self.text).trim_start().lines().next()?;
+        line.starts_with('%')
+            .then(|| format!("remove {}: kubectl takes no such line", quoted(line.trim_end())))
+    }
+
+    /// Returns the value of the first document.
+    fn read_document(&mut self) -> Result<Option<Rc<Node>>, SyntaxError> {
+        loop {
+            match self.next_event()? {
+                (Event::StreamStart | Event::DocumentStart(..), _) => {}
+                (Event::StreamEnd, _) => return Ok(None),
+                (event, span) => {
+                    self.check_no_tab_before(span)?;
+                    return self.read_child(event, span, None).map(|child| Some(child.node));
+                }
+            }
+        }
+    }
+
+    /// Returns an error if a tab indents the first line of a block. The parser reports this only
+    /// for the other lines.
+    fn check_no_tab_before(&self, first: Span) -> Result<(), SyntaxError> {
+        let before = Span::new(self.chunk.start, first.start).of(self.text);
+        let indentation = before.rsplit('\n').next().unwrap_or_default();
+        let is_json = Span::new(first.start, self.chunk.end).of(self.text).starts_with(['{', '[']);
+        match indentation.find('\t') {
+            Some(tab) if !is_json => {
+                let at = first.start - indentation.len() + tab;
+                Err(SyntaxError::at(self.text, at, "a tab can't indent a block".to_owned()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns what follows the end of the document, if anything does.
+    fn read_rest(&mut self, root: &Node) -> Result<Option<Span>, SyntaxError> {
+        let start = loop {
+            match self.next_event() {
+                Ok((Event::DocumentEnd, _)) => {}
+                Ok((Event::StreamEnd, _)) => return Ok(None),
+                Ok((_, span)) => break span.start,
+                // Mostly `name value` instead of `name: value`. The parser reads such a line as a
+                // whole document, but not as an object.
+                Err(error)
+                    if !is_object(root) && !self.is_ended(root.span.end, error.span.start) =>
+                {
+                    return Err(error);
+                }
+                Err(error) => break error.span.start,
+            }
+        };
+        let rest = Span::new(start, self.chunk.end).trim_end(self.text);
+        Ok((!rest.is_empty()).then_some(rest))
+    }
+
+    /// Whether a line between two positions ends the document.
+    fn is_ended(&self, from: usize, to: usize) -> bool {
+        let between = self.text.get(from..to).unwrap_or_default();
+        between.lines().skip(1).any(|line| line.starts_with("..."))
+    }
+
+    fn read_child(
+        &mut self,
+        event: Event<'t>,
+        span: Span,
+        key: Option<Span>,
+    ) -> Result<Child, SyntaxError> {
+        self.written += 1;
+        self.budget.values += 1;
+        if let Event::Alias(id) = event {
+            let node = self.anchors.get(&id).cloned();
+            let node =
+                node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
+            self.budget.repeated += node.bytes;
+            self.budget.values += node.size;
+            return self.check_limits(Child { key, alias: Some(span), node });
+        }
+
+        let anchor = event.anchor_id();
+        let node = Rc::new(match event {
+            Event::Scalar(text, style, _, tag) => {
+                self.read_scalar(&text, style, tag.as_deref(), span)?
+            }
+            Event::SequenceStart(style, ..) => self.read_list(style, span)?,
+            Event::MappingStart(style, ..) => self.read_object(style, span)?,
+            _ => return Err(SyntaxError::new(span, "no value stands here")),
+        });
+
+        if let Some(id) = anchor {
+            self.anchors.insert(id, Rc::clone(&node));
+        }
+        self.check_limits(Child { key, alias: None, node })
+    }
+
+    fn check_limits(&self, child: Child) -> Result<Child, SyntaxError> {
+        let place = child.place();
+
+        if child.node.depth > DEPTH_MAX {
+            return Err(SyntaxError::too_deep(self.text, place.start));
+        }
+        if child.node.size.saturating_sub(self.written) > ALIASED_MAX {
+            let help = "kubectl rejects that too: use fewer aliases of values that contain aliases";
+            let message = format!("aliases repeat more than {ALIASED_MAX} values");
+            return Err(SyntaxError::at(self.text, place.start, message).with_help(help));
+        }
+        if self.budget.repeated > ALIASED_BYTES_MAX {
+            let help = "no API server accepts such an object: use fewer aliases of long values";
+            let message =
+                format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20);
+            return Err(SyntaxError::at(self.text, place.start, message).with_help(help));
+        }
+        if self.budget.values > VALUES_MAX {
+            return Err(self.too_many_values(place));
+        }
+
+        Ok(child)
+    }
+
+    fn read_scalar(
+        &self,
+        text: &str,
+        style: ScalarStyle,
+        tag: Option<&Tag>,
+        span: Span,
+    ) -> Result<Node, SyntaxError> {
+        // The parser returns `~` for a missing value.
+        let text = if span.is_empty() && style == ScalarStyle::Plain { "" } else { text };
+        let value = scalar::resolve(text, style, tag)
+            .map_err(|error| SyntaxError::new(span, &error.to_string()))?;
+        Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), true))
+    }
+
+    fn read_list(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
+        let mut items = Vec::new();
+        loop {
+            let (event, span) = self.next_event()?;
+            if matches!(event, Event::SequenceEnd) {
+                let covered = collection_span(style, start, span, items.last(), self.text);
+                items.shrink_to_fit();
+                return Ok(Node::new(covered, Content::List(items), style == StructureStyle::Flow));
+            }
+            items.push(self.read_child(event, span, None)?);
+        }
+    }
+
+    fn read_object(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
+        let mut mapping = Mapping::default();
+        loop {
+            let (event, key) = self.next_event()?;
+            if matches!(event, Event::MappingEnd) {
+                let covered = collection_span(style, start, key, mapping.last.as_ref(), self.text);
+                self.duplicates.append(&mut mapping.duplicates);
+                let content = Content::Object(mapping.fields.into_iter().collect());
+                return Ok(Node::new(covered, content, style == StructureStyle::Flow));
+            }
+
+            let is_merge = matches!(&event, Event::Scalar(text, style, _, tag)
+                if scalar::is_merge(text, *style, tag.as_deref()));
+            let name = if is_merge { None } else { Some(self.read_key(event, key)?) };
+            let (event, span) = self.next_event()?;
+            let value = self.read_child(event, span, Some(key))?;
+            mapping.last = Some(value.clone());
+
+            match name {
+                Some(name) => mapping.insert(name, value, key),
+                None => mapping.merge_from(&value, key)?,
+            }
+        }
+    }
+
+    fn read_key(&mut self, event: Event<'t>, span: Span) -> Result<String, SyntaxError> {
+        let child = self.read_child(event, span, None)?;
+        let place = child.place();
+        scalar::key_to_text(child.node.value()).map_err(|error| SyntaxError {
+            span: place,
+            message: error.to_string(),
+            help: self.template_help(place.start),
+        })
+    }
+
+    /// Returns help for templates, because most text that isn't YAML is a template for YAML.
+    fn template_help(&self, at: usize) -> Option<String> {
+        let before = self.text.get(..at).unwrap_or_default();
+        let start = before.rfind('\n').map_or(0, |line_break| line_break + 1);
+        let line = self.text.get(start..).and_then(|rest| rest.lines().next()).unwrap_or_default();
+        if line.contains("{{") {
+            let help = "this is a Helm template: lint the result with `helm template . | \
+                        etcd-warden lint -`";
+            Some(help.to_owned())
+        } else if line.contains("${") {
+            Some(format!("this has a variable: {REPLACE_VARIABLES}"))
+        } else {
+            None
+        }
+    }
+}
+
+fn is_object(node: &Node) -> bool {
+    matches!(node.content, Content::Object(_))
+}
+
+/// Returns the error for an alias without an anchor. Such an alias is often a text that was meant
+/// to begin with `*`.
+fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
+    let rest = text.get(at + 1..).unwrap_or_default();
+    let is_end = |character: char| character.is_whitespace() || ",[]{}".contains(character);
+    let name = rest.split(is_end).next().unwrap_or_default();
+    let span = Span::new(at, at + 1 + name.len());
+    let name = quoted(name).trim_matches('"').to_owned();
+
+    SyntaxError {
+        span,
+        message: format!("no anchor &{name} stands before this alias in its document"),
+        help: Some(format!(
+            "write &{name} before the value that is meant, or \"*{name}\" in quotes where a text \
+             is meant"
+        )),
+    }
+}
+
+/// A mapping that is being read.
+#[derive(Default)]
+struct Mapping {
+    fields: BTreeMap<String, Child>,
+    /// Keys of the mapping itself, without merged keys, each with a position.
+    own: HashMap<String, Span>,
+    duplicates: Vec<Duplicate>,
+    last: Option<Child>,
+}
+
+impl Mapping {
+    /// Adds a field. If a key is repeated, the last value counts.
+    fn insert(&mut self, name: String, value: Child, key: Span) {
+        if let Some(first) = self.own.insert(name.clone(), key) {
+            self.duplicates.push(Duplicate { name: name.clone(), first, second: key });
+        }
+        self.fields.insert(name, value);
+    }
+
+    /// Adds the fields of a merge. Adds the later mappings of a list first, so that the earlier
+    /// ones take precedence. As for kubectl, merged fields replace the fields that the mapping
+    /// itself has before the merge.
+    fn merge_from(&mut self, value: &Child, key: Span) -> Result<(), SyntaxError> {
+        let wrong =
+            || SyntaxError::new(value.place(), "\"<<\" takes a mapping, or a list of mappings");
+        match &value.node.content {
+            Content::Object(fields) => self.merge_fields(fields, value.alias, key),
+            Content::List(items) if value.alias.is_none() => {
+                for item in items.iter().rev() {
+                    let Content::Object(fields) = &item.node.content else { return Err(wrong()) };
+                    self.merge_fields(fields, item.alias, key);
+                }
+            }
+            Content::List(_) | Content::Scalar(_) => return Err(wrong()),
+        }
+
+        Ok(())
+    }
+
+    fn merge_fields(&mut self, fields: &[(String, Child)], alias: Option<Span>, key: Span) {
+        for (name, field) in fields {
+            if let Some(first) = self.own.get(name) {
+                self.duplicates.push(Duplicate { name: name.clone(), first: *first, second: key });
+            }
+            let field = Child { alias: alias.or(field.alias), ..field.clone() };
+            self.fields.insert(name.clone(), field);
+        }
+    }
+}
+
+/// Returns the span of a collection. The span includes the brackets of a flow collection; a block
+/// ends with the last value.
+fn collection_span(
+    style: StructureStyle,
+    start: Span,
+    end: Span,
+    last: Option<&Child>,
+    text: &str,
+) -> Span {
+    if style == StructureStyle::Flow {
+        return Span::new(start.start, end.end);
+    }
+    let end = last.map_or(end.end, |last| last.place().end);
+    Span::new(start.start, end.max(start.start)).trim_end(text)
+}
+
+/// Whether go-yaml rejects a character everywhere, even in quotes.
+fn is_forbidden(character: char) -> bool {
+    matches!(character, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{7f}'..='\u{84}'
+        | '\u{86}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}')
+}
+
+fn parser_options(is_json: bool) -> Options {
+    granit_parser::options! {
+        simple_key_max_lookahead: if is_json { JSON_KEY_MAX } else { 1024 },
+        // Comments at the top of a file can exceed the default, and the buffered text is in memory
+        // anyway.
+        max_buffered_comment_events: usize::MAX,
+        flow_nesting_limit: DEPTH_MAX,
+        block_nesting_limit: DEPTH_MAX,
+    }
+}

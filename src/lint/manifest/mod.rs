@@ -1,0 +1,156 @@
+//! Reads manifests as kubectl does, and keeps the position of every value.
+//!
+//! [`read`] splits the text of a file into documents. A document returns the whole value as JSON,
+//! and the position of the value at a JSON pointer or a Kubernetes field path. This module is pure,
+//! and only turns text into documents and errors.
+//!
+//! kubectl reads manifests with `k8s.io/apimachinery/pkg/util/yaml` and `sigs.k8s.io/yaml`, which
+//! is based on go-yaml v2. A table in the tests contains these libraries' results for unusual
+//! texts. `docs/lint-reference.md` lists the differences.
+
+mod build;
+mod conflict;
+mod encoding;
+mod locate;
+mod node;
+mod scalar;
+mod stream;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use encoding::{Encrypted, decode, is_git_crypt};
+pub use locate::Location;
+pub(crate) use locate::Part;
+pub use node::Span;
+
+/// What to do with a manifest that contains variables.
+pub(crate) const REPLACE_VARIABLES: &str =
+    "lint the result of the tool that replaces it, such as envsubst or flux build";
+
+use node::Child;
+
+/// Maximum nesting of lists and mappings, which is also the server's limit.
+const DEPTH_MAX: usize = 128;
+
+/// What a file contains.
+#[derive(Debug, Default)]
+pub(crate) struct File {
+    /// The documents that could be read.
+    pub documents: Vec<Document>,
+    /// Why the other documents could not be read.
+    pub errors: Vec<SyntaxError>,
+    /// Text after the end of a document (`...`), which kubectl ignores silently.
+    pub unread: Vec<Span>,
+    /// Comments between two `---` without a document.
+    pub loose: Vec<Comment>,
+}
+
+/// One document.
+#[derive(Debug)]
+pub(crate) struct Document {
+    root: Child,
+    /// The document's comments, in order.
+    pub comments: Vec<Comment>,
+    /// Keys that occur twice in one mapping, in the order of the second occurrence.
+    pub duplicates: Vec<Duplicate>,
+}
+
+/// A comment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Comment {
+    /// The comment's position, including `#`.
+    pub span: Span,
+    /// The comment's text, without `#`.
+    pub text: String,
+}
+
+/// A key that occurs twice in one mapping. The second value counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Duplicate {
+    /// The key.
+    pub name: String,
+    /// Position of the first occurrence.
+    pub first: Span,
+    /// Position of the second occurrence, or of the merge that adds the key.
+    pub second: Span,
+}
+
+/// Why a document can't be read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SyntaxError {
+    /// The position of the error.
+    pub span: Span,
+    /// What is wrong.
+    pub message: String,
+    /// How to fix the error.
+    pub help: Option<String>,
+}
+
+impl SyntaxError {
+    /// Returns the error for more nesting than the server accepts.
+    fn too_deep(text: &str, at: usize) -> Self {
+        let message = format!("lists and mappings are nested deeper than {DEPTH_MAX}");
+        Self::at(text, at, message).with_help("no Etcd is: look for a bracket too many")
+    }
+
+    fn new(span: Span, message: &str) -> Self {
+        Self { span, message: message.to_owned(), help: None }
+    }
+
+    fn with_help(self, help: &str) -> Self {
+        Self { help: Some(help.to_owned()), ..self }
+    }
+
+    /// Returns an error at one character.
+    fn at(text: &str, at: usize, message: String) -> Self {
+        let length = text.get(at..).and_then(|rest| rest.chars().next()).map_or(0, char::len_utf8);
+        Self { span: Span::new(at, at + length), message, help: None }
+    }
+}
+
+impl Document {
+    /// Returns the whole document. `text` must be the text that was passed to [`read`].
+    pub(crate) fn root<'d>(&'d self, text: &'d str) -> Part<'d> {
+        Part { child: &self.root, text }
+    }
+}
+
+/// Reads a file. A document that can't be read doesn't prevent the other documents from being read.
+pub(crate) fn read(text: &str) -> File {
+    let (chunks, errors) = stream::split(text);
+    let mut file = File { errors, ..File::default() };
+    let mut budget = build::Budget::default();
+    for chunk in chunks {
+        // The document that went past the limit has the error.
+        if budget.is_exhausted() && !file.errors.is_empty() {
+            break;
+        }
+
+        let conflict = || conflict::find_conflict(text, chunk.span);
+        match build::build(text, chunk.span, &mut budget) {
+            // A conflict marker that is alone between two `---` is valid YAML: a string.
+            Ok(built) if built.is_scalar() && conflict().is_some() => {
+                file.errors.extend(conflict());
+            }
+            Ok(built) => {
+                file.documents.extend(built.document);
+                file.loose.extend(built.loose);
+                file.unread.extend(built.unread);
+            }
+            // If the text looks like JSON, report the JSON parser's error.
+            Err(error) => {
+                let not_json = if is_json(chunk.span.of(text)) { chunk.not_json } else { None };
+                let error = not_json.unwrap_or(error);
+                file.errors.push(conflict().unwrap_or(error));
+            }
+        }
+    }
+
+    file.errors.sort_by_key(|error| error.span);
+    file
+}
+
+/// Whether a text was meant as JSON. YAML's own braces seldom contain quoted keys.
+fn is_json(text: &str) -> bool {
+    text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'))
+}

@@ -1,0 +1,245 @@
+//! Decides a webhook call, and prints its findings as the response and the audit record.
+
+use std::time::Duration;
+
+use super::answer::{Answer, PrintedViolation, Rejection, distinct, rejecting_rules};
+use super::context::ReviewContext;
+use super::hint::hint;
+use super::policy::{Audited, Enforcement, Policy};
+use super::record::{DecidedReview, PrefixedFinding, record};
+use super::reinvocation::{AuditAction, AuditStep};
+use super::review::{Body, NoReview};
+use super::stored::Stored;
+use super::validate::validate;
+use crate::base::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, escaped, shortened};
+use crate::rules::{Finding, Findings, NOT_VALIDATED, TYPE, Warning, warning};
+use crate::webhook::audit::{Decision, Record, Stage};
+
+/// Maximum length of a text from the request in a log line, in characters.
+const LOGGED_MAX: usize = 253;
+
+/// The result of a webhook call.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The body of the response: an AdmissionReview as JSON.
+    pub body: Vec<u8>,
+    /// Facts about the review, for metrics and the log line.
+    pub facts: Facts,
+    /// Whether the metrics count the violations. Of the calls for one request, only one does.
+    pub counts_violations: bool,
+    /// The audit record without time and duration, if the decision is [audited](Audited).
+    pub record: Option<Box<Record>>,
+    /// All warnings, including those that the response has no room for.
+    pub warnings: Vec<Warning>,
+}
+
+/// Facts about a review. Each string is from a closed set of values or is only for the log.
+#[derive(Clone, Debug)]
+pub struct Facts {
+    /// The webhook that was called.
+    pub stage: Stage,
+    /// `CREATE`, `UPDATE`, `DELETE`, or `other`.
+    pub operation: &'static str,
+    /// `etcds`, `etcds/status`, `etcds/scale`, or `other`.
+    pub resource: &'static str,
+    /// The decision.
+    pub decision: Decision,
+    /// The status code of the rejection: 400, 422, 503 or 504. 200 if the request was allowed.
+    pub code: u16,
+    /// The ids of the violated rules, sorted and without duplicates.
+    pub rules: Vec<&'static str>,
+    /// The ids of the warnings, sorted and without duplicates.
+    pub warnings: Vec<&'static str>,
+    /// `request.uid`, escaped and shortened for the log.
+    pub uid: String,
+    /// The object's namespace, escaped and shortened for the log.
+    pub namespace: String,
+    /// The object's name, escaped and shortened for the log.
+    pub name: String,
+    /// The user who sent the request, escaped and shortened for the log.
+    pub user: String,
+}
+
+/// Answers a webhook call. `body` is an AdmissionReview as JSON.
+///
+/// The function knows no other Etcds: it validates a Scale without its Etcd, and finds no shared
+/// backup store.
+pub fn review(stage: Stage, body: &[u8], policy: &Policy) -> Result<Outcome, NoReview> {
+    review_with_stored(stage, body, policy, None)
+}
+
+/// Answers a webhook call, and looks up other Etcds in `stored`, which is `None` if there is no
+/// cluster.
+pub fn review_with_stored(
+    stage: Stage,
+    body: &[u8],
+    policy: &Policy,
+    stored: Option<&dyn Stored>,
+) -> Result<Outcome, NoReview> {
+    let body = Body::read(body)?;
+    let (request, mut context) = ReviewContext::read(stage, &body)?;
+    let result = validate(request, &mut context, policy, stored);
+    Ok(build_outcome(result, context, policy))
+}
+
+/// Answers a review that wasn't validated within `limit`: `/validate` rejects the request with code
+/// 504 and reason Timeout, `/mutate` allows the request without a patch.
+pub fn timed_out(
+    stage: Stage,
+    body: &[u8],
+    limit: Duration,
+    policy: &Policy,
+) -> Result<Outcome, NoReview> {
+    let body = Body::read(body)?;
+    let (_, context) = ReviewContext::read(stage, &body)?;
+    Ok(build_outcome(Err(Rejection::timed_out(limit)), context, policy))
+}
+
+fn build_outcome(
+    result: Result<Findings, Rejection>,
+    context: ReviewContext<'_>,
+    policy: &Policy,
+) -> Outcome {
+    let mut found = Findings::default();
+    let mut rejection = None;
+    match result {
+        Ok(findings) => found = findings,
+        // `/mutate` allows what it can't validate, because only `/validate` decides.
+        Err(_) if context.stage == Stage::Mutate => {}
+        Err(error) => rejection = Some(error),
+    }
+
+    let is_invalid = rejection.is_some() || found.rejects();
+    let decision = decide(context.stage, is_invalid, &found, policy.enforcement);
+    let not_validated = rejection.as_ref().map(not_validated_warning);
+    let as_warnings = list_warnings(&found, not_validated.as_ref(), decision);
+    let warnings: Vec<Warning> = as_warnings
+        .iter()
+        .map(|prefixed| Warning::from_finding(prefixed.finding, prefixed.prefix))
+        .collect();
+    let violations: Vec<PrintedViolation<'_>> =
+        found.violations().map(PrintedViolation::from_finding).collect();
+
+    let audit = if policy.audits_after_mutation && context.has_metadata {
+        AuditStep::with_reinvocation(context.stage, decision, context.body)
+    } else {
+        AuditStep::without_reinvocation(context.stage)
+    };
+    let is_deferred = audit.action == AuditAction::Defer;
+    let patch: Vec<_> =
+        context.patch.iter().chain(&context.ownership).cloned().chain(audit.patch).collect();
+
+    let answer = match (decision, &rejection) {
+        (Decision::Rejected, Some(rejection)) => Answer::rejected(&context.name, rejection),
+        (Decision::Rejected, None) => Answer::invalid(&context.name, &found, &violations),
+        _ => Answer::allowed(&patch),
+    };
+    let reported = if is_deferred { Decision::Allowed } else { decision };
+    let facts = Facts::new(&context, reported, answer.code(), &found, &warnings);
+    let hint = hint(decision, &rejecting_rules(&found), policy.docs_url.as_deref());
+    let body = answer.into_body(&context.uid, &warnings, hint);
+
+    let decided = DecidedReview {
+        decision,
+        is_provisional: decision == Decision::Found
+            && audit.action == AuditAction::RecordProvisionally,
+        is_invalid,
+        rejection,
+        violations,
+        left_out: found.left_out,
+        as_warnings,
+        warnings: &warnings,
+    };
+    let record = if !is_deferred && is_audited(decision, policy.audited) {
+        Some(Box::new(record(context, decided, &policy.levels)))
+    } else {
+        None
+    };
+    Outcome {
+        body,
+        facts,
+        counts_violations: audit.action == AuditAction::RecordAndCount,
+        record,
+        warnings,
+    }
+}
+
+fn decide(stage: Stage, is_invalid: bool, found: &Findings, enforcement: Enforcement) -> Decision {
+    if !is_invalid && found.tolerated().next().is_none() {
+        return Decision::Allowed;
+    }
+    match stage {
+        Stage::Mutate => Decision::Found,
+        Stage::Validate if is_invalid && enforcement == Enforcement::Deny => Decision::Rejected,
+        Stage::Validate => Decision::Warned,
+    }
+}
+
+fn is_audited(decision: Decision, audited: Audited) -> bool {
+    match audited {
+        Audited::Nothing => false,
+        Audited::Rejections => decision != Decision::Allowed,
+        Audited::All => true,
+    }
+}
+
+/// Returns the warning that replaces a rejection under `--enforcement warn`.
+fn not_validated_warning(rejection: &Rejection) -> Finding {
+    warning("", "").explain(rejection.why.clone()).with_id(NOT_VALIDATED)
+}
+
+/// Lists what the user gets as warnings, each with its prefix. Warnings that replace a rejection
+/// come first, because the last warnings are omitted first.
+fn list_warnings<'f>(
+    found: &'f Findings,
+    not_validated: Option<&'f Finding>,
+    decision: Decision,
+) -> Vec<PrefixedFinding<'f>> {
+    let unprefixed = |finding| PrefixedFinding { finding, prefix: "" };
+    let mut list = Vec::new();
+    if decision == Decision::Warned {
+        list.extend(not_validated.map(unprefixed));
+        list.extend(
+            found.rejecting().map(|finding| PrefixedFinding { finding, prefix: WOULD_BE_REJECTED }),
+        );
+    }
+
+    if decision != Decision::Found {
+        list.extend(
+            found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }),
+        );
+    }
+
+    list.extend(found.warnings().map(unprefixed));
+    if decision == Decision::Found {
+        // A value of the wrong type never gets to `/validate`, and the API server's own message has
+        // no fix.
+        list.extend(found.violations().filter(|finding| finding.id == TYPE).map(unprefixed));
+    }
+    list
+}
+
+impl Facts {
+    fn new(
+        context: &ReviewContext<'_>,
+        decision: Decision,
+        code: u16,
+        found: &Findings,
+        warnings: &[Warning],
+    ) -> Self {
+        let logged = |text: &str| shortened(&escaped(text), LOGGED_MAX);
+        Self {
+            stage: context.stage,
+            operation: context.target.operation,
+            resource: context.target.resource,
+            decision,
+            code,
+            rules: distinct(found.violations().map(|finding| finding.id)),
+            warnings: distinct(warnings.iter().map(|warning| warning.id)),
+            uid: logged(&context.uid),
+            namespace: logged(&context.namespace),
+            name: logged(&context.name),
+            user: logged(&context.user.name),
+        }
+    }
+}

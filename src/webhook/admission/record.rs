@@ -1,0 +1,276 @@
+//! Creates the audit record of a review, within its limits and without credentials.
+
+use json_patch::PatchOperation;
+
+use super::answer::{INVALID, PrintedViolation, Rejection};
+use super::context::ReviewContext;
+use super::manifest::{self, Manifests};
+use crate::base::text::phrase::Mistake;
+use crate::base::text::shortened;
+use crate::base::util::credentials::REMOVED;
+use crate::base::util::tree::Tree;
+use crate::etcd::json::audit::content::OBJECT_NAME;
+use crate::rules::{Finding, Levels, RuleLevel, Warning};
+use crate::webhook::audit::{
+    self, Before, Decision, Manifest, Object, Record, RecordedLevels, Redacted, User,
+    WarningDetails,
+};
+
+/// Maximum number of violations in a record. People read records, and the size of files is limited.
+const RECORDED_MAX: usize = 1000;
+/// Maximum number of warnings in a record.
+const RECORDED_WARNINGS_MAX: usize = 100;
+/// Maximum size of the manifest in a record, in bytes of JSON. The stored values and the violations
+/// have the same limit each. This is many times what an Etcd needs, but too little for a few
+/// untrusted users to fill the log with.
+const RECORDED_BYTES: usize = 256 * 1024;
+/// JSON writes one byte of a string as at most this many: `\u001f`.
+const ESCAPE_BYTES_MAX: usize = 6;
+/// Upper bound for the keys and the punctuation of one violation in JSON.
+const VIOLATION_SYNTAX_BYTES: usize = 128;
+/// Maximum length of a name in a record, in characters. Kubernetes' own names are shorter.
+const RECORDED_NAME_MAX: usize = 1024;
+/// Maximum number of a user's groups in a record.
+const RECORDED_GROUPS_MAX: usize = 256;
+
+/// A finding that the user gets as a warning.
+pub(super) struct PrefixedFinding<'f> {
+    pub(super) finding: &'f Finding,
+    /// Says why a violation doesn't reject the request. Empty for other findings.
+    pub(super) prefix: &'static str,
+}
+
+/// The decision on a review, with the violations and the warnings of its response.
+pub(super) struct DecidedReview<'f> {
+    pub(super) decision: Decision,
+    pub(super) is_provisional: bool,
+    /// Whether the request is rejected, unless the whole server only warns.
+    pub(super) is_invalid: bool,
+    pub(super) rejection: Option<Rejection>,
+    pub(super) violations: Vec<PrintedViolation<'f>>,
+    /// Number of further violations.
+    pub(super) left_out: usize,
+    pub(super) as_warnings: Vec<PrefixedFinding<'f>>,
+    /// The text of each of `as_warnings`.
+    pub(super) warnings: &'f [Warning],
+}
+
+/// Returns the record, without time and duration.
+pub(super) fn record(
+    mut context: ReviewContext<'_>,
+    decided: DecidedReview<'_>,
+    levels: &Levels,
+) -> Record {
+    let DecidedReview {
+        decision,
+        is_provisional,
+        is_invalid,
+        rejection,
+        violations,
+        left_out,
+        as_warnings,
+        warnings,
+    } = decided;
+    let manifests =
+        context.manifests.take().unwrap_or_else(|| Manifests::from_body(context.parsed_text));
+    let objects = redact(manifests, &context.patch, context.scaled.as_deref());
+
+    let found = violations.len() + left_out;
+    let violations = record_violations(violations, &objects);
+    let warnings = record_warnings(&as_warnings, warnings, &objects);
+    let message = rejection.as_ref().map(|rejection| record_message(&rejection.why, &objects));
+
+    // Key order and white space make no difference to the JSON and its hash. A hash that included
+    // the credentials would let a reader of the log test guesses.
+    let mut manifest = objects.manifest.as_ref().and_then(Manifest::from_serializable);
+    let json = manifest.as_ref().map(Manifest::json);
+    let hash = json.map(manifest::hash).unwrap_or_default();
+    let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
+    let mut before = None;
+    if manifest_bytes.is_some() {
+        manifest = None;
+    } else {
+        before = objects.before.filter(|before| !exceeds_record_size(before, context.body));
+    }
+
+    let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
+    let code = rejection.as_ref().map_or(INVALID, |rejection| rejection.code);
+    let name = |text: String| shortened(&text, RECORDED_NAME_MAX);
+    Record {
+        time: String::new(),
+        stage: context.stage,
+        decision,
+        provisional: is_provisional,
+        uid: context.uid,
+        operation: name(context.operation),
+        subresource: context.subresource.map(name),
+        levels: changed_levels(levels, &context.namespace, &violations),
+        object: Object {
+            namespace: name(context.namespace),
+            name: name(context.name),
+            uid: context
+                .object_uid
+                .map(|uid| if OBJECT_NAME.accepts(&uid) { uid } else { REMOVED.to_owned() }),
+            generation: context.generation,
+            hash,
+        },
+        user: User {
+            name: name(context.user.name),
+            groups: context.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
+        },
+        dry_run: context.dry_run,
+        enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
+        code: is_or_would_be_rejected.then_some(code),
+        message,
+        violations_left_out: found - violations.len(),
+        violations,
+        warnings,
+        warning_details: as_warnings
+            .iter()
+            .take(RECORDED_WARNINGS_MAX)
+            .map(record_warning_details)
+            .collect(),
+        manifest,
+        manifest_bytes,
+        before,
+        duration_micros: 0,
+    }
+}
+
+/// Filters the objects of a review.
+fn redact<'a>(
+    Manifests { new, old }: Manifests<'a>,
+    patch: &[PatchOperation],
+    scaled: Option<&'a str>,
+) -> Redacted<'a> {
+    let mut redacted = match (new, old) {
+        (Some(new), old) => Redacted::new(apply_patch(new, patch), old),
+        // A deletion has only the stored object.
+        (None, Some(old)) => Redacted::new(old, None),
+        (None, None) => Redacted::default(),
+    };
+
+    if let Some(etcd) = scaled.and_then(|json| serde_json::from_str(json).ok()) {
+        redacted.add_quoted(etcd);
+    }
+    redacted
+}
+
+/// Returns a copy of a finding without the quotes of removed values, or `None` if it has none.
+fn clean_quotes(finding: &Finding, objects: &Redacted<'_>) -> Option<Finding> {
+    if objects.is_whole() || !finding.has_quotes() {
+        return None;
+    }
+
+    let field = finding.found_at.as_ref().unwrap_or(&finding.field);
+    finding.replace_quotes(objects.quote_filter(field))
+}
+
+/// Returns the message of a rejection that names no rule and no field.
+fn record_message(Mistake { problem, fix }: &Mistake, objects: &Redacted<'_>) -> String {
+    let filter = objects.quote_filter("");
+    Mistake::new(problem.replace_quotes(&filter), fix.replace_quotes(&filter)).to_string()
+}
+
+/// Returns the object that `/mutate` has validated.
+fn apply_patch<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
+    if patch.is_empty() {
+        return manifest;
+    }
+
+    let mut value = manifest.to_value();
+    // The patch was created from this manifest, so all its paths exist.
+    let _ = json_patch::patch(&mut value, patch);
+    Tree::from_value(value)
+}
+
+/// Whether the stored values that differ from the new ones are too large for a record.
+fn exceeds_record_size(before: &[Before], body: &str) -> bool {
+    // The stored values are never much longer than the body, so nearly no record needs to serialize
+    // them here.
+    body.len() > RECORDED_BYTES
+        && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
+}
+
+fn record_warnings(
+    findings: &[PrefixedFinding<'_>],
+    warnings: &[Warning],
+    objects: &Redacted<'_>,
+) -> Vec<String> {
+    let mut recorded = Vec::with_capacity(warnings.len().min(RECORDED_WARNINGS_MAX));
+    for (prefixed, warning) in findings.iter().zip(warnings).take(RECORDED_WARNINGS_MAX) {
+        recorded.push(match clean_quotes(prefixed.finding, objects) {
+            Some(clean) => clean.warning(prefixed.prefix),
+            None => warning.text.clone(),
+        });
+    }
+    recorded
+}
+
+fn record_warning_details(PrefixedFinding { finding, .. }: &PrefixedFinding<'_>) -> WarningDetails {
+    WarningDetails { rule: finding.id.into(), repeats_violation: finding.is_violation() }
+}
+
+fn record_violations(
+    violations: Vec<PrintedViolation<'_>>,
+    objects: &Redacted<'_>,
+) -> Vec<audit::Finding> {
+    let mut recorded = Vec::new();
+    let mut text_bytes = 0;
+    for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
+        let violation = match clean_quotes(finding, objects) {
+            Some(clean) => record_violation(&clean, clean.message()),
+            None => record_violation(finding, message),
+        };
+        text_bytes += violation.text_bytes();
+        if text_bytes > RECORDED_BYTES {
+            break;
+        }
+        recorded.push(violation);
+    }
+
+    // Only a list that may be too long is serialized to measure it.
+    if text_bytes * ESCAPE_BYTES_MAX + recorded.len() * VIOLATION_SYNTAX_BYTES > RECORDED_BYTES {
+        recorded.truncate(count_fitting(&recorded));
+    }
+    recorded
+}
+
+/// Counts the first violations that fit into a record as JSON.
+fn count_fitting(violations: &[audit::Finding]) -> usize {
+    let mut bytes = "[".len();
+    let fitting = violations.iter().take_while(|violation| {
+        bytes += serde_json::to_vec(violation).map_or(0, |json| json.len() + ",".len());
+        bytes <= RECORDED_BYTES
+    });
+    fitting.count()
+}
+
+fn record_violation(finding: &Finding, message: String) -> audit::Finding {
+    audit::Finding {
+        rule: finding.id,
+        field: finding.field.clone(),
+        cause: finding.cause.name(),
+        message,
+        problem: Some(finding.describe_problem()),
+        fix: finding.describe_fix(),
+        value: Some(finding.describe_value()),
+        at_key: finding.is_at_key,
+    }
+}
+
+/// Returns the changed levels that a record shows. A rule that is off has no violation, but may
+/// have let the request in.
+fn changed_levels(
+    levels: &Levels,
+    namespace: &str,
+    violations: &[audit::Finding],
+) -> RecordedLevels {
+    let mut shown = RecordedLevels::new();
+    for (rule, level) in levels.in_namespace(namespace).all_changed() {
+        if level == RuleLevel::Off || violations.iter().any(|violation| violation.rule == rule) {
+            shown.insert(rule.to_owned(), level.word().to_owned());
+        }
+    }
+    shown
+}

@@ -1,0 +1,182 @@
+//! Runs the rules on the request of a review.
+
+use super::answer::Rejection;
+use super::bare::bare_keys;
+use super::case::{Case, UpdatePair};
+use super::context::ReviewContext;
+use super::mutate::{Rewrite, rewrite};
+use super::ownership::move_ownership;
+use super::policy::{Enforcement, Policy};
+use super::review::{Body, NoReview, Request};
+use super::stored::{Stored, look_up, validate_scale};
+use super::typed;
+use crate::etcd::{LEAVE_FINALIZER, Operator};
+use crate::rules::{self, Finding, Findings, View};
+use crate::webhook::audit::Stage;
+
+/// Why the rules have not run on a body.
+pub(crate) enum Unchecked {
+    NoReview(NoReview),
+    /// The review is rejected without a rule.
+    Rejected(Rejection),
+}
+
+/// Returns what `/validate` finds in a review.
+pub(crate) fn check_review(
+    body: &[u8],
+    policy: &Policy,
+    stored: Option<&dyn Stored>,
+) -> Result<Findings, Unchecked> {
+    let body = Body::read(body).map_err(Unchecked::NoReview)?;
+    let (request, mut context) =
+        ReviewContext::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
+    validate(request, &mut context, policy, stored).map_err(Unchecked::Rejected)
+}
+
+/// Mutates the object at `/mutate`, and validates the request.
+pub(super) fn validate(
+    request: Request<'_>,
+    context: &mut ReviewContext<'_>,
+    policy: &Policy,
+    stored: Option<&dyn Stored>,
+) -> Result<Findings, Rejection> {
+    let mut case = Case::from_request(request, context.target).map_err(Rejection::bad_request)?;
+    if let Case::UpdateScale(change) = &case {
+        context.scaled = look_up(change, &context.namespace, stored)?;
+    }
+
+    if context.stage == Stage::Mutate {
+        let Rewrite { patch, warnings, respelled_endpoints, .. } = mutate(&mut case);
+        context.ownership = move_ownership(context.body, &respelled_endpoints);
+        context.patch = patch;
+        let mut found = run_rules(&case, context, policy, stored)?;
+
+        // Only `/validate`, which decides, returns the other warnings, so that each is given once.
+        found.all.retain(Finding::is_violation);
+        found.all.extend(warnings);
+        return Ok(found);
+    }
+
+    let mut found = run_rules(&case, context, policy, stored)?;
+    if found.has_ratcheted() && context.keeps_spec() {
+        found.remove_ratcheted();
+    }
+    if policy.enforcement == Enforcement::Deny {
+        found.enforce();
+    }
+
+    // Warnings about the review itself come first: they may explain the other findings, and the
+    // last warnings may find no room.
+    found.all.splice(..0, typed::check(&case, context));
+    Ok(found)
+}
+
+fn mutate(case: &mut Case<'_>) -> Rewrite {
+    match case {
+        Case::Create(new) => rewrite(new, None),
+        Case::Update(UpdatePair { old, new }) => rewrite(new, Some(old)),
+        Case::UpdateStatus(_) | Case::UpdateScale(_) | Case::Delete(_) => Rewrite::default(),
+    }
+}
+
+fn run_rules(
+    case: &Case<'_>,
+    context: &ReviewContext<'_>,
+    policy: &Policy,
+    stored: Option<&dyn Stored>,
+) -> Result<Findings, Rejection> {
+    let view = |etcd| View::new(etcd, &context.namespace);
+    let check_request = |request: &rules::Request<'_>| check_request(request, context, policy);
+
+    Ok(match case {
+        Case::Create(new) => check_write(view(new), None, context, policy, stored),
+        Case::Update(UpdatePair { old, new }) => {
+            check_write(view(new), Some(&view(old)), context, policy, stored)
+        }
+        Case::UpdateStatus(UpdatePair { old, new }) => {
+            check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
+        }
+        Case::UpdateScale(change) => {
+            validate_scale(change, &context.namespace, context.scaled.as_deref(), check_request)?
+        }
+        Case::Delete(old) => check_request(&rules::Request::Delete(&view(old))),
+    })
+}
+
+/// Runs the rules on a deletion, or on an update of a subresource.
+fn check_request(
+    request: &rules::Request<'_>,
+    context: &ReviewContext<'_>,
+    policy: &Policy,
+) -> Findings {
+    let levels = policy.levels.in_namespace(&context.namespace);
+    let warnings = Vec::from_iter(check_namespace(request, policy));
+    rules::find(request, &policy.rules, &context.user.name, levels, warnings)
+}
+
+/// Runs the rules on a created or updated Etcd, and adds the warnings that need the other Etcds or
+/// the review's body.
+fn check_write(
+    mut new: View<'_>,
+    old: Option<&View<'_>>,
+    context: &ReviewContext<'_>,
+    policy: &Policy,
+    stored: Option<&dyn Stored>,
+) -> Findings {
+    let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, policy));
+    let more_warnings = overlap.into_iter().chain(bare_keys(context.body)).collect();
+    validate_write(&new, old, &context.user.name, policy, more_warnings)
+}
+
+/// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are the warnings
+/// that need more than the two objects.
+pub(crate) fn validate_write(
+    new: &View<'_>,
+    old: Option<&View<'_>>,
+    user: &str,
+    policy: &Policy,
+    more_warnings: Vec<Finding>,
+) -> Findings {
+    let request = match old {
+        Some(old) => rules::Request::Update { old, new },
+        None => rules::Request::Create(new),
+    };
+    let mut warnings = rules::not_allowed(new, old, &policy.rules, &policy.allowances);
+    warnings.extend(check_namespace(&request, policy));
+    warnings.extend(more_warnings);
+    rules::find(&request, &policy.rules, user, policy.levels.in_namespace(new.namespace), warnings)
+}
+
+/// Warns of a request that waits for a controller, in a namespace that has none.
+fn check_namespace(request: &rules::Request<'_>, policy: &Policy) -> Option<Finding> {
+    use rules::Request::{Create, Delete, Update, UpdateScale, UpdateStatus};
+
+    let warn = |view| rules::no_controller(view, &policy.rules, &policy.allowances.namespaces);
+    match *request {
+        Create(new) => warn(new),
+        Update { old, new } | UpdateScale { old, new } => {
+            let warning = warn(new)?;
+            (old.spec() != new.spec()).then_some(warning)
+        }
+        Delete(old) if old.has_finalizer(LEAVE_FINALIZER) => warn(old),
+        Delete(_) | UpdateStatus { .. } => None,
+    }
+}
+
+/// Looks for another Etcd with backups at the place that `new` asks for, and notes that Etcd in the
+/// view. Returns a warning if etcd-druid would confuse the backups with those under an overlapping
+/// prefix.
+fn find_other_backups(
+    new: &mut View<'_>,
+    old: Option<&View<'_>>,
+    stored: &dyn Stored,
+    policy: &Policy,
+) -> Option<Finding> {
+    let place = new.new_backup_place(old)?;
+    let own = (new.namespace, new.name());
+    new.backup_place_of = stored.with_backups_at(&place, own);
+    if policy.rules.operator() == Operator::Warden {
+        return None;
+    }
+    stored.with_backups_near(&place, own).map(|near| rules::overlapping_prefix(&near))
+}

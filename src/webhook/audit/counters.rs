@@ -1,0 +1,140 @@
+//! Counts which records were written and which failed, for metrics and readiness.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use arc_swap::ArcSwapOption;
+use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+
+/// Why a record counts as failed. For some reasons the record may still be written later: the log
+/// is late, not broken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
+#[allow(non_camel_case_types, reason = "the names are the metric's label values")]
+pub(crate) enum Failure {
+    /// The queue has no space: the writer hangs, or the disk has been full for a long time. The
+    /// record is lost.
+    queue_full,
+    /// Too many reviews already wait for the writer. The record is queued, but the review doesn't
+    /// wait for the write.
+    waiters_full,
+    /// The record was not written in time, and is still queued.
+    timeout,
+    /// The write failed. The writer keeps the record and tries again.
+    io,
+    /// The record is longer than the longest line that is accepted, and is lost.
+    too_large,
+    /// The writer has stopped. The record is lost.
+    closed,
+}
+
+impl Failure {
+    /// Every reason, so that each has a time series from the start.
+    pub(crate) const ALL: [Self; 6] = [
+        Self::queue_full,
+        Self::waiters_full,
+        Self::timeout,
+        Self::io,
+        Self::too_large,
+        Self::closed,
+    ];
+
+    /// Whether the record is lost, and not only late.
+    pub(crate) fn is_loss(self) -> bool {
+        matches!(self, Self::queue_full | Self::too_large | Self::closed)
+    }
+}
+
+/// The label of the failure counter.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(crate) struct FailureLabel {
+    reason: Failure,
+}
+
+/// The counters of an audit log. The writer, the sink and the metrics endpoint share one set.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Counters {
+    /// Records that are in the log.
+    pub written: Counter,
+    /// Records that were not in the log when the response was sent.
+    pub failed: Family<FailureLabel, Counter>,
+    /// Rotations of the file.
+    pub rotations: Counter,
+    /// Number of the last record that is late; `written_through` is the number of the last written
+    /// one. Records are numbered from 1 in the order of the queue. With a flag instead of numbers,
+    /// a late report could set the flag after the write that should clear the flag, which would
+    /// then stay set.
+    behind: Arc<AtomicU64>,
+    written_through: Arc<AtomicU64>,
+    write_failure: Arc<ArcSwapOption<String>>,
+    rotation_failure: Arc<ArcSwapOption<String>>,
+}
+
+impl Counters {
+    /// Creates counters at zero, with a time series for every reason.
+    pub(crate) fn new() -> Self {
+        let counters = Self::default();
+        for reason in Failure::ALL {
+            drop(counters.failed.get_or_create(&FailureLabel { reason }));
+        }
+        counters
+    }
+
+    /// Returns how many records failed for `reason`.
+    #[cfg(test)]
+    pub(crate) fn failures(&self, reason: Failure) -> u64 {
+        self.failed.get_or_create(&FailureLabel { reason }).get()
+    }
+
+    /// Whether a record failed and hasn't been written since.
+    pub(crate) fn degraded(&self) -> bool {
+        self.behind.load(Ordering::SeqCst) > self.written_through.load(Ordering::SeqCst)
+    }
+
+    /// Counts a failed record.
+    pub(crate) fn failed(&self, reason: Failure) {
+        self.failed.get_or_create(&FailureLabel { reason }).inc();
+    }
+
+    /// Marks the record `number` as late: the record should be in the log by now.
+    pub(crate) fn mark_late(&self, number: u64) {
+        self.behind.fetch_max(number, Ordering::SeqCst);
+    }
+
+    /// Returns why the last write has failed, if it has.
+    pub(crate) fn write_failure(&self) -> Option<Arc<String>> {
+        self.write_failure.load_full()
+    }
+
+    /// Sets or clears the cause of a failed write. Returns whether that begins or ends a failure.
+    pub(super) fn set_write_failure(&self, cause: Option<String>) -> bool {
+        replace_cause(&self.write_failure, cause)
+    }
+
+    /// Returns why the last attempt to rotate the file has failed, if it has.
+    pub(crate) fn rotation_failure(&self) -> Option<Arc<String>> {
+        self.rotation_failure.load_full()
+    }
+
+    /// Like [`Counters::set_write_failure`], for a rotation.
+    pub(super) fn set_rotation_failure(&self, cause: Option<String>) -> bool {
+        replace_cause(&self.rotation_failure, cause)
+    }
+
+    /// Counts `records` more written records, the last of which is `number`.
+    pub(crate) fn count_written(&self, records: u64, number: u64) {
+        self.written.inc_by(records);
+        self.written_through.fetch_max(number, Ordering::SeqCst);
+    }
+}
+
+/// Only the writer's thread calls this.
+fn replace_cause(shared: &ArcSwapOption<String>, cause: Option<String>) -> bool {
+    let has_failed = shared.load().is_some();
+    let fails = cause.is_some();
+    if has_failed || fails {
+        shared.store(cause.map(Arc::new));
+    }
+    has_failed != fails
+}

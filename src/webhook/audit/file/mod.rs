@@ -1,0 +1,281 @@
+//! The medium of an audit log: standard output, or a file with rotation, a lock and re-opening.
+
+mod rotation;
+
+use std::fs::{self, File, Metadata, OpenOptions, TryLockError};
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use super::lock::{LogLock, lock_path};
+use super::{Counters, Medium};
+use crate::base::telemetry;
+use crate::base::text::size;
+use rotation::{Disk, RotationSteps};
+
+/// Number of bytes that are read at once to find the last newline.
+const TAIL_BYTES: u64 = 64 * 1024;
+
+/// Where the audit log is written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// Standard output, for a container's log collector.
+    Stdout,
+    /// A file, with the rotated files in the same directory.
+    File(PathBuf, Rotation),
+}
+
+/// When the file is rotated, and how many rotated files are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Rotation {
+    /// Maximum size in bytes. The file is rotated before a batch that would exceed this size.
+    pub max_bytes: u64,
+    /// Number of rotated files to keep, from `<file>.1` (the newest) to `<file>.<n>`. With 0, a
+    /// full file is deleted.
+    pub max_files: u32,
+}
+
+impl Rotation {
+    /// Returns the size that all files may have together. A file that can't be rotated may grow to
+    /// that size.
+    fn total_bytes(self) -> u64 {
+        self.max_bytes.saturating_mul(u64::from(self.max_files) + 1)
+    }
+}
+
+/// Why an audit log can't be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The file can't be opened or read, or a torn last line can't be removed.
+    #[error("can't open the audit log {path}: {cause}: make it writable, or give another with \
+             --audit-log", path = .path.display())]
+    Unusable {
+        /// The audit log.
+        path: PathBuf,
+        /// The operating system's error.
+        cause: io::Error,
+    },
+    /// Another server has locked the audit log.
+    #[error("the audit log {path} is in use by another server (lock file {lock}): give each its \
+             own with --audit-log", path = .path.display(), lock = .lock.display())]
+    InUse {
+        /// The audit log.
+        path: PathBuf,
+        /// The log's lock file.
+        lock: PathBuf,
+    },
+}
+
+impl Target {
+    /// Opens the target. Creates and locks a file, and removes a torn last line.
+    /// A file tells `counters` why it can't be rotated.
+    pub(crate) fn open(&self, counters: Counters) -> Result<Box<dyn Medium>, OpenError> {
+        match self {
+            Self::Stdout => open_stdout(),
+            Self::File(path, rotation) => open(path, *rotation, Disk, counters),
+        }
+    }
+}
+
+// `io::Stdout` has a buffer of its own. A single write(2) keeps the lines of a batch together.
+fn open_stdout() -> Result<Box<dyn Medium>, OpenError> {
+    let unusable = |cause| OpenError::Unusable { path: "-".into(), cause };
+    let stdout = io::stdout().as_fd().try_clone_to_owned().map_err(unusable)?;
+    Ok(Box::new(AppendOnly::new(File::from(stdout))))
+}
+
+fn open(
+    path: &Path,
+    rotation: Rotation,
+    mut directory: impl RotationSteps + 'static,
+    counters: Counters,
+) -> Result<Box<dyn Medium>, OpenError> {
+    let unusable = |cause| OpenError::Unusable { path: path.to_owned(), cause };
+    // A terminal, a pipe or /dev/null has no size, and is neither repaired nor rotated.
+    if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
+        let stream = OpenOptions::new().append(true).open(path).map_err(unusable)?;
+        return Ok(Box::new(AppendOnly::new(stream)));
+    }
+
+    let file = directory.open(path).map_err(unusable)?;
+    let lock = lock(path)?;
+    remove_torn_line(path, &file).map_err(unusable)?;
+    Ok(Box::new(LogFile {
+        path: path.to_owned(),
+        rotation,
+        file,
+        directory,
+        is_rotating: false,
+        counters,
+        _lock: lock,
+    }))
+}
+
+fn lock(path: &Path) -> Result<LogLock, OpenError> {
+    LogLock::take(path).map_err(|error| match error {
+        TryLockError::WouldBlock => {
+            OpenError::InUse { path: path.to_owned(), lock: lock_path(path) }
+        }
+        TryLockError::Error(cause) => OpenError::Unusable { path: lock_path(path), cause },
+    })
+}
+
+/// Removes a last line without a newline. The server stopped in the middle of that line, so no
+/// client got that answer.
+fn remove_torn_line(path: &Path, file: &File) -> io::Result<()> {
+    let length = file.metadata()?.len();
+    let whole = after_last_newline(file, length)?;
+    if whole < length {
+        file.set_len(whole)?;
+        tracing::warn!(file = %path.display(), bytes = length - whole, "audit log ended in a torn line: taken away");
+    }
+    Ok(())
+}
+
+fn after_last_newline(file: &File, length: u64) -> io::Result<u64> {
+    let mut end = length;
+    while end > 0 {
+        let start = end.saturating_sub(TAIL_BYTES);
+        let mut tail = vec![0; usize::try_from(end - start).unwrap_or(usize::MAX)];
+        file.read_exact_at(&mut tail, start)?;
+        if let Some(newline) = memchr::memrchr(b'\n', &tail) {
+            return Ok(start + newline as u64 + 1);
+        }
+        end = start;
+    }
+
+    Ok(0)
+}
+
+#[derive(Debug)]
+struct LogFile<D> {
+    path: PathBuf,
+    rotation: Rotation,
+    file: File,
+    directory: D,
+    /// Whether a rotation has renamed the file, and hasn't deleted the oldest one yet.
+    is_rotating: bool,
+    counters: Counters,
+    _lock: LogLock,
+}
+
+impl<D: RotationSteps> LogFile<D> {
+    /// Whether the path still leads to the open file. logrotate or a person may have moved the
+    /// file.
+    fn is_in_place(&self, open: &Metadata) -> bool {
+        fs::metadata(&self.path)
+            .is_ok_and(|named| (named.dev(), named.ino()) == (open.dev(), open.ino()))
+    }
+
+    fn reopen(&mut self) -> io::Result<()> {
+        let step = format!("can't create {}", self.path.display());
+        let file = self.directory.open(&self.path).map_err(|it| rotation::explain(&it, &step))?;
+        remove_torn_line(&self.path, &file)?;
+        self.file = file;
+        Ok(())
+    }
+
+    /// Rotates the file, or continues a rotation that has failed.
+    fn rotate(&mut self) -> io::Result<()> {
+        if !self.is_rotating {
+            rotation::shift(&mut self.directory, &self.path)?;
+            self.is_rotating = true;
+        }
+        if !self.is_in_place(&self.file.metadata()?) {
+            self.reopen()?;
+        }
+
+        rotation::delete_oldest(&mut self.directory, &self.path, self.rotation.max_files)?;
+        self.is_rotating = false;
+        tracing::info!(file = %self.path.display(), "audit log rotated");
+        Ok(())
+    }
+
+    /// Decides whether the open file can take `bytes` more, although its rotation has failed.
+    fn append_despite(&self, error: &io::Error, bytes: u64) -> io::Result<()> {
+        let open = self.file.metadata()?;
+        let limit = size(self.rotation.total_bytes());
+        let is_deleted = open.nlink() == 0;
+        if is_deleted || !fits(&open, bytes, self.rotation.total_bytes()) {
+            let state = if is_deleted { "was deleted".to_owned() } else { format!("has {limit}") };
+            return Err(rotation::explain(
+                error,
+                &format!("the file {state}, and can't be rotated"),
+            ));
+        }
+
+        let cause = format!("the file can't be rotated, and grows up to {limit}: {error}");
+        if self.counters.set_rotation_failure(Some(cause)) {
+            tracing::error!(%error, "audit log can't be rotated: it grows up to {limit}");
+        }
+        Ok(())
+    }
+}
+
+/// Whether a file has room for `bytes`. An empty file takes any batch.
+fn fits(file: &Metadata, bytes: u64, max_bytes: u64) -> bool {
+    file.len() == 0 || file.len() + bytes <= max_bytes
+}
+
+impl<D: RotationSteps> Medium for LogFile<D> {
+    fn prepare(&mut self, bytes: usize) -> io::Result<bool> {
+        let bytes = bytes as u64;
+        let open = self.file.metadata()?;
+        let mut is_rotated = false;
+        if !self.is_rotating && !self.is_in_place(&open) {
+            self.reopen()?;
+        } else if self.is_rotating || !fits(&open, bytes, self.rotation.max_bytes) {
+            if let Err(error) = self.rotate() {
+                return self.append_despite(&error, bytes).map(|()| false);
+            }
+            is_rotated = true;
+        }
+
+        self.counters.set_rotation_failure(None);
+        Ok(is_rotated)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn take_back(&mut self, bytes: usize) -> io::Result<bool> {
+        let length = self.file.metadata()?.len();
+        self.file.set_len(length.saturating_sub(bytes as u64))?;
+        Ok(true)
+    }
+}
+
+/// A medium that can only be appended to: a pipe, a terminal, a device.
+struct AppendOnly {
+    file: File,
+    /// Whether the server's own log goes there too, as after `2>&1`.
+    is_shared: bool,
+}
+
+impl AppendOnly {
+    fn new(file: File) -> Self {
+        Self { is_shared: telemetry::is_standard_error(&file), file }
+    }
+}
+
+impl Medium for AppendOnly {
+    fn prepare(&mut self, _: usize) -> io::Result<bool> {
+        Ok(false)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.is_shared {
+            return telemetry::write_undivided(&self.file, bytes);
+        }
+        self.file.write(bytes)
+    }
+
+    fn take_back(&mut self, _: usize) -> io::Result<bool> {
+        Ok(false)
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

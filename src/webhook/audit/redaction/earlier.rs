@@ -1,0 +1,287 @@
+//! Filters a record that an earlier release wrote. Its messages are only text, so the removed values
+//! have to be found in them.
+
+use std::collections::{HashMap, HashSet};
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::fields::is_garbled;
+use super::words::{list_words, without_quoted_words, without_words_of_value, words_within};
+use super::{Redacted, as_quoted, take_values};
+use crate::base::util::credentials::{REMOVED, REMOVED_OLD, without_credentials};
+use crate::base::util::tree::Tree;
+use crate::webhook::audit::{Before, restored};
+
+/// Number of quotation marks in a message between which a whole value is looked for.
+const MARKS_MAX: usize = 32;
+
+/// Returns a record with only the values that the server records today.
+pub(crate) fn redact(former: &Value) -> Value {
+    let mut record = former.clone();
+    let manifest = former.get("manifest").unwrap_or(&Value::Null);
+    let mut before = former.get("before").and_then(|list| Vec::<Before>::deserialize(list).ok());
+    let stored = before.as_ref().and_then(|before| restored(manifest.clone(), before));
+    let stored = stored.unwrap_or_default();
+
+    let mut redacted = Redacted::new(Tree::from_value(manifest), None);
+    let mut stored_tree = Tree::from_value(&stored);
+    redacted.filter(&mut stored_tree, REMOVED_OLD);
+    take_values(before.as_deref_mut().unwrap_or_default(), &stored_tree);
+    redacted.others.push(stored_tree);
+
+    if let Some(manifest) = record.get_mut("manifest") {
+        *manifest = redacted.manifest.as_ref().map(Tree::to_value).unwrap_or_default();
+    }
+    if let Some(list) = record.get_mut("before") {
+        *list = serde_json::to_value(before).unwrap_or_default();
+    }
+
+    let is_update = former.get("operation").is_some_and(|operation| operation == "UPDATE");
+    let is_scale = former.get("subresource").is_some_and(|subresource| subresource == "scale");
+    let lacks_object = manifest.is_null() || is_scale || (is_update && stored.is_null());
+    if redacted.is_whole() && !lacks_object {
+        return record;
+    }
+
+    let originals = [manifest, &stored].map(Tree::from_value);
+    let mut filter = MessageFilter {
+        redacted: &redacted,
+        originals: &originals,
+        only_words: lacks_object.then(|| words_within(redacted.objects(), "")),
+        words_by_field: HashMap::new(),
+    };
+    for violation in items(&mut record, "violations") {
+        let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let former_problem = violation.get("problem").cloned();
+        for part in ["message", "problem", "fix"] {
+            if let Some(Value::String(text)) = violation.get_mut(part) {
+                *text = filter.clean(text, &[&field]);
+            }
+        }
+
+        // `value` is a part of the problem, and may be the part that was removed.
+        if violation.get("problem") != former_problem.as_ref()
+            && let Some(parts) = violation.as_object_mut()
+        {
+            parts.remove("value");
+        }
+    }
+    for warning in items(&mut record, "warnings") {
+        if let Value::String(text) = warning {
+            *text = filter.clean(text, &find_fields(text));
+        }
+    }
+    if let Some(Value::String(text)) = record.get_mut("message") {
+        *text = filter.without_whole_values(text, /* is_field_whole */ true);
+    }
+
+    record
+}
+
+fn items<'r>(record: &'r mut Value, list: &str) -> &'r mut [Value] {
+    record.get_mut(list).and_then(Value::as_array_mut).map_or(&mut [], Vec::as_mut_slice)
+}
+
+struct MessageFilter<'f, 'a> {
+    redacted: &'f Redacted<'a>,
+    originals: &'f [Tree<'a>],
+    /// The only words that a message may quote, if the record lacks an object. The values of that
+    /// object are unknown.
+    only_words: Option<HashSet<String>>,
+    words_by_field: HashMap<String, FieldWords>,
+}
+
+/// The words of a field's values.
+struct FieldWords {
+    recorded: HashSet<String>,
+    lost: HashSet<String>,
+}
+
+impl MessageFilter<'_, '_> {
+    /// Cleans a message about these fields.
+    fn clean(&mut self, message: &str, fields: &[&str]) -> String {
+        let path_words: Vec<String> = fields.iter().flat_map(|field| list_words(field)).collect();
+        let fields: Vec<&str> =
+            fields.iter().map(|field| if is_garbled(field) { "" } else { *field }).collect();
+        for field in &fields {
+            self.collect_words(field);
+        }
+
+        let words = || fields.iter().filter_map(|field| self.words_by_field.get(*field));
+        let is_field_whole = words().all(|words| words.lost.is_empty());
+        let mut clean = self.without_whole_values(message, is_field_whole);
+        if !is_field_whole || self.only_words.is_some() {
+            // The value may also be a key, which is in the field's path.
+            clean = without_words_of_value(&clean, |word| {
+                !words().any(|it| it.recorded.contains(word)) && !path_words.contains(word)
+            });
+        }
+
+        if !is_field_whole || self.only_words.is_some() || self.redacted.has_invalid_word(&clean) {
+            clean = without_quoted_words(&clean, |word| {
+                words().any(|words| words.lost.contains(word))
+                    || self.redacted.invalid_words().contains(word)
+                    || self.only_words.as_ref().is_some_and(|only| !only.contains(word))
+            });
+        }
+        without_credentials(&clean).into_owned()
+    }
+
+    fn collect_words(&mut self, field: &str) {
+        if !self.words_by_field.contains_key(field) {
+            let recorded = words_within(self.redacted.objects(), field);
+            let lost = &words_within(self.originals, field) - &recorded;
+            self.words_by_field.insert(field.to_owned(), FieldWords { recorded, lost });
+        }
+    }
+
+    /// Replaces each removed value between quotation marks, and each invalid one also without them.
+    fn without_whole_values(&self, message: &str, is_field_whole: bool) -> String {
+        let Redacted { removed, .. } = self.redacted;
+        let is_recorded = |value: &str| self.redacted.recorded().contains(value);
+        let marks: Vec<usize> =
+            message.match_indices('"').map(|(at, _)| at).take(MARKS_MAX).collect();
+
+        let mut clean = message.to_owned();
+        for (number, start) in marks.iter().enumerate() {
+            // A value may contain quotation marks itself.
+            for end in marks.iter().skip(number + 1).rev() {
+                let value = message.get(start + 1..*end).unwrap_or_default();
+                if let Some(replacement) = self.redacted.replacements().get(value)
+                    && !(is_field_whole && is_recorded(value))
+                {
+                    clean = clean.replace(&format!("\"{value}\""), &format!("\"{replacement}\""));
+                }
+            }
+        }
+
+        for value in &removed.invalid {
+            let [_, bare] = as_quoted(value);
+            if clean.contains(&*bare) && !may_be_our_words(&bare) && !is_recorded(&bare) {
+                clean = clean.replace(&*bare, REMOVED);
+            }
+        }
+        clean
+    }
+}
+
+/// Whether a text could be one of the message's own words or numbers.
+fn may_be_our_words(text: &str) -> bool {
+    const SYMBOL_MAX: usize = 3;
+    const WORDS_MAX: usize = 24;
+
+    let is_lower_case = text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b' '));
+    text.len() <= if is_lower_case { WORDS_MAX } else { SYMBOL_MAX }
+}
+
+/// Returns the field paths in a text.
+fn find_fields(text: &str) -> Vec<&str> {
+    let is_root = |name: &str| ["metadata", "spec", "status"].contains(&name);
+    // Without a colon after it, `spec` is an ordinary word.
+    let is_field = |word: &&str| word.split_once(['.', ':']).is_some_and(|(it, _)| is_root(it));
+    let words = text.split([' ', '(']).filter(is_field);
+    words.map(|word| word.trim_end_matches([')', ',', ':', ';'])).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Filters a record whose manifest has this spec, and returns the message about a field.
+    fn clean(spec: &Value, field: &str, message: &str) -> Value {
+        let violations = json!([{"field": field, "message": message}]);
+        let mut record = redact(&json!({"manifest": {"spec": spec}, "violations": violations}));
+        record["violations"][0]["message"].take()
+    }
+
+    fn with_endpoint(url: &str) -> Value {
+        json!({"etcd": {"bootstrapWithExistingCluster": {"clientEndpoints": [url]}}})
+    }
+
+    const ENDPOINT: &str = "spec.etcd.bootstrapWithExistingCluster.clientEndpoints[0]";
+
+    #[test]
+    fn removed_annotation_leaves_other_messages_whole() {
+        let spec = json!({"annotations": {"link": "example.com/d?orgId=1&to=now", "a": "write"}});
+        let message = "write 1, or 0 to hibernate [rule]";
+        assert_eq!(clean(&spec, "spec.replicas", message), message);
+    }
+
+    #[test]
+    fn fix_keeps_its_scheme_next_to_a_list_of_urls() {
+        let spec = with_endpoint("https://a:2379,https://root:hunter22@b:2379");
+        assert_eq!(
+            clean(&spec, ENDPOINT, "has \"hunter22\": write \"https://\" [rule]"),
+            "has \"(removed)\": write \"https://\" [rule]"
+        );
+    }
+
+    #[test]
+    fn malformed_url_only_changes_quotes() {
+        let spec = with_endpoint("https://a.io:hunter22 is the port");
+        assert_eq!(
+            clean(&spec, ENDPOINT, "has the port \"hunter22\"; write a port [rule]"),
+            "has the port \"(removed)\"; write a port [rule]"
+        );
+    }
+
+    #[test]
+    fn shortened_value_is_removed_without_its_quotation_marks() {
+        let spec = json!({"storageClass": "One!Two!Three!Four!Five"});
+        for message in [r#"it was "One!Tw…; write "One!Two!Th…ur!Five""#, "to One!Two!Th…ur!Five"]
+        {
+            let clean = clean(&spec, "spec.storageClass", message).to_string();
+            assert!(!clean.contains("One") && !clean.contains("Five"), "{clean}");
+        }
+    }
+
+    #[test]
+    fn number_in_another_spelling_is_removed() {
+        let message = "Invalid value: 7391000000000000000000000000000: this is a number [type]";
+        assert_eq!(
+            clean(&json!({"storageClass": 7.391e30}), "spec.storageClass", message),
+            "Invalid value: (removed): this is a number [type]"
+        );
+    }
+
+    #[test]
+    fn record_that_lacks_an_object_quotes_only_what_it_has() {
+        let message = r#"it was "Old!1", and can't become "fast"; write "Old!1" again [rule]"#;
+        let violations = json!([{"field": "spec.storageClass", "message": message}]);
+        let manifest = json!({"spec": {"storageClass": "fast"}});
+        for (manifest, new) in [(manifest, "fast"), (Value::Null, REMOVED)] {
+            let record =
+                json!({"operation": "UPDATE", "manifest": manifest, "violations": violations});
+            assert_eq!(
+                redact(&record)["violations"][0]["message"],
+                message.replace("Old!1", REMOVED).replace("fast", new)
+            );
+        }
+    }
+
+    #[test]
+    fn violation_loses_its_value_with_the_quote_in_its_problem() {
+        let violation = json!({
+            "field": "spec.storageClass",
+            "problem": "Invalid value: \"Pw!hunter22\": is no name",
+            "value": "\"Pw!hunter22\"",
+        });
+        let manifest = json!({"spec": {"storageClass": "Pw!hunter22"}});
+        let record = redact(&json!({"manifest": manifest, "violations": [violation]}));
+        assert!(!record.to_string().contains("hunter22"), "{record}");
+    }
+
+    #[test]
+    fn only_messages_about_variables_lose_their_values() {
+        let spec = json!({"etcd": {"env": ["KEY=true/ports"]}});
+        for (field, message, expected) in [
+            ("spec.etcd.env[0]", "\"KEY=true/ports\": no [ports]", "\"(removed)\": no [ports]"),
+            ("spec.runAsRoot", "write true [type]", "write true [type]"),
+        ] {
+            assert_eq!(clean(&spec, field, message), expected);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Readiness conditions, metrics and tasks that the caller adds to a server.
+
+use std::borrow::Cow;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::SystemTime;
+use std::{fmt, io};
+
+use prometheus_client::registry::Registry;
+
+/// An additional readiness condition.
+pub trait Condition: Send + Sync {
+    /// Returns the name that `/readyz?verbose` shows.
+    fn name(&self) -> &'static str;
+
+    /// Returns the state at `now`, by the wall clock.
+    fn state(&self, now: SystemTime) -> State;
+}
+
+/// The state of a readiness condition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum State {
+    /// The condition is met.
+    Good,
+    /// Something needs attention, but the server still answers reviews.
+    Degraded(Cow<'static, str>),
+    /// The server isn't ready: the API server should send reviews to another replica.
+    Failed(Cow<'static, str>),
+}
+
+/// Registers additional metrics.
+pub(crate) type Measured = Arc<dyn Fn(&mut Registry) + Send + Sync>;
+
+/// Additional readiness conditions and metrics of a server.
+#[derive(Clone, Default)]
+pub struct Attached {
+    /// Conditions that `/readyz` checks.
+    pub conditions: Vec<Arc<dyn Condition>>,
+    /// Functions that register metrics.
+    pub metrics: Vec<Measured>,
+}
+
+impl fmt::Debug for Attached {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<_> = self.conditions.iter().map(|condition| condition.name()).collect();
+        formatter
+            .debug_struct("Attached")
+            .field("conditions", &names)
+            .field("metrics", &self.metrics.len())
+            .finish()
+    }
+}
+
+/// The work of an additional task.
+pub(crate) type Work = Pin<Box<dyn Future<Output = io::Result<()>> + Send>>;
+
+/// An additional task, with its name. The task ends soon after the shutdown signal. If the task
+/// ends earlier, the server drains and reports the name.
+pub(super) type AttachedTask = (&'static str, Work);

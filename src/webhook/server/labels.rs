@@ -1,0 +1,114 @@
+//! The labels of the metrics. Every value is from a closed set.
+
+use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
+
+use crate::webhook::admission::Facts;
+use crate::webhook::audit::{Decision, Stage};
+
+pub(super) const CODES: [&str; 7] = ["200", "400", "408", "413", "415", "500", "503"];
+pub(super) const OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "other"];
+pub(super) const RESOURCES: [&str; 4] = ["etcds", "etcds/status", "etcds/scale", "other"];
+pub(super) const STAGES: [Stage; 2] = [Stage::Validate, Stage::Mutate];
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct WebhookLabels {
+    pub(super) webhook: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct ResponseLabels {
+    pub(super) webhook: &'static str,
+    pub(super) code: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct DecisionLabels {
+    pub(super) webhook: &'static str,
+    pub(super) operation: &'static str,
+    pub(super) resource: &'static str,
+    pub(super) decision: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct RuleLabels {
+    pub(super) rule: &'static str,
+}
+
+/// The namespace is called `scope`, since Prometheus uses the label `namespace` for the server's
+/// pod.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct RuleLevelLabels {
+    pub(super) rule: &'static str,
+    pub(super) scope: String,
+    pub(super) level: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct WarningLabels {
+    pub(super) id: &'static str,
+}
+
+/// Why a handshake failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
+#[allow(non_camel_case_types, reason = "the names are the metric's label values")]
+pub(super) enum HandshakeFailure {
+    /// The handshake took too long.
+    timeout,
+    /// The client did not speak TLS, had no TLS version in common with the server, or had no
+    /// accepted certificate.
+    tls,
+    /// The connection broke.
+    io,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct HandshakeLabels {
+    pub(super) reason: HandshakeFailure,
+}
+
+pub(super) fn path(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Validate => "/validate",
+        Stage::Mutate => "/mutate",
+    }
+}
+
+pub(super) fn decision_labels(facts: &Facts) -> DecisionLabels {
+    DecisionLabels {
+        webhook: path(facts.stage),
+        operation: known_or_other(&OPERATIONS, facts.operation),
+        resource: known_or_other(&RESOURCES, facts.resource),
+        decision: facts.decision.word(),
+    }
+}
+
+/// Keeps a label's values within a closed set.
+fn known_or_other(known: &[&'static str], value: &str) -> &'static str {
+    known.iter().copied().find(|known| *known == value).unwrap_or("other")
+}
+
+pub(super) fn all_decisions() -> Vec<DecisionLabels> {
+    let decisions = [
+        (Stage::Validate, Decision::Allowed),
+        (Stage::Validate, Decision::Rejected),
+        (Stage::Validate, Decision::Warned),
+        (Stage::Mutate, Decision::Allowed),
+        (Stage::Mutate, Decision::Found),
+    ];
+
+    let mut all = Vec::new();
+    for (stage, decision) in decisions {
+        for operation in OPERATIONS {
+            for resource in RESOURCES {
+                all.push(DecisionLabels {
+                    webhook: path(stage),
+                    operation,
+                    resource,
+                    decision: decision.word(),
+                });
+            }
+        }
+    }
+
+    all
+}

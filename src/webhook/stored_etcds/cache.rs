@@ -1,0 +1,622 @@
+//! The cache of Etcds for reviews that need more than one object, with limits.
+//!
+//! An ordinary Etcd takes 1 to 3 KB here: only the fields that rules read, as compact JSON.
+//!
+//! The limits exist because anybody who may create Etcds decides how much there is to keep. The
+//! controller has a watch of its own, since the controller needs whole objects, and runs in another
+//! Deployment with another account.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use kube::runtime::watcher::Event;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use tokio::sync::watch;
+
+use super::watched::WatchedEtcd;
+use crate::etcd::{BackupPlace, BackupPlaces};
+use crate::rules::RuleLevel;
+use crate::webhook::admission::{Asked, Lookup, Neighbours, Policy, Stored};
+
+/// What to do if an Etcd isn't in the cache.
+const REMEDY: &str = "change spec.replicas of the Etcd itself";
+
+/// The limits of the cache.
+#[derive(Clone, Copy, Debug)]
+struct CacheLimits {
+    /// The most Etcds: many times what one cluster runs.
+    objects: usize,
+    /// The most bytes of JSON in total.
+    bytes: usize,
+    /// The most bytes of JSON per Etcd. An Etcd with a source cluster of ten members, with five
+    /// long URLs each, has 100 KB.
+    object_bytes: usize,
+}
+
+const BOUNDS: CacheLimits =
+    CacheLimits { objects: 10_000, bytes: 64 * 1024 * 1024, object_bytes: 256 * 1024 };
+
+/// The most values of an Etcd that is checked against the rules. Checking such an Etcd takes up to
+/// 3 MiB for a moment.
+const CHECKED_VALUES_MAX: usize = 10_000;
+
+/// The rules that an Etcd breaks and the warnings that it gets, each once.
+type BrokenRules = Box<[(&'static str, RuleLevel)]>;
+
+/// The metrics of the cache.
+#[derive(Clone, Debug, Default)]
+pub struct Metrics {
+    synced: Gauge,
+    objects: Gauge,
+    bytes: Gauge,
+    errors: Counter,
+}
+
+impl Metrics {
+    /// Registers the metrics.
+    pub fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "etcd_warden_cache_synced",
+            "Whether the server has listed all Etcds of the cluster",
+            self.synced.clone(),
+        );
+        registry.register(
+            "etcd_warden_cache_objects",
+            "Etcds in the watch cache",
+            self.objects.clone(),
+        );
+        registry.register(
+            "etcd_warden_cache_bytes",
+            "Size of the Etcds in the watch cache",
+            self.bytes.clone(),
+        );
+        registry.register(
+            "etcd_warden_cache_errors",
+            "Failed requests to list or watch Etcds",
+            self.errors.clone(),
+        );
+    }
+}
+
+/// Whether the cache is complete and up to date.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Health {
+    /// The cache is complete and up to date.
+    Good,
+    /// Some Etcds are missing, or the cache may be outdated.
+    Degraded(String),
+    /// The first list isn't complete yet.
+    Waiting(String),
+}
+
+/// All Etcds of the cluster, within the limits of the cache.
+#[derive(Debug)]
+pub(crate) struct Etcds {
+    bounds: CacheLimits,
+    metrics: Metrics,
+    /// Checks each Etcd that comes in.
+    scanner: Option<Policy>,
+    state: RwLock<CacheState>,
+    /// The last change that a review has shown, and that the cache didn't have.
+    missed: watch::Sender<Option<MissedChange>>,
+    /// Whether the Etcds come from a file, which nothing brings up to date.
+    is_fixed: AtomicBool,
+}
+
+/// A version of an Etcd that the API server had, and the cache didn't.
+#[derive(Clone, Debug)]
+pub(super) struct MissedChange {
+    key: String,
+    version: String,
+}
+
+#[derive(Debug, Default)]
+struct CacheState {
+    kept: CachedEtcds,
+    /// A list in progress, which replaces `kept` once the list is complete.
+    listing: Option<CachedEtcds>,
+    synced: bool,
+    fault: Option<WatchFault>,
+}
+
+/// Why the watch is interrupted.
+#[derive(Debug)]
+struct WatchFault {
+    message: String,
+    is_crd_missing: bool,
+}
+
+#[derive(Debug, Default)]
+struct CachedEtcds {
+    entries: HashMap<String, CachedEtcd>,
+    bytes: usize,
+    /// The keys of the Etcds that there was no room for.
+    left_out: HashSet<String>,
+}
+
+#[derive(Debug)]
+struct CachedEtcd {
+    uid: String,
+    version: String,
+    /// `None` if the Etcd is too long for the cache.
+    json: Option<Arc<str>>,
+    /// Where the Etcd's backups are.
+    backups: Option<BackupPlace>,
+    /// The rules that the Etcd breaks regardless of other Etcds, or `None` if the Etcd wasn't
+    /// checked.
+    broken: Option<BrokenRules>,
+}
+
+impl CachedEtcd {
+    /// Whether the cache has this resource version, or a later one.
+    fn has_reached(&self, version: &str) -> bool {
+        match (self.version.parse::<u128>(), version.parse::<u128>()) {
+            (Ok(cached), Ok(asked)) => cached >= asked,
+            _ => self.version == version,
+        }
+    }
+
+    /// Returns the bytes that count for the limit of the cache.
+    fn bytes(&self) -> usize {
+        self.json.as_deref().map_or(0, str::len) + self.broken.as_deref().map_or(0, size_of_val)
+    }
+}
+
+/// Numbers of stored Etcds.
+#[derive(Debug, Default)]
+pub(super) struct FindingCounts {
+    /// The Etcds that break a rule, or get a warning.
+    pub(super) by_rule: BTreeMap<(&'static str, RuleLevel), i64>,
+    /// The Etcds that are too large, or too many, to be checked.
+    pub(super) unchecked: i64,
+}
+
+impl Etcds {
+    /// Creates an empty cache, which isn't synced yet.
+    pub(crate) fn new(metrics: Metrics) -> Self {
+        Self::bounded(metrics, BOUNDS)
+    }
+
+    fn bounded(metrics: Metrics, bounds: CacheLimits) -> Self {
+        Self {
+            bounds,
+            metrics,
+            scanner: None,
+            state: RwLock::default(),
+            missed: watch::Sender::default(),
+            is_fixed: AtomicBool::new(false),
+        }
+    }
+
+    /// Creates an empty cache that also checks its Etcds against the rules.
+    pub(crate) fn scanning(metrics: Metrics, scanner: Policy) -> Self {
+        Self { scanner: Some(scanner), ..Self::new(metrics) }
+    }
+
+    /// Fills the cache without a cluster.
+    pub(crate) fn fill(&self, etcds: Vec<WatchedEtcd>) {
+        self.is_fixed.store(true, Ordering::Relaxed);
+        let events = [Event::Init].into_iter().chain(etcds.into_iter().map(Event::InitApply));
+        events.chain([Event::InitDone]).for_each(|event| self.apply_event(event));
+    }
+
+    fn build_entry(&self, watched: &WatchedEtcd) -> CachedEtcd {
+        let json = Some(watched.json()).filter(|json| json.len() <= self.bounds.object_bytes);
+        CachedEtcd {
+            uid: watched.uid().to_owned(),
+            version: watched.version().to_owned(),
+            json: json.map(Arc::from),
+            backups: watched.backup_place(),
+            broken: json.and_then(|json| self.find_broken_rules(watched, json)),
+        }
+    }
+
+    fn find_broken_rules(&self, watched: &WatchedEtcd, json: &str) -> Option<BrokenRules> {
+        let scanner = self.scanner.as_ref()?;
+        let (namespace, _) = watched.key()?;
+        let findings = scanner.scan(json, namespace, Neighbours::default(), CHECKED_VALUES_MAX)?;
+
+        let broken: BTreeSet<_> =
+            findings.iter().map(|finding| (finding.rule, finding.level)).collect();
+        Some(broken.into_iter().collect())
+    }
+
+    /// Counts the Etcds that break each rule. Returns `None` until the first list is complete.
+    pub(super) fn count_findings(&self) -> Option<FindingCounts> {
+        let state = self.read();
+        if !state.synced {
+            return None;
+        }
+
+        let scanner = self.scanner.as_ref()?;
+        let in_use = scanner.levels.in_use().filter(|(_, level)| *level != RuleLevel::Off);
+        let mut counts = FindingCounts {
+            by_rule: in_use.map(|series| (series, 0)).collect(),
+            unchecked: i64::try_from(state.kept.left_out.len()).unwrap_or(i64::MAX),
+        };
+
+        let entries = &state.kept.entries;
+        let mut places = BackupPlaces::default();
+        places.extend(
+            entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))),
+        );
+        places.compare();
+
+        for (key, entry) in entries {
+            let (namespace, _) = key.split_once('/').unwrap_or_default();
+            let neighbours = entry
+                .backups
+                .as_ref()
+                .map(|place| scanner.neighbours(place, key, &places))
+                .unwrap_or_default();
+
+            let own = entry.broken.iter().flatten().copied();
+            for series in own.chain(scanner.scan_neighbours(namespace, &neighbours)) {
+                *counts.by_rule.entry(series).or_default() += 1;
+            }
+            counts.unchecked += i64::from(entry.broken.is_none());
+        }
+
+        Some(counts)
+    }
+
+    /// Applies an event of the watch.
+    pub(super) fn apply_event(&self, event: Event<WatchedEtcd>) {
+        // The rules run before the lock is taken, so that no review waits for them.
+        let entry = match &event {
+            Event::InitApply(watched) | Event::Apply(watched) => Some(self.build_entry(watched)),
+            Event::Init | Event::InitDone | Event::Delete(_) => None,
+        };
+
+        let mut state = self.write();
+        match (event, entry) {
+            (Event::Init, _) => state.listing = Some(CachedEtcds::default()),
+            (Event::InitApply(watched), Some(entry)) => {
+                if let Some(listing) = &mut state.listing {
+                    listing.put(&watched, entry, self.bounds);
+                }
+            }
+            (Event::InitDone, _) => {
+                state.kept = state.listing.take().unwrap_or_default();
+                state.synced = true;
+            }
+            (Event::Apply(watched), Some(entry)) => state.kept.put(&watched, entry, self.bounds),
+            (Event::Delete(watched), _) => state.kept.remove(&watched),
+            (Event::InitApply(_) | Event::Apply(_), None) => {}
+        }
+
+        // A list that has only begun doesn't prove that the watch works again.
+        if state.listing.is_none() && state.fault.take().is_some() {
+            tracing::info!(etcds = state.kept.entries.len(), "Etcds are watched again");
+        }
+        self.update_metrics(&state);
+    }
+
+    /// Returns a receiver of the changes that reviews show before the watch does.
+    pub(super) fn missed_changes(&self) -> watch::Receiver<Option<MissedChange>> {
+        self.missed.subscribe()
+    }
+
+    pub(super) fn is_listing(&self) -> bool {
+        self.read().listing.is_some()
+    }
+
+    pub(super) fn has_seen(&self, change: &MissedChange) -> bool {
+        self.read().kept.entries.get(&change.key).is_some_and(|it| it.has_reached(&change.version))
+    }
+
+    /// Records that a list or watch failed. Returns whether the fault is new.
+    pub(super) fn record_fault(&self, message: String, is_crd_missing: bool) -> bool {
+        self.metrics.errors.inc();
+        let mut state = self.write();
+        let is_new = state.fault.as_ref().is_none_or(|known| known.message != message);
+        state.fault = Some(WatchFault { message, is_crd_missing });
+        is_new
+    }
+
+    /// Returns whether the cache is complete and up to date.
+    pub(crate) fn health(&self) -> Health {
+        let state = self.read();
+        match (&state.fault, state.synced) {
+            // Without the CRD there are no Etcds to wait for.
+            (Some(WatchFault { message, is_crd_missing: true }), _) => Health::Degraded(format!(
+                "there are no Etcds in this cluster, install the CRD: {message}"
+            )),
+            (Some(fault), false) => Health::Waiting(fault.message.clone()),
+            (None, false) => Health::Waiting("the first list of all Etcds is under way".to_owned()),
+            (Some(fault), true) => {
+                Health::Degraded(format!("the watch is interrupted: {}", fault.message))
+            }
+            (None, true) if !state.kept.left_out.is_empty() => {
+                Health::Degraded(self.describe_full(&state.kept))
+            }
+            (None, true) => Health::Good,
+        }
+    }
+
+    /// Returns the first Etcd, apart from the named Etcd, whose backups are at a matching place.
+    fn find_by_backups(
+        &self,
+        (namespace, name): (&str, &str),
+        matches: impl Fn(&BackupPlace) -> bool,
+    ) -> Option<String> {
+        let state = self.read();
+        let own = key(namespace, name);
+        let others =
+            state.kept.entries.iter().filter(|(key, entry)| {
+                entry.backups.as_ref().is_some_and(&matches) && **key != own
+            });
+        others.map(|(key, _)| key).min().cloned()
+    }
+
+    fn describe_full(&self, kept: &CachedEtcds) -> String {
+        format!(
+            "{} Etcds are not kept: there is room for {} of {} MiB together",
+            kept.left_out.len(),
+            self.bounds.objects,
+            self.bounds.bytes / 1024 / 1024
+        )
+    }
+
+    fn update_metrics(&self, state: &CacheState) {
+        let number = |number: usize| i64::try_from(number).unwrap_or(i64::MAX);
+        self.metrics.synced.set(i64::from(state.synced));
+        self.metrics.objects.set(number(state.kept.entries.len()));
+        self.metrics.bytes.set(number(state.kept.bytes));
+    }
+
+    // No code that can panic runs while a lock is held.
+    fn read(&self) -> RwLockReadGuard<'_, CacheState> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, CacheState> {
+        self.state.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl CachedEtcds {
+    fn put(&mut self, watched: &WatchedEtcd, entry: CachedEtcd, bounds: CacheLimits) {
+        let Some((namespace, name)) = watched.key() else {
+            tracing::warn!("an Etcd without a readable name is passed over");
+            return;
+        };
+
+        self.remove(watched);
+        let bytes = entry.bytes();
+        if self.entries.len() >= bounds.objects || self.bytes + bytes > bounds.bytes {
+            if self.left_out.is_empty() {
+                tracing::error!(
+                    namespace,
+                    name,
+                    objects = self.entries.len(),
+                    bytes = self.bytes,
+                    "the cache of Etcds is full: Scales of this and further ones are rejected"
+                );
+            }
+
+            self.left_out.insert(key(namespace, name));
+            return;
+        }
+
+        self.bytes += bytes;
+        self.entries.insert(key(namespace, name), entry);
+    }
+
+    fn remove(&mut self, watched: &WatchedEtcd) {
+        let Some((namespace, name)) = watched.key() else { return };
+        let key = key(namespace, name);
+        self.left_out.remove(&key);
+        if let Some(entry) = self.entries.remove(&key) {
+            self.bytes -= entry.bytes();
+        }
+    }
+}
+
+// Neither a namespace nor a name contains a slash.
+fn key(namespace: &str, name: &str) -> String {
+    format!("{namespace}/{name}")
+}
+
+impl Stored for Etcds {
+    fn etcd(&self, asked: &Asked<'_>) -> Lookup {
+        let state = self.read();
+        if !state.synced {
+            return Lookup::NotYet(
+                "this server has not listed the Etcds of the cluster yet".to_owned(),
+            );
+        }
+        let key = key(asked.namespace, asked.name);
+        let entry = state.kept.entries.get(&key);
+        if entry.is_none() && !state.kept.left_out.is_empty() {
+            return Lookup::NotYet(format!("{}, or {REMEDY}", self.describe_full(&state.kept)));
+        }
+
+        let version = asked.resource_version.filter(|_| !self.is_fixed.load(Ordering::Relaxed));
+        let why = match entry {
+            None => "this server has not seen the Etcd yet",
+            Some(entry) if asked.uid.is_some_and(|uid| uid != entry.uid) => {
+                "this server has seen an earlier Etcd of that name only"
+            }
+            Some(entry) if version.is_none_or(|version| entry.has_reached(version)) => {
+                return match &entry.json {
+                    Some(json) => Lookup::Found(Arc::clone(json)),
+                    None => {
+                        Lookup::NotYet(format!("the Etcd is too long to be kept here, {REMEDY}"))
+                    }
+                };
+            }
+            Some(_) if state.fault.is_some() => {
+                "this server's watch is interrupted, and the Etcd has changed since"
+            }
+            Some(_) => "this server has not seen the Etcd's last change yet",
+        };
+
+        if let Some(version) = version {
+            self.missed.send_replace(Some(MissedChange { key, version: version.to_owned() }));
+        }
+        Lookup::NotYet(why.to_owned())
+    }
+
+    fn with_backups_at(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
+        self.find_by_backups(except, |other| other == place)
+    }
+
+    fn with_backups_near(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
+        self.find_by_backups(except, |other| other.overlaps(place))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SMALL: CacheLimits = CacheLimits { objects: 2, bytes: 1000, object_bytes: 300 };
+
+    fn etcd(name: &str, uid: &str, version: &str, more: &str) -> WatchedEtcd {
+        WatchedEtcd::from_json(&format!(
+            r#"{{"metadata":{{"name":"{name}","namespace":"shop","uid":"{uid}","resourceVersion":"{version}"}},"spec":{{"storageClass":"{more}"}}}}"#
+        ))
+    }
+
+    fn cache(listed: &[WatchedEtcd]) -> Etcds {
+        let etcds = Etcds::bounded(Metrics::default(), SMALL);
+        etcds.apply_event(Event::Init);
+        for watched in listed {
+            etcds.apply_event(Event::InitApply(watched.clone()));
+        }
+
+        etcds.apply_event(Event::InitDone);
+        etcds
+    }
+
+    fn look_up(etcds: &Etcds, name: &str, uid: &str, version: &str) -> Result<Arc<str>, String> {
+        let asked =
+            Asked { namespace: "shop", name, uid: Some(uid), resource_version: Some(version) };
+        match etcds.etcd(&asked) {
+            Lookup::Found(json) => Ok(json),
+            Lookup::NotYet(why) => Err(why),
+        }
+    }
+
+    #[test]
+    fn lookup_before_the_list_is_complete_fails() {
+        let etcds = Etcds::new(Metrics::default());
+        assert!(matches!(etcds.health(), Health::Waiting(_)));
+        etcds.apply_event(Event::Init);
+        etcds.apply_event(Event::InitApply(etcd("main", "u", "1", "")));
+
+        assert!(look_up(&etcds, "main", "u", "1").unwrap_err().contains("not listed"));
+        etcds.apply_event(Event::InitDone);
+        assert!(look_up(&etcds, "main", "u", "1").unwrap().contains("main"));
+        assert_eq!(etcds.health(), Health::Good);
+    }
+
+    #[test]
+    fn lookup_of_a_deleted_or_recreated_etcd_fails() {
+        let etcds = cache(&[etcd("main", "u", "1", "")]);
+        assert!(look_up(&etcds, "main", "other", "9").unwrap_err().contains("earlier"));
+        etcds.apply_event(Event::Delete(etcd("main", "u", "1", "")));
+        assert!(look_up(&etcds, "main", "u", "1").unwrap_err().contains("not seen"));
+        etcds.apply_event(Event::Apply(etcd("main", "other", "9", "new")));
+        assert!(look_up(&etcds, "main", "other", "9").unwrap().contains("new"));
+    }
+
+    #[test]
+    fn outdated_etcd_decides_no_scale() {
+        let etcds = cache(&[etcd("main", "u", "1", "")]);
+        assert!(look_up(&etcds, "main", "u", "0").is_ok());
+        assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("last change"));
+        assert!(etcds.record_fault("away".to_owned(), false));
+        assert!(!etcds.record_fault("away".to_owned(), false), "said once");
+        assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));
+        assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("interrupted"));
+        assert!(look_up(&etcds, "main", "u", "1").is_ok());
+
+        // A list that has only begun doesn't prove that the watch works again.
+        etcds.apply_event(Event::Init);
+        assert!(look_up(&etcds, "main", "u", "2").is_err());
+
+        etcds.apply_event(Event::InitApply(etcd("main", "u", "2", "")));
+        etcds.apply_event(Event::InitDone);
+        assert!(look_up(&etcds, "main", "u", "2").is_ok());
+    }
+
+    #[test]
+    fn backups_at_a_place_belong_to_another_etcd() {
+        let backed_up = |name: &str, prefix: &str| {
+            format!(
+                r#"{{"metadata":{{"name":"{name}","namespace":"shop"}},"spec":{{"backup":{{"store":{{"provider":"S3","container":"b","prefix":"{prefix}"}}}}}}}}"#
+            )
+        };
+        let etcds = cache(&[
+            WatchedEtcd::from_json(&backed_up("old", "x")),
+            WatchedEtcd::from_json(&backed_up("new", "y")),
+        ]);
+        let other = |prefix: &str, name: &str| {
+            let place = WatchedEtcd::from_json(&backed_up(name, prefix)).backup_place().unwrap();
+            etcds.with_backups_at(&place, ("shop", name))
+        };
+
+        assert_eq!(other("x", "new").as_deref(), Some("shop/old"));
+        assert_eq!(other("x", "old"), None);
+        assert_eq!(other("z", "new"), None);
+
+        etcds.apply_event(Event::Delete(WatchedEtcd::from_json(&backed_up("old", "x"))));
+        assert_eq!(other("x", "new"), None);
+    }
+
+    #[test]
+    fn health_without_the_crd_is_degraded() {
+        let etcds = Etcds::new(Metrics::default());
+        etcds.record_fault("404".to_owned(), true);
+        assert!(matches!(etcds.health(), Health::Degraded(why) if why.contains("CRD")));
+    }
+
+    #[test]
+    fn full_cache_leaves_out_new_etcds() {
+        let etcds =
+            cache(&[etcd("a", "u", "1", ""), etcd("b", "u", "1", ""), etcd("c", "u", "1", "")]);
+        assert!(look_up(&etcds, "b", "u", "1").is_ok());
+        assert!(
+            look_up(&etcds, "c", "u", "1")
+                .unwrap_err()
+                .contains("spec.replicas of the Etcd itself")
+        );
+        assert!(
+            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
+        );
+
+        // An update of an Etcd without room doesn't make it two.
+        etcds.apply_event(Event::Apply(etcd("c", "u", "2", "")));
+        assert!(
+            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
+        );
+
+        // An Etcd that is already in the cache is updated, not left out.
+        etcds.apply_event(Event::Apply(etcd("a", "u", "2", "changed")));
+        assert!(look_up(&etcds, "a", "u", "2").unwrap().contains("changed"));
+
+        etcds.apply_event(Event::Delete(etcd("c", "u", "2", "")));
+        assert_eq!(etcds.health(), Health::Good);
+    }
+
+    #[test]
+    fn lookup_of_a_too_long_etcd_fails() {
+        let etcds = cache(&[etcd("a", "u", "1", &"x".repeat(400))]);
+        assert!(look_up(&etcds, "a", "u", "1").unwrap_err().contains("too long"));
+    }
+
+    #[test]
+    fn metrics_follow_the_bytes_in_the_cache() {
+        let etcds = cache(&[etcd("a", "u", "1", "")]);
+        let before = etcds.metrics.bytes.get();
+        etcds.apply_event(Event::Apply(etcd("a", "u", "2", &"x".repeat(50))));
+        assert_eq!(etcds.metrics.bytes.get(), before + 50);
+        etcds.apply_event(Event::Delete(etcd("a", "u", "2", "")));
+        assert_eq!((etcds.metrics.bytes.get(), etcds.metrics.objects.get()), (0, 0));
+    }
+}

@@ -1,0 +1,91 @@
+//! Keeps the cache of Etcds up to date.
+
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use kube::runtime::WatchStreamExt;
+use kube::runtime::watcher::{Config, Error, watcher};
+use kube::{Api, Client};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::cache::Etcds;
+use super::watched::WatchedEtcd;
+use crate::base::kubernetes::{PAGE_SIZE, WatchStream, watch_failed};
+use crate::etcd::DEFINITION;
+
+/// A working watch brings a change within this time. A client that gets 503 retries for ten seconds,
+/// which leaves time for a new list.
+const ARRIVES_WITHIN: Duration = Duration::from_secs(3);
+/// Any client can claim a change, so reviews cause at most one list in this time. A list that brings
+/// nothing for as long hangs itself.
+const RESTART_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Lists and watches all Etcds until `stop` is cancelled. Logs failures, and retries with back-off.
+pub(crate) async fn watch(
+    client: Client,
+    etcds: Arc<Etcds>,
+    stop: CancellationToken,
+) -> io::Result<()> {
+    let api = Api::<WatchedEtcd>::all(client);
+    let config = Config::default().page_size(PAGE_SIZE);
+    let mut events =
+        WatchStream::new(move || watcher(api.clone(), config.clone()).default_backoff());
+    let mut missed_change = pin!(wait_for_missed_change(&etcds));
+    let mut last_event = Instant::now();
+    let mut next_restart = Instant::now();
+
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return Ok(()),
+            event = events.next() => {
+                last_event = Instant::now();
+                match event {
+                    Ok(event) => etcds.apply_event(event),
+                    Err(error) => report_failure(&etcds, error),
+                }
+            }
+            () = &mut missed_change => {
+                missed_change.set(wait_for_missed_change(&etcds));
+                let list_advances = etcds.is_listing() && last_event.elapsed() < RESTART_INTERVAL;
+                if !list_advances && Instant::now() >= next_restart {
+                    next_restart = Instant::now() + RESTART_INTERVAL;
+                    report_hang(&etcds);
+                    events.relist();
+                }
+            }
+        }
+    }
+}
+
+/// Returns once a review has shown a change that the watch doesn't bring in time.
+async fn wait_for_missed_change(etcds: &Etcds) {
+    let mut missed = etcds.missed_changes();
+    while missed.changed().await.is_ok() {
+        let Some(change) = missed.borrow_and_update().clone() else { continue };
+        sleep(ARRIVES_WITHIN).await;
+        if !etcds.has_seen(&change) {
+            return;
+        }
+    }
+}
+
+fn report_hang(etcds: &Etcds) {
+    let fault = "it lacks a change that a review has shown, and starts again";
+    if etcds.record_fault(fault.to_owned(), false) {
+        tracing::warn!(fault, "the watch of Etcds may hang");
+    }
+}
+
+fn report_failure(etcds: &Etcds, error: Error) {
+    let fault = watch_failed(error, DEFINITION, None);
+    let no_resource = fault.is_not_found();
+    let fault = fault.to_string();
+    if etcds.record_fault(fault.clone(), no_resource) {
+        tracing::warn!(%fault, "Etcds can't be watched: Scales are validated by what is known, or rejected");
+    } else {
+        tracing::debug!(%fault, "Etcds can't be watched");
+    }
+}
