@@ -2542,6 +2542,14 @@ spec:
                           failed:
                             description: Whether it failed.
                             type: boolean
+                          lastIndex:
+                            description: "In the stage Inspect: the index of that entry."
+                            format: int64
+                            type: integer
+                          lastTerm:
+                            description: "In the stage Inspect: the raft term of the last entry in the member's WAL."
+                            format: int64
+                            type: integer
                           member:
                             description: The member.
                             type: string
