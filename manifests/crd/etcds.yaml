@@ -2543,7 +2543,7 @@ spec:
                             description: Whether it failed.
                             type: boolean
                           lastIndex:
-                            description: "In the stage Inspect: the index of that entry."
+                            description: "In the stage Inspect: the index of the last entry in the member's WAL."
                             format: int64
                             type: integer
                           lastTerm:

@@ -51,8 +51,11 @@ mod tests {
     use crate::controller::Etcd;
 
     fn read(kind: &str, state: &str, result: &Value) -> Operation {
-        let operation =
+        let mut operation =
             json!({"type": kind, "state": state, "parameters": "{}", "results": [result]});
+        if state == "Succeeded" {
+            operation["endedAt"] = json!("2027-01-01T00:00:00Z");
+        }
         let object = json!({"metadata": {"name": "main"}, "status": {"operations": [operation]}});
         Etcd::read(&serde_json::from_value(object).unwrap()).unwrap().status.operations.remove(0)
     }

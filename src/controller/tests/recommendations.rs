@@ -96,6 +96,9 @@ fn join_gets_only_the_urgent_recommendations() {
 fn backups_are_advised_before_tls_and_authentication() {
     let list_actions = |security: Value| -> Vec<String> {
         let mut world = at_rest(&three());
+        for pod in &mut world.pods {
+            report_mut(pod).etcd_version = Some("3.6.12".to_owned());
+        }
         world.etcd.spec.security = serde_json::from_value(security).unwrap();
         list_recommendations(&world).into_iter().map(|found| found.action).collect()
     };
@@ -148,13 +151,17 @@ fn member_without_node_and_data_is_lost_only_once() {
             report_mut(&mut world.pods[*ordinal]).waiting = waits(WaitReason::DataLost);
         }
 
+        for pod in &mut world.pods {
+            pod.is_ready = false;
+        }
         world.etcd.status.conditions.clear();
         world.etcd.status.members.truncate(members);
         let found = list_recommendations(&world);
         found.into_iter().find(|it| it.kind == "QuorumLost").map(|it| it.action)
     };
 
-    assert!(advise(&[1, 2], &[1], 3).unwrap().contains("a surviving member"));
+    let action = advise(&[1, 2], &[1], 3).unwrap();
+    assert!(action.contains("a surviving member"), "{action}");
     assert!(advise(&[1, 2], &[0], 3).unwrap().contains("start empty"));
     assert_eq!(advise(&[1], &[1], 3), None);
     assert_eq!(advise(&[1, 2], &[], 1), None, "pods that haven't joined are no members");

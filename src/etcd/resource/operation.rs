@@ -78,7 +78,7 @@ owned! {
         "failed" => failed: bool,
         /// In the stage Inspect: the raft term of the last entry in the member's WAL.
         "lastTerm" => last_term: LongCount?,
-        /// In the stage Inspect: the index of that entry.
+        /// In the stage Inspect: the index of the last entry in the member's WAL.
         "lastIndex" => last_index: LongCount?,
     }
 }

@@ -231,10 +231,12 @@ mod tests {
         let shown = format!("&quot;{}…{}&quot;: is long<", "x".repeat(24), "x".repeat(23));
         for recorded_value in [Some(value.clone()), None] {
             let html = written(|record| {
+                let spec = json!({"storageClass": "x".repeat(100)});
+                record.manifest = Manifest::from_serializable(&json!({"spec": spec}));
                 record.violations = vec![Finding {
                     problem: Some(format!("Invalid value: {value}: is long")),
                     value: recorded_value,
-                    ..finding("labels", "spec.a", "no")
+                    ..finding("labels", "spec.storageClass", "no")
                 }];
             });
             assert!(html.split_once("</summary>").unwrap().0.contains(&shown), "{html}");
