@@ -7,10 +7,11 @@ use jiff::Timestamp;
 use prost::Message as _;
 
 use super::cursor::prefetch;
+use super::error::RecoveryError;
 use super::history::{History, TimelineId};
 use super::object::Part;
 use super::part::PartContent;
-use super::replay::{ReplayError, parse_part};
+use super::replay::parse_part;
 use super::request::Description;
 use super::store::Store;
 use crate::base::pb::backuppb::record::Content;
@@ -135,7 +136,7 @@ impl Counter {
         store: &Store,
         histories: &[&History],
         steps: Steps,
-    ) -> Result<Activity, ReplayError> {
+    ) -> Result<Activity, RecoveryError> {
         let mut activity = Activity::default();
         let mut budget = READ_BYTES_MAX;
         let until = steps.from + steps.length * steps.count;
@@ -220,7 +221,7 @@ pub(crate) async fn visit_writes(
     history: &History,
     since: Timestamp,
     mut visit: impl FnMut(&[u8]),
-) -> Result<(), ReplayError> {
+) -> Result<(), RecoveryError> {
     let parts = || history.timeline.parts.iter().filter(|part| part.until > since);
     let mut fetched = prefetch(store, history, parts());
 

@@ -10,8 +10,9 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::spawn_blocking;
 
 use super::compression::Decoder;
+use super::error::RecoveryError;
 use super::object::Full;
-use super::replay::{Progress, Recovered, Recovery, ReplayError, create_private};
+use super::replay::{Progress, Recovered, Recovery, create_private};
 use super::snapshot::{Checked, Metadata};
 use super::store::{Store, StoreError};
 use crate::backup::data_dir::database::{self, Position};
@@ -27,10 +28,10 @@ pub(super) async fn read_description(
     store: &Store,
     directory: ClusterId,
     full: &Full,
-) -> Result<Metadata, ReplayError> {
+) -> Result<Metadata, RecoveryError> {
     let name = full.name(directory);
     let parsed = serde_json::from_slice(&store.read(&name).await?);
-    parsed.map_err(|error| ReplayError::Part { name, fault: io::Error::from(error).into() })
+    parsed.map_err(|error| RecoveryError::Part { name, fault: io::Error::from(error).into() })
 }
 
 impl Recovery<'_> {
@@ -38,7 +39,7 @@ impl Recovery<'_> {
     pub(super) async fn download_full(
         &self,
         full: &Full,
-    ) -> Result<(Recovered, Metadata), ReplayError> {
+    ) -> Result<(Recovered, Metadata), RecoveryError> {
         let name = full.snapshot_name();
         let (description, stream) = tokio::join!(
             read_description(self.store, self.cluster, full),
@@ -54,7 +55,7 @@ impl Recovery<'_> {
         let is_of_peer = entries.contains(&base.index)
             && base.revision.abs_diff(full.revision) <= entries.end() - entries.start();
         if sha256 != description.sha256 && !is_of_peer {
-            return Err(ReplayError::Snapshot(name));
+            return Err(RecoveryError::Snapshot(name));
         }
 
         // A database's own index omits the last entries if these entries changed no key.
@@ -63,7 +64,7 @@ impl Recovery<'_> {
     }
 
     /// Downloads a snapshot that has no description.
-    pub(super) async fn download(&self, name: &str) -> Result<Recovered, ReplayError> {
+    pub(super) async fn download(&self, name: &str) -> Result<Recovered, RecoveryError> {
         Ok(self.save(name, self.store.stream(name).await?, 0).await?.0)
     }
 
@@ -74,9 +75,9 @@ impl Recovery<'_> {
         name: &str,
         (size, mut pieces): (u64, BoxStream<'static, Result<Bytes, StoreError>>),
         space: u64,
-    ) -> Result<(Recovered, String), ReplayError> {
+    ) -> Result<(Recovered, String), RecoveryError> {
         let path = self.scratch.join("base.db");
-        let write = |cause| ReplayError::Write { path: path.clone(), cause };
+        let write = |cause| RecoveryError::Write { path: path.clone(), cause };
 
         // An earlier attempt with another snapshot may have left the file.
         let _ = fs::remove_file(&path);
@@ -102,7 +103,7 @@ impl Recovery<'_> {
         let unpacked = unpacked.await?;
         let written = written.await?.map_err(write)?;
         let (Ok(()), Some(sha256)) = (unpacked, written) else {
-            return Err(ReplayError::Snapshot(name.to_owned()));
+            return Err(RecoveryError::Snapshot(name.to_owned()));
         };
 
         let Position { index, revision } = database::position(&path)?;
@@ -112,13 +113,13 @@ impl Recovery<'_> {
 
 /// Checks that there is space for two copies of a database of this size, which a recovery needs at
 /// the same time.
-pub(super) fn check_space(scratch: &Path, database: u64) -> Result<(), ReplayError> {
+pub(super) fn check_space(scratch: &Path, database: u64) -> Result<(), RecoveryError> {
     let needed = database.saturating_mul(2);
     // If the system doesn't know its free space, the recovery may still succeed.
     let Ok(statistics) = rustix::fs::statvfs(scratch) else { return Ok(()) };
     let free = statistics.f_bavail.saturating_mul(statistics.f_frsize);
     if free < needed {
-        Err(ReplayError::Space { path: scratch.to_owned(), free, needed })
+        Err(RecoveryError::Space { path: scratch.to_owned(), free, needed })
     } else {
         Ok(())
     }

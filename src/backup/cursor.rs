@@ -10,7 +10,7 @@ use super::marks::revisions_at;
 use super::object::{Full, Part};
 use super::part::PartError;
 use super::plan::Refusal;
-use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
+use super::replay::{Progress, Recovered, Recovery, parse_part};
 use super::replica::Replica;
 use super::request::{is_compaction, is_replayed, is_v2_write};
 use super::snapshot::Fingerprint;
@@ -40,14 +40,14 @@ impl<'r> ScratchDatabase<'r> {
         Self { tools, scratch, file, replica: None }
     }
 
-    async fn replica(&mut self) -> Result<&mut Replica, ReplayError> {
+    async fn replica(&mut self) -> Result<&mut Replica, RecoveryError> {
         let replica = if let Some(replica) = self.replica.take() {
             replica
         } else {
             let replica = Replica::start(self.tools, &self.file, &self.data()).await?;
             // The data directory has a copy.
             fs::remove_file(&self.file)
-                .map_err(|cause| ReplayError::Write { path: self.file.clone(), cause })?;
+                .map_err(|cause| RecoveryError::Write { path: self.file.clone(), cause })?;
             replica
         };
         Ok(self.replica.insert(replica))
@@ -61,13 +61,13 @@ impl<'r> ScratchDatabase<'r> {
         self.scratch.join("replay")
     }
 
-    pub(super) async fn apply(&mut self, request: Vec<u8>) -> Result<(), ReplayError> {
+    pub(super) async fn apply(&mut self, request: Vec<u8>) -> Result<(), RecoveryError> {
         Ok(self.replica().await?.apply(request).await?)
     }
 
     /// Waits until the database contains every request. Returns the current and the compacted
     /// revision.
-    async fn revisions(&mut self) -> Result<(i64, i64), ReplayError> {
+    async fn revisions(&mut self) -> Result<(i64, i64), RecoveryError> {
         let path = self.path();
         if let Some(replica) = &mut self.replica {
             replica.flush().await?;
@@ -75,7 +75,7 @@ impl<'r> ScratchDatabase<'r> {
 
         // A compaction may still move pages, so that a single read can fail or mislead.
         let read = || Ok((database::position(&path)?.revision, database::compacted(&path)?));
-        let mut before: Result<_, ReplayError> = read();
+        let mut before: Result<_, RecoveryError> = read();
         for _ in 0..20 {
             match (before, read()) {
                 (Ok(before), Ok(now)) if before == now => return Ok(now),
@@ -88,7 +88,7 @@ impl<'r> ScratchDatabase<'r> {
 
     /// Clears the alarms, which belong to members that no longer exist, and stops etcd. Returns the
     /// file and its revision.
-    pub(super) async fn finish(mut self) -> Result<(PathBuf, i64), ReplayError> {
+    pub(super) async fn finish(mut self) -> Result<(PathBuf, i64), RecoveryError> {
         if self.replica.is_some() || !database::alarms(&self.file)?.is_empty() {
             self.replica().await?.clear_alarms().await?;
         }
@@ -98,7 +98,7 @@ impl<'r> ScratchDatabase<'r> {
             let data = self.data();
             replica.stop().await?;
             let moved = fs::rename(replayed, &self.file).and_then(|()| fs::remove_dir_all(&data));
-            moved.map_err(|cause| ReplayError::Write { path: data, cause })?;
+            moved.map_err(|cause| RecoveryError::Write { path: data, cause })?;
         }
 
         let revision = database::position(&self.file)?.revision;
@@ -190,7 +190,7 @@ impl<'r> Cursor<'r> {
     /// Advances to the target's revision, or for another target to the end of the WAL.
     pub(super) async fn advance_to_target(&mut self, target: Target) -> Result<(), RecoveryError> {
         let Target::Revision(wanted) = target else {
-            return Ok(self.advance_to(self.wal.last).await?);
+            return self.advance_to(self.wal.last).await;
         };
         let (revision, _) = self.advance_to_revision(wanted).await?;
         if revision < wanted {
@@ -201,7 +201,7 @@ impl<'r> Cursor<'r> {
 
     /// Advances to a revision, as far as the WAL leads. Returns the current and the compacted
     /// revision.
-    async fn advance_to_revision(&mut self, wanted: i64) -> Result<(i64, i64), ReplayError> {
+    async fn advance_to_revision(&mut self, wanted: i64) -> Result<(i64, i64), RecoveryError> {
         loop {
             let (revision, compacted) = self.database.revisions().await?;
             let missing = u64::try_from(wanted.saturating_sub(revision)).unwrap_or_default();
@@ -216,14 +216,14 @@ impl<'r> Cursor<'r> {
     }
 
     /// Advances to the state after an entry.
-    pub(super) async fn advance_to(&mut self, until: u64) -> Result<(), ReplayError> {
+    pub(super) async fn advance_to(&mut self, until: u64) -> Result<(), RecoveryError> {
         while self.index < until {
             let Some(entry) = self.entries.pop_front() else {
                 self.read_part().await?;
                 continue;
             };
             if entry.index > self.index + 1 {
-                return Err(ReplayError::Missing(self.index + 1));
+                return Err(RecoveryError::Missing(self.index + 1));
             }
 
             if entry.index > self.index {
@@ -232,7 +232,7 @@ impl<'r> Cursor<'r> {
                 {
                     self.database.revisions().await?;
                     let path = self.database.path();
-                    harvest(&path).map_err(|cause| ReplayError::Write { path, cause })?;
+                    harvest(&path).map_err(|cause| RecoveryError::Write { path, cause })?;
                 }
 
                 self.index = entry.index;
@@ -245,10 +245,10 @@ impl<'r> Cursor<'r> {
         Ok(())
     }
 
-    async fn read_part(&mut self) -> Result<(), ReplayError> {
+    async fn read_part(&mut self) -> Result<(), RecoveryError> {
         let recovery = self.recovery;
         (recovery.progress)(Progress::Log(self.index, self.wal.last));
-        let part = self.wal.parts.pop_front().ok_or(ReplayError::Missing(self.index + 1))?;
+        let part = self.wal.parts.pop_front().ok_or(RecoveryError::Missing(self.index + 1))?;
         let content = parse_part(recovery.cluster, &part, &self.wal.fetched.next().await?)?;
         recovery.can_read(&content.header.etcd)?;
 
@@ -272,7 +272,7 @@ impl<'r> Cursor<'r> {
                 entry.index
             );
             let fault = PartError::Damaged(io::Error::other(cause));
-            return Err(ReplayError::Part { name: part.name(recovery.cluster), fault });
+            return Err(RecoveryError::Part { name: part.name(recovery.cluster), fault });
         }
 
         let next = self.wal.parts.front().map_or(u64::MAX, |next| next.first);

@@ -1,24 +1,71 @@
 //! Why a recovery or a verification fails.
 
+use std::io;
+use std::path::PathBuf;
+
+use tokio::task::JoinError;
+
+use super::data_dir::database::DatabaseError;
+use super::data_dir::wal::WalError;
 use super::druid::ChangesError;
+use super::part::PartError;
 use super::plan::Refusal;
-use super::replay::ReplayError;
 use super::store::StoreError;
 use super::tools::ToolsError;
+use crate::base::text::size;
+use crate::etcd::{Minor, Release};
 
-/// Why a moment isn't recovered. The public error types can't get new variants, since other crates
-/// match on the variants.
+/// Why a moment isn't recovered.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecoveryError {
     /// The store doesn't have the moment.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// An object is damaged, or a step fails.
+    /// The store can't be read.
     #[error(transparent)]
-    Replay(#[from] ReplayError),
+    Store(#[from] StoreError),
+    /// An object is damaged.
+    #[error("{name}: {fault}")]
+    Part { name: String, fault: PartError },
+    /// The full snapshot is damaged.
+    #[error("{0} is damaged: its SHA-256 is wrong")]
+    Snapshot(String),
+    /// The files can't be written.
+    #[error("can't write {path}: {cause}", path = .path.display())]
+    Write { path: PathBuf, cause: io::Error },
+    /// The disk is too small.
+    #[error(
+        "{path} has {} free, and the recovery needs {}: use a directory on a larger disk, or \
+         enlarge the volume",
+        size(*.free), size(*.needed), path = .path.display()
+    )]
+    Space { path: PathBuf, free: u64, needed: u64 },
+    /// etcd or etcdutl can't be run, or fails.
+    #[error(transparent)]
+    Tools(#[from] ToolsError),
+    /// The recovered WAL can't be written.
+    #[error(transparent)]
+    Log(#[from] WalError),
+    /// The recovered database can't be read.
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
+    /// etcd is older than the release that wrote the WAL.
+    #[error(
+        "the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later"
+    )]
+    TooOld { written: Minor, found: Release },
+    /// A task has ended without a result.
+    #[error("the program has a fault: {0}")]
+    Task(#[from] JoinError),
+    /// An entry is missing.
+    #[error(
+        "entry {0} is missing in the store: to accept the loss of all later writes, recover with \
+         --before {0}"
+    )]
+    Missing(u64),
     /// A part of the WAL can't be read. The entries before `before` can.
     #[error("{cause}. To accept the loss of all later writes, recover with --before {before}")]
-    Wal { cause: Box<ReplayError>, before: u64 },
+    Wal { cause: Box<Self>, before: u64 },
     /// A delta of etcd-backup-restore is damaged.
     #[error(
         "{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}"
@@ -27,7 +74,7 @@ pub(crate) enum RecoveryError {
     /// A full snapshot of etcd-backup-restore is damaged, and no deltas lead past that snapshot.
     #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an \
              earlier one", .revision - 1)]
-    Full { cause: Box<ReplayError>, revision: i64 },
+    Full { cause: Box<Self>, revision: i64 },
     /// The replay has led to another revision than the cluster had.
     #[error(
         "the replay reached revision {found}, but the cluster had {expected}: the backup mixes two \
@@ -39,7 +86,7 @@ pub(crate) enum RecoveryError {
     Reversed,
     /// The keys of a recovered database can't be read.
     #[error("can't read the recovered keys: {0}")]
-    Keys(std::io::Error),
+    Keys(io::Error),
     /// The replay has led to other keys than the cluster had.
     #[error(
         "the backup differs from the cluster: at revision {revision}, the hash of all keys was \
@@ -49,36 +96,20 @@ pub(crate) enum RecoveryError {
     Differs { revision: i64, expected: u32, found: u32 },
 }
 
-impl From<StoreError> for RecoveryError {
-    fn from(error: StoreError) -> Self {
-        Self::Replay(error.into())
-    }
-}
-
-impl From<ToolsError> for RecoveryError {
-    fn from(error: ToolsError) -> Self {
-        Self::Replay(error.into())
-    }
-}
-
 impl RecoveryError {
     /// Adds how far a replay has come, if a damaged part has stopped the replay.
     pub(super) fn after(self, index: u64) -> Self {
         match self {
-            Self::Replay(cause @ ReplayError::Part { .. }) => {
-                Self::Wal { cause: Box::new(cause), before: index + 1 }
-            }
+            cause @ Self::Part { .. } => Self::Wal { cause: Box::new(cause), before: index + 1 },
             other => other,
         }
     }
 
     /// Whether an object doesn't exist.
     pub(crate) const fn is_not_found(&self) -> bool {
-        matches!(self, Self::Replay(ReplayError::Store(error)) if error.is_not_found())
+        matches!(self, Self::Store(error) if error.is_not_found())
     }
-}
 
-impl ReplayError {
     /// Whether a single object is gone or damaged, so that another object may do.
     pub(super) const fn is_about_object(&self) -> bool {
         match self {

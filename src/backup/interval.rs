@@ -13,7 +13,7 @@ use super::history::History;
 use super::object::Full;
 use super::plan::Refusal;
 use super::prepared::{Prepared, Source, Start};
-use super::replay::{Progress, Recovery, ReplayError};
+use super::replay::{Progress, Recovery};
 use super::store::Store;
 use super::timeline::{Period, Target};
 use super::tools::Tools;
@@ -26,7 +26,7 @@ pub(crate) struct Visited<T> {
     pub(crate) revision: i64,
     pub(crate) time: Period,
     /// Why newer snapshots weren't used.
-    pub(crate) skipped: Vec<ReplayError>,
+    pub(crate) skipped: Vec<RecoveryError>,
 }
 
 /// Recovers moments, one after the other, in a directory that is empty at the beginning.
@@ -110,8 +110,8 @@ impl Visitor<'_> {
 
         match cursor.advance_to_target(Target::Latest).await {
             // The earlier moment doesn't need the unreadable part.
-            Err(RecoveryError::Replay(error))
-                if error.is_about_object() || matches!(error, ReplayError::TooOld { .. }) => {}
+            Err(error)
+                if error.is_about_object() || matches!(error, RecoveryError::TooOld { .. }) => {}
             advanced => advanced?,
         }
 
@@ -150,7 +150,7 @@ struct SharedReplay<'a> {
     /// Whether the replay stops at the later moment, before the end of the WAL.
     ends_early: bool,
     /// Why newer snapshots weren't used. The first moment that is read takes these errors.
-    skipped: Vec<ReplayError>,
+    skipped: Vec<RecoveryError>,
 }
 
 impl SharedReplay<'_> {
@@ -167,7 +167,7 @@ impl SharedReplay<'_> {
             Some(index) if index < cursor.index && moment.target != self.first_target => {
                 Err(RecoveryError::Reversed)
             }
-            Some(index) => cursor.advance_to(index).await.map_err(Into::into),
+            Some(index) => cursor.advance_to(index).await,
             None => cursor.advance_to_target(moment.target).await,
         };
 

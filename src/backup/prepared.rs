@@ -14,10 +14,10 @@ use super::history::History;
 use super::marks::{index_at, time_of};
 use super::object::{Full, Part};
 use super::plan::{RecoveryPlan, Refusal, has_deltas, outside, plan};
-use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
+use super::replay::{Progress, Recovered, Recovery, read_part};
 use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Reach;
-use super::timeline::{Period, Target, Unrecoverable};
+use super::timeline::{Period, Target};
 use super::tools::Tools;
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
@@ -54,7 +54,7 @@ pub(crate) struct Outcome {
     /// follows the last entry.
     pub(crate) time: Period,
     /// Why newer snapshots weren't used.
-    pub(crate) skipped: Vec<ReplayError>,
+    pub(crate) skipped: Vec<RecoveryError>,
     /// No backup in the store leads to a higher revision.
     pub(super) highest_revision: i64,
     /// Whether the cluster had keys of the v2 API.
@@ -66,7 +66,7 @@ pub(super) struct Start {
     pub(super) full: Full,
     pub(super) base: Recovered,
     /// Why newer snapshots weren't used.
-    pub(super) skipped: Vec<ReplayError>,
+    pub(super) skipped: Vec<RecoveryError>,
     lacks_v2: bool,
 }
 
@@ -210,9 +210,7 @@ impl Prepared {
             Source::Druid { chain, sizes, bypass } => {
                 let ((recovered, time), skipped) =
                     match recover_of_druid(&recovery, chain, sizes, self.target).await {
-                        Err(RecoveryError::Replay(
-                            damage @ (ReplayError::Snapshot(_) | ReplayError::Database(_)),
-                        )) => {
+                        Err(damage @ (RecoveryError::Snapshot(_) | RecoveryError::Database(_))) => {
                             let Some(longer) = bypass else {
                                 return Err(RecoveryError::Full {
                                     cause: Box::new(damage),
@@ -257,7 +255,7 @@ impl Prepared {
                     skipped.push(error);
                     continue;
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => return Err(error),
             };
             // A snapshot also contains the writes during its request, which its name doesn't show.
             too_new = match self.target {
@@ -274,9 +272,9 @@ impl Prepared {
         }
 
         if let Some(damage) = skipped.into_iter().next() {
-            return Err(damage.into());
+            return Err(damage);
         }
-        Err(too_new.unwrap_or_else(|| Unrecoverable::Empty(recovery.cluster).into()).into())
+        Err(too_new.unwrap_or(Refusal::Empty(recovery.cluster)).into())
     }
 
     /// Returns when the cluster had the state after an entry.
@@ -358,7 +356,7 @@ async fn read_last_revision(
     store: &Store,
     history: &History,
     full: &Full,
-) -> Result<i64, ReplayError> {
+) -> Result<i64, RecoveryError> {
     let parts: Vec<Part> = history.timeline.chain(full);
     for part in parts.iter().rev() {
         if let Some(revision) = read_part(store, history.directory(), part).await?.revision() {

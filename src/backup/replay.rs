@@ -1,4 +1,4 @@
-//! The inputs, the result and the errors that the steps of a recovery share.
+//! The inputs and the result that the steps of a recovery share.
 
 use std::fmt;
 use std::fs::File;
@@ -6,19 +6,16 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use tokio::task::JoinError;
-
+use super::error::RecoveryError;
 use super::history::TimelineId;
 use super::object::Part;
-use super::part::{PartContent, PartError};
-use super::store::{Store, StoreError};
-use super::tools::{Tools, ToolsError};
-use crate::backup::data_dir::database::DatabaseError;
+use super::part::PartContent;
+use super::store::Store;
+use super::tools::Tools;
 use crate::backup::data_dir::snapshot::hash;
-use crate::backup::data_dir::wal::WalError;
 use crate::base::member::ClusterId;
 use crate::base::text::size;
-use crate::etcd::{Minor, Release};
+use crate::etcd::Minor;
 
 /// The progress of a recovery, for the person who waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,75 +48,6 @@ pub(crate) struct Recovered {
     pub revision: i64,
 }
 
-/// Why a moment can't be recovered.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ReplayError {
-    /// The store can't be read.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// An object is damaged.
-    #[error("{name}: {fault}")]
-    Part {
-        /// The object's name.
-        name: String,
-        /// What is wrong.
-        fault: PartError,
-    },
-    /// The full snapshot is damaged.
-    #[error("{0} is damaged: its SHA-256 is wrong")]
-    Snapshot(String),
-    /// The files can't be written.
-    #[error("can't write {path}: {cause}", path = .path.display())]
-    Write {
-        /// The file or directory.
-        path: PathBuf,
-        /// The system's error.
-        cause: io::Error,
-    },
-    /// The disk is too small.
-    #[error(
-        "{path} has {} free, and the recovery needs {}: use a directory on a larger disk, or \
-         enlarge the volume",
-        size(*.free), size(*.needed), path = .path.display()
-    )]
-    Space {
-        /// The directory.
-        path: PathBuf,
-        /// Free space in bytes.
-        free: u64,
-        /// How much is needed, in bytes.
-        needed: u64,
-    },
-    /// etcd or etcdutl can't be run, or fails.
-    #[error(transparent)]
-    Tools(#[from] ToolsError),
-    /// The recovered WAL can't be written.
-    #[error(transparent)]
-    Log(#[from] WalError),
-    /// The recovered database can't be read.
-    #[error(transparent)]
-    Database(#[from] DatabaseError),
-    /// etcd is older than the release that wrote the WAL.
-    #[error(
-        "the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later"
-    )]
-    TooOld {
-        /// The minor that wrote the WAL.
-        written: Minor,
-        /// The release of the program.
-        found: Release,
-    },
-    /// A task has ended without a result.
-    #[error("the program has a fault: {0}")]
-    Task(#[from] JoinError),
-    /// An entry is missing.
-    #[error(
-        "entry {0} is missing in the store: to accept the loss of all later writes, recover with \
-         --before {0}"
-    )]
-    Missing(u64),
-}
-
 /// A database that goes through a cluster's history, in a directory of its own.
 pub(crate) struct Recovery<'a> {
     /// The store.
@@ -136,10 +64,10 @@ pub(crate) struct Recovery<'a> {
 
 impl Recovery<'_> {
     /// Checks that this etcd can replay what another release wrote.
-    pub(super) fn can_read(&self, release: &str) -> Result<(), ReplayError> {
+    pub(super) fn can_read(&self, release: &str) -> Result<(), RecoveryError> {
         let written = Minor::of_version(release);
         match written.filter(|written| self.tools.release.minor < *written) {
-            Some(written) => Err(ReplayError::TooOld { written, found: self.tools.release }),
+            Some(written) => Err(RecoveryError::TooOld { written, found: self.tools.release }),
             None => Ok(()),
         }
     }
@@ -157,7 +85,7 @@ pub(crate) async fn read_part(
     store: &Store,
     cluster: ClusterId,
     part: &Part,
-) -> Result<PartContent, ReplayError> {
+) -> Result<PartContent, RecoveryError> {
     parse_part(cluster, part, &store.read(&part.name(cluster)).await?)
 }
 
@@ -166,13 +94,13 @@ pub(crate) fn parse_part(
     directory: ClusterId,
     part: &Part,
     bytes: &[u8],
-) -> Result<PartContent, ReplayError> {
+) -> Result<PartContent, RecoveryError> {
     let content = PartContent::read(bytes).and_then(|content| {
         let cluster = ClusterId(content.header.cluster);
         let foreign = || io::Error::other(format!("it has the WAL of cluster {cluster}")).into();
         TimelineId::for_directory(cluster, directory).map(|_| content).ok_or_else(foreign)
     });
-    content.map_err(|fault| ReplayError::Part { name: part.name(directory), fault })
+    content.map_err(|fault| RecoveryError::Part { name: part.name(directory), fault })
 }
 
 /// Creates a file that only its owner can read: a database contains every Secret.

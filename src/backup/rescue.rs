@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 use super::base::check_space;
 use super::cursor::ScratchDatabase;
-use super::replay::{Progress, ReplayError, create_private};
+use super::error::RecoveryError;
+use super::replay::{Progress, create_private};
 use super::salvage::replay;
 use super::tools::Tools;
 use crate::backup::data_dir::database::DatabaseError;
@@ -177,12 +178,12 @@ pub(crate) struct Rescue<'a> {
     pub(crate) scratch: &'a Path,
     pub(crate) progress: &'a (dyn Fn(Progress) + Sync),
     /// Receives the error of a failed replay. The next attempt follows.
-    pub(crate) failed: &'a (dyn Fn(&Base, &ReplayError) + Sync),
+    pub(crate) failed: &'a (dyn Fn(&Base, &RecoveryError) + Sync),
 }
 
 impl<'a> Rescue<'a> {
     /// Builds the best database. Returns `None` if no key is left.
-    pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, ReplayError> {
+    pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, RecoveryError> {
         let found = self
             .bases
             .iter()
@@ -270,10 +271,10 @@ impl<'a> Rescue<'a> {
         &self,
         attempt: Attempt<'a>,
         directory: &Path,
-    ) -> Result<Rescued<'a>, ReplayError> {
+    ) -> Result<Rescued<'a>, RecoveryError> {
         let base = attempt.base;
         let database = directory.join("db");
-        let unwritten = |cause| ReplayError::Write { path: database.clone(), cause };
+        let unwritten = |cause| RecoveryError::Write { path: database.clone(), cause };
         let target = fs::create_dir(directory)
             .and_then(|()| create_private(&database))
             .map_err(unwritten)?;

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
+use super::error::RecoveryError;
 use super::prepared::Outcome;
-use super::replay::ReplayError;
 use super::tools::{BUMP, Member, Tools};
 use crate::backup::data_dir::database;
 
@@ -31,7 +31,7 @@ pub(crate) fn next_revision(highest: i64, now: Timestamp) -> i64 {
 impl Outcome {
     /// Returns the revision that a new cluster starts with, and the matching value for etcdutl's
     /// `--bump-revision`.
-    pub(crate) fn bump(&self) -> Result<(i64, u64), ReplayError> {
+    pub(crate) fn bump(&self) -> Result<(i64, u64), RecoveryError> {
         let revision = next_revision(self.highest_revision, Timestamp::now());
         Ok((revision, revision.abs_diff(database::last_change(&self.recovered.database)?)))
     }
@@ -43,7 +43,7 @@ impl Outcome {
         tools: &Tools,
         directory: &Path,
         member: &Member,
-    ) -> Result<i64, ReplayError> {
+    ) -> Result<i64, RecoveryError> {
         let bumped = member.revision_bump.map(|_| self.bump()).transpose()?;
         let member = Member { revision_bump: bumped.map(|(_, bump)| bump), ..member.clone() };
         tools.restore(&self.recovered.database, directory, &member).await?;

@@ -12,8 +12,9 @@ use prost::Message as _;
 
 use super::base::check_space;
 use super::cursor::ScratchDatabase;
+use super::error::RecoveryError;
 use super::prepared::Outcome;
-use super::replay::{Recovered, ReplayError};
+use super::replay::Recovered;
 use super::request::is_replayed;
 use super::timeline::Period;
 use super::tools::Tools;
@@ -26,7 +27,7 @@ use crate::base::pb::etcdserverpb::{AlarmMember, AlarmType};
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SalvageError {
     #[error(transparent)]
-    Replay(#[from] ReplayError),
+    Replay(#[from] RecoveryError),
     #[error("its log is damaged after entry {read}, and goes on to entry {last}")]
     Damaged { read: u64, last: u64 },
     #[error("the alarm CORRUPT was raised about its data")]
@@ -40,8 +41,8 @@ pub(crate) async fn salvage(
     scratch: &Path,
 ) -> Result<Outcome, SalvageError> {
     let file = copy_to_scratch(data.join("member/snap/db"), scratch).await?;
-    let own = wal::read(data).map_err(ReplayError::from)?.map(|(member, _)| member.0);
-    let alarms = database::alarms(&file).map_err(ReplayError::from)?;
+    let own = wal::read(data).map_err(RecoveryError::from)?.map(|(member, _)| member.0);
+    let alarms = database::alarms(&file).map_err(RecoveryError::from)?;
     let mut alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
 
     // An alarm names no member if etcd can't tell which member differs.
@@ -51,8 +52,8 @@ pub(crate) async fn salvage(
         return Err(SalvageError::Corrupt);
     }
 
-    let applied = database::position(&file).map_err(ReplayError::from)?.index;
-    let reach = LogReach::read(&wal::directory(data), applied).map_err(ReplayError::from)?;
+    let applied = database::position(&file).map_err(RecoveryError::from)?.index;
+    let reach = LogReach::read(&wal::directory(data), applied).map_err(RecoveryError::from)?;
     let read = reach.end();
 
     // A torn last record doesn't count as damage, since that record was never acknowledged.
@@ -79,7 +80,7 @@ pub(super) async fn replay(
     mut database: ScratchDatabase<'_>,
     reach: &LogReach,
     applied: &mut (dyn FnMut(u64) + Send),
-) -> Result<(PathBuf, i64), ReplayError> {
+) -> Result<(PathBuf, i64), RecoveryError> {
     for entry in reach.later_entries() {
         let entry = entry?;
         if is_replayed(&entry) {
@@ -90,12 +91,12 @@ pub(super) async fn replay(
     database.finish().await
 }
 
-async fn copy_to_scratch(database: PathBuf, scratch: &Path) -> Result<PathBuf, ReplayError> {
+async fn copy_to_scratch(database: PathBuf, scratch: &Path) -> Result<PathBuf, RecoveryError> {
     check_space(scratch, fs::metadata(&database).map_or(0, |file| file.len()))?;
     let path = scratch.join("db");
     tokio::task::spawn_blocking(move || match fs::copy(database, &path) {
         Ok(_) => Ok(path),
-        Err(cause) => Err(ReplayError::Write { path, cause }),
+        Err(cause) => Err(RecoveryError::Write { path, cause }),
     })
     .await?
 }

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::cursor::prefetch;
+use super::error::RecoveryError;
 use super::history::History;
 use super::marks::time_of;
 use super::object::Part;
-use super::replay::{ReplayError, parse_part};
+use super::replay::parse_part;
 use super::request::{Description, revokes_lease};
 use super::store::Store;
 use super::timeline::Period;
@@ -39,8 +40,8 @@ pub(crate) async fn find_requests(
     parts: &[Part],
     window: Period,
     prefix: &[u8],
-    report_unreadable: fn(&Part, &ReplayError),
-) -> Result<BTreeMap<u64, Applied>, ReplayError> {
+    report_unreadable: fn(&Part, &RecoveryError),
+) -> Result<BTreeMap<u64, Applied>, RecoveryError> {
     let last_mark = history.timeline.fulls.first().map(|full| full.taken);
     let mut search = Search { window, last_mark, undated: Vec::new(), found: BTreeMap::new() };
     let mut fetched = prefetch(store, history, parts);

@@ -34,30 +34,6 @@ pub(crate) struct Period {
     pub until: Timestamp,
 }
 
-/// Why a moment can't be recovered.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unrecoverable {
-    /// There is no full snapshot.
-    #[error("the store has no full snapshot of cluster {0}")]
-    Empty(ClusterId),
-    /// The moment is in none of the periods.
-    #[error("{wanted} can't be recovered. What can be: {}", format_periods(.periods))]
-    Outside {
-        /// The moment.
-        wanted: String,
-        /// The periods.
-        periods: Vec<Period>,
-    },
-}
-
-fn format_periods(periods: &[Period]) -> String {
-    if periods.is_empty() {
-        return "nothing, since there is no full snapshot".to_owned();
-    }
-    let texts = periods.iter().map(|Period { from, until }| format!("{from:.0} to {until:.0}"));
-    texts.collect::<Vec<_>>().join(", ")
-}
-
 /// Sorts the objects of a store by cluster. The cluster with the newest backup comes last.
 pub(crate) fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
     let mut found: BTreeMap<ClusterId, Timeline> = BTreeMap::new();

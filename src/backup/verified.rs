@@ -15,7 +15,7 @@ use super::marks::{Unmarked, find_unmarked};
 use super::object::{Full, Part};
 use super::plan::Refusal;
 use super::prepared::mark_of;
-use super::replay::{Recovered, Recovery, ReplayError, parse_part};
+use super::replay::{Recovered, Recovery, parse_part};
 use super::snapshot::Check;
 use super::store::Store;
 use super::timeline::Period;
@@ -121,7 +121,7 @@ async fn find_unlisted(
     history: &History,
     fulls: &[Full],
     mut read: BTreeMap<Part, Vec<Mark>>,
-) -> Result<Vec<Unmarked>, ReplayError> {
+) -> Result<Vec<Unmarked>, RecoveryError> {
     let unread = history.timeline.parts.iter().filter(|part| !read.contains_key(part));
     let rest: Vec<Part> =
         unread.filter(|part| follows_snapshot(history, fulls, part)).copied().collect();

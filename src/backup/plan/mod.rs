@@ -15,7 +15,7 @@ use super::druid::{self, Shortfall};
 use super::history::History;
 use super::object::Full;
 use super::timeline::Reach;
-use super::timeline::{Period, Target, Unrecoverable};
+use super::timeline::{Period, Target};
 use crate::base::util::moment::Moment;
 use crate::base::util::time::shown;
 
@@ -192,7 +192,7 @@ pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
         .take(next + NEAREST_PERIODS)
         .skip(next.saturating_sub(NEAREST_PERIODS))
         .collect();
-    Unrecoverable::Outside { wanted: format!("{time:.0}"), periods }.into()
+    Refusal::Outside { wanted: format!("{time:.0}"), periods }
 }
 
 /// Returns the snapshots from which a timeline's WAL leads to a moment. The result has at least one

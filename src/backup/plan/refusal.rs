@@ -4,7 +4,8 @@ use jiff::Timestamp;
 
 use crate::backup::history::TimelineId;
 use crate::backup::marks::Unmarked;
-use crate::backup::timeline::{Period, Unrecoverable};
+use crate::backup::timeline::Period;
+use crate::base::member::ClusterId;
 
 /// Why there is no plan.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -12,9 +13,12 @@ pub(crate) enum Refusal {
     /// The store has nothing that could contain the moment. `which` begins with a space.
     #[error("{store} has no backup{which}")]
     NoBackup { store: String, which: String },
-    /// There is no full snapshot, or the moment is outside of all periods.
-    #[error(transparent)]
-    Unrecoverable(#[from] Unrecoverable),
+    /// There is no full snapshot.
+    #[error("the store has no full snapshot of cluster {0}")]
+    Empty(ClusterId),
+    /// The moment is in none of the periods.
+    #[error("{wanted} can't be recovered. What can be: {}", show_periods(.periods))]
+    Outside { wanted: String, periods: Vec<Period> },
     /// A timeline has lost its snapshots.
     #[error("cluster {0}, has no full snapshot left: backup list shows what other timelines have")]
     NoSnapshot(TimelineId),
@@ -80,6 +84,14 @@ pub(crate) enum Refusal {
          taken these snapshots, their description is missing in the store"
     )]
     NoRequests,
+}
+
+fn show_periods(periods: &[Period]) -> String {
+    if periods.is_empty() {
+        return "nothing, since there is no full snapshot".to_owned();
+    }
+    let texts = periods.iter().map(|Period { from, until }| format!("{from:.0} to {until:.0}"));
+    texts.collect::<Vec<_>>().join(", ")
 }
 
 fn show_ranges(ranges: &[(u64, u64)]) -> String {

@@ -10,8 +10,9 @@ use super::{Link, ShipError};
 use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
 use crate::backup::data_dir::follower::{Bookmark, FollowError, Follower};
+use crate::backup::error::RecoveryError;
 use crate::backup::object::Part;
-use crate::backup::replay::{ReplayError, read_part};
+use crate::backup::replay::read_part;
 use crate::backup::snapshot::Fingerprint;
 use crate::backup::store::StoreError;
 use crate::base::member::ClusterId;
@@ -51,13 +52,13 @@ const fn is_request(entry: &Entry) -> bool {
 
 /// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails for an
 /// encrypted object if there is no key, since plain objects must not follow encrypted objects.
-pub(super) fn if_readable<T>(read: Result<T, ReplayError>) -> Result<Option<T>, ShipError> {
+pub(super) fn if_readable<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, ShipError> {
     match read {
         Ok(content) => Ok(Some(content)),
-        Err(ReplayError::Store(error @ StoreError::Cipher { cause: CipherError::NoKey, .. })) => {
+        Err(RecoveryError::Store(error @ StoreError::Cipher { cause: CipherError::NoKey, .. })) => {
             Err(error.into())
         }
-        Err(ReplayError::Store(error)) if !error.is_about_object() => Err(error.into()),
+        Err(RecoveryError::Store(error)) if !error.is_about_object() => Err(error.into()),
         Err(error) => {
             tracing::warn!(%error, "the backup can't go on from this object");
             Ok(None)

@@ -10,9 +10,9 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{StoreArgs, TimelineArgs, failed, shown, shown_timeline, time, warn};
 use crate::backup::catalog::Catalog;
+use crate::backup::error::RecoveryError;
 use crate::backup::object::Part;
 use crate::backup::plan::Refusal;
-use crate::backup::replay::ReplayError;
 use crate::backup::search::{Applied, find_requests, parts_of};
 use crate::backup::timeline::Period;
 use crate::base::text::{printable, quoted};
@@ -149,7 +149,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     print_as_is(sections.join("\n").as_bytes())
 }
 
-fn warn_of_unreadable(part: &Part, error: &ReplayError) {
+fn warn_of_unreadable(part: &Part, error: &RecoveryError) {
     warn(&format!("{error}; entries {} to {} aren't shown", part.first, part.last));
 }
 

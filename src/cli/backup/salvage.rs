@@ -17,7 +17,8 @@ use crate::backup::data_dir::database;
 use crate::backup::data_dir::doubt::Doubt;
 use crate::backup::data_dir::salvage::{LEASE_SECONDS, Repairs};
 use crate::backup::data_dir::snapshot::{FileError, SnapshotFile};
-use crate::backup::replay::{ReplayError, append_checksum};
+use crate::backup::error::RecoveryError;
+use crate::backup::replay::append_checksum;
 use crate::backup::rescue::{
     Base, Rescue, Rescued, doubts_without_database, find_bases, needed_minor,
 };
@@ -196,7 +197,7 @@ fn describe_result(rescued: &Rescued<'_>, source: &Path) -> String {
     text
 }
 
-fn warn_of_failed_replay(base: &Base, error: &ReplayError) {
+fn warn_of_failed_replay(base: &Base, error: &RecoveryError) {
     end_progress();
     warn(&format!(
         "the replay on {} has failed: {}",

@@ -161,7 +161,7 @@ impl Args {
                 .await?;
 
             if let Some(damage) = outcome.skipped.into_iter().next() {
-                return Err(damage.into());
+                return Err(damage);
             }
 
             findings.newest = Some(outcome.time.until);
