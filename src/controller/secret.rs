@@ -10,7 +10,6 @@ pub(super) type SecretData = BTreeMap<String, Zeroizing<Vec<u8>>>;
 
 /// A Secret, whose `Debug` output has no values.
 #[derive(Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub(crate) struct Secret {
     /// The Secret's name.
     pub name: String,

@@ -67,7 +67,6 @@ pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-config
 
 /// An annotation of an Etcd.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Annotation {
     /// The annotation's key.
     pub name: &'static str,

@@ -201,7 +201,7 @@ impl Endpoint {
         let time = self.patience.max(READ_TIMEOUT);
         let request = || {
             request_with_timeout(
-                RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true },
+                RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true, ..RangeRequest::default() },
                 time,
             )
         };

@@ -1,5 +1,4 @@
-//! Reads keys, and writes keys on conditions. The generated messages are public, and so can't get
-//! the fields that this module needs.
+//! Reads keys, and writes keys on conditions.
 
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use prost::Message;
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
 use crate::base::member::ClusterId;
-use crate::base::pb::etcdserverpb::ResponseHeader;
+use crate::base::pb::etcdserverpb::{RangeRequest, ResponseHeader};
 use crate::base::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
 
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
@@ -29,20 +28,6 @@ pub(crate) struct KeyValue {
     pub(crate) value: Vec<u8>,
     #[prost(int64, tag = "6")]
     pub(crate) lease: i64,
-}
-
-#[derive(Clone, Message)]
-pub(super) struct RangeRequest {
-    #[prost(bytes = "vec", tag = "1")]
-    pub(super) key: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    pub(super) range_end: Vec<u8>,
-    #[prost(int64, tag = "3")]
-    pub(super) limit: i64,
-    #[prost(int64, tag = "4")]
-    pub(super) revision: i64,
-    #[prost(bool, tag = "7")]
-    pub(super) serializable: bool,
 }
 
 /// `RangeResponse`.
@@ -163,6 +148,7 @@ impl Endpoint {
             limit: PAGE_KEYS,
             revision: 0,
             serializable: false,
+            keys_only: false,
         })
         .await
     }
@@ -176,7 +162,7 @@ impl Endpoint {
     ) -> Result<Option<RangePage>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
         match self
-            .range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision, serializable: false })
+            .range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision, ..RangeRequest::default() })
             .await
         {
             Err(fault) if fault.is(Kind::Compacted) => Ok(None),

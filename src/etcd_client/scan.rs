@@ -7,11 +7,11 @@ use prost::Message;
 use tonic_prost::ProstCodec;
 
 use super::endpoint::{Client, request_with_timeout};
-use super::kv::{KV_TIMEOUT, KeyValue, RangeRequest};
+use super::kv::{KV_TIMEOUT, KeyValue};
 use super::method::Method;
 use super::{Endpoint, Fault};
 use crate::base::member::MemberId;
-use crate::base::pb::etcdserverpb::ResponseHeader;
+use crate::base::pb::etcdserverpb::{RangeRequest, ResponseHeader};
 
 /// A longer page of several keys fails with `Cause::ResponseTooLarge`.
 const PAGE_BYTES_MAX: usize = 16 << 20;
@@ -69,7 +69,7 @@ impl Endpoint {
         revision: i64,
     ) -> Result<PageSummary, Fault> {
         let PageRange { key, range_end, limit } = span;
-        let request = RangeRequest { key, range_end, limit, revision, serializable: true };
+        let request = RangeRequest { key, range_end, limit, revision, serializable: true, keys_only: false };
         let longest = if limit > 1 { PAGE_BYTES_MAX } else { usize::MAX };
         let send = |client: Client, path, request| async move {
             client

@@ -3,7 +3,7 @@
 use prost::Message;
 
 use super::endpoint::READ_TIMEOUT;
-use super::kv::RangeRequest;
+use crate::base::pb::etcdserverpb::RangeRequest;
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
 use crate::base::pb::etcdserverpb::{DowngradeAction, StatusRequest};

@@ -22,7 +22,6 @@ use crate::base::member::ClusterId;
 
 /// What has to be moved before a member can belong to the recorded cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub(crate) enum Move {
     /// The data and the record are set aside under the id of this former cluster.
     Retire(ClusterId),

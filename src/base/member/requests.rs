@@ -233,7 +233,6 @@ pub struct SnapshotRequest {
 /// Asks a member to create the data of a new cluster, next to the present data. The member runs on
 /// the new data once that cluster is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Preparation {
     /// The new cluster, which has this member alone. The keys come from the permit's backup, if the
     /// permit has one.

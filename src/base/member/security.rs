@@ -20,7 +20,6 @@ pub(crate) const TOKEN_KEY: &str = "key";
 
 /// Where a password is. An agent reads the password from the API server, and never stores a copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PasswordRef {
     /// Name of the Secret.
     pub secret: String,
@@ -74,7 +73,6 @@ pub(crate) fn without_line_end(password: &str) -> &str {
 /// The part `security` of a member's report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct SecurityReport {
     /// Why the member keeps the former certificates instead of the mounted certificates.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,7 +96,6 @@ pub struct SecurityReport {
 /// Whether a cluster demands a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum Authentication {
     /// The cluster demands no user.
     Disabled,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// What a member uses. An unknown value is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Usage {
     /// Size of the database, which counts against the quota.
     pub database_bytes: u64,
