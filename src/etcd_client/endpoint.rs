@@ -201,7 +201,12 @@ impl Endpoint {
         let time = self.patience.max(READ_TIMEOUT);
         let request = || {
             request_with_timeout(
-                RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true, ..RangeRequest::default() },
+                RangeRequest {
+                    key: b"\0".to_vec(),
+                    limit: 1,
+                    keys_only: true,
+                    ..RangeRequest::default()
+                },
                 time,
             )
         };

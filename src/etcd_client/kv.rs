@@ -162,7 +162,13 @@ impl Endpoint {
     ) -> Result<Option<RangePage>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
         match self
-            .range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision, ..RangeRequest::default() })
+            .range(RangeRequest {
+                key,
+                range_end,
+                limit: PAGE_KEYS,
+                revision,
+                ..RangeRequest::default()
+            })
             .await
         {
             Err(fault) if fault.is(Kind::Compacted) => Ok(None),

@@ -69,7 +69,8 @@ impl Endpoint {
         revision: i64,
     ) -> Result<PageSummary, Fault> {
         let PageRange { key, range_end, limit } = span;
-        let request = RangeRequest { key, range_end, limit, revision, serializable: true, keys_only: false };
+        let request =
+            RangeRequest { key, range_end, limit, revision, serializable: true, keys_only: false };
         let longest = if limit > 1 { PAGE_BYTES_MAX } else { usize::MAX };
         let send = |client: Client, path, request| async move {
             client

@@ -3,9 +3,9 @@
 use prost::Message;
 
 use super::endpoint::READ_TIMEOUT;
-use crate::base::pb::etcdserverpb::RangeRequest;
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
+use crate::base::pb::etcdserverpb::RangeRequest;
 use crate::base::pb::etcdserverpb::{DowngradeAction, StatusRequest};
 use crate::etcd::settings::TXN_OPS_MAX;
 

@@ -182,13 +182,14 @@ impl LogReader {
         }
     }
 
-    /// Fails if one of the logs is no audit log, or if a result is empty although unreadable
+    /// Fails if one of the files is no audit log, or if a result is empty although unreadable
     /// records might belong to it.
     pub(super) fn check_result(&self, records: u64) -> Result<(), Failure> {
-        if let Some(path) = self.merged.logs().find_map(Log::path_if_foreign) {
+        if let Some(file) = self.merged.logs().find_map(Log::foreign_file) {
             return Err(Failure::Unreadable(format!(
-                "no line of {} is a record: leave it out. If it is compressed, unpack it first",
-                escaped(&path.to_string_lossy())
+                "no line of {} is a record: if it is compressed, unpack it first. Otherwise, \
+                 leave it out",
+                escaped(file)
             )));
         }
 

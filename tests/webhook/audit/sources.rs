@@ -163,6 +163,16 @@ fn skipped_files_of_other_rotations_are_reported() {
 }
 
 #[test]
+fn rotated_file_without_any_record_fails() {
+    let log = Logged::sample();
+    fs::write(log.path("audit.log.1"), b"\x1f\x8b\x08\x00rest").unwrap();
+
+    let run = log.audit(&["summary", "audit.log"]);
+    assert_eq!((run.status, run.out.as_str()), (2, ""), "{}", run.err);
+    assert!(run.err.contains("no line of audit.log.1 is a record"), "{}", run.err);
+}
+
+#[test]
 fn compressed_log_is_rejected_with_a_remedy() {
     let log = Logged::sample();
     for (name, magic) in [

@@ -61,10 +61,19 @@ pub(crate) struct Log {
     file: String,
     /// Whether the log is a pipe or a device.
     is_stream: bool,
-    /// Number of records that were read.
-    records: u64,
-    /// Number of lines that were skipped.
-    skipped: u64,
+    /// What the lines of `file` were.
+    content: Content,
+    /// An earlier file that was [`Content::Foreign`].
+    foreign_file: Option<String>,
+}
+
+/// What the lines of a file are, as far as they were read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Content {
+    Nothing,
+    /// No line seems to be a record.
+    Foreign,
+    Records,
 }
 
 /// The file or stream that is being read.
@@ -158,8 +167,8 @@ impl Log {
             extractor: RecordExtractor::default(),
             file: path.display().to_string(),
             is_stream: true,
-            records: 0,
-            skipped: 0,
+            content: Content::Nothing,
+            foreign_file: None,
         };
 
         if path.as_os_str() == STDIN {
@@ -232,8 +241,8 @@ impl Log {
     pub(crate) fn next_item(&mut self) -> Result<Option<Item>, LogError> {
         loop {
             if let Some(found) = self.extractor.take() {
-                self.records += u64::from(found.is_ok());
-                self.skipped += u64::from(found.is_err());
+                let content = if found.is_ok() { Content::Records } else { Content::Foreign };
+                self.content = self.content.max(content);
                 return Ok(Some(found.map_err(|(line, why)| Skipped {
                     file: self.file.clone(),
                     line,
@@ -242,6 +251,8 @@ impl Log {
             }
             let Some(current) = self.current.take() else {
                 let Some(opened) = self.waiting.pop_front() else { return Ok(None) };
+                self.foreign_file = self.foreign_file().map(str::to_owned);
+                self.content = Content::Nothing;
                 self.file = opened.path.display().to_string();
                 self.current = Some(CurrentFile::from_opened(opened));
                 continue;
@@ -270,10 +281,11 @@ impl Log {
         self.extractor.has_server_log
     }
 
-    /// Returns the log's path if it has lines, and none of them seems to be from a server.
-    pub(crate) fn path_if_foreign(&self) -> Option<&Path> {
-        let is_from_server = self.records > 0 || self.unreadable() > 0 || self.has_server_log();
-        (self.skipped > 0 && !is_from_server).then_some(&self.path)
+    /// Returns the name of a file that has lines, none of which seems to be from a server.
+    pub(crate) fn foreign_file(&self) -> Option<&str> {
+        let is_from_server = self.unreadable() > 0 || self.has_server_log();
+        let is_foreign = self.content == Content::Foreign && !is_from_server;
+        self.foreign_file.as_deref().or(is_foreign.then_some(&self.file))
     }
 
     /// Returns the number of skipped texts that seem to be records.
