@@ -52,7 +52,7 @@ pub struct NoKey;
 impl Keys {
     /// Reads the keys in a file.
     pub(crate) fn read(path: &Path) -> io::Result<Self> {
-        let text = Zeroizing::new(FileText::read(path)?.exact()?);
+        let text = Zeroizing::new(FileText::read(path)?.without_inner_marks().exact()?);
         text.parse::<Self>().map_err(io::Error::other)
     }
 }

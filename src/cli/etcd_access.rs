@@ -132,7 +132,7 @@ fn with_default_scheme(url: &str, scheme: &str) -> String {
 fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, Failure> {
     let Some(path) = path else { return Ok(Vec::new()) };
     FileText::read(path)
-        .map(|text| text.lossy().into_bytes())
+        .map(|text| text.without_inner_marks().lossy().into_bytes())
         .map_err(|error| Failure::Unreadable(format!("can't read {}: {error}", path.display())))
 }
 

@@ -208,7 +208,7 @@ struct AuditArgs {
     /// File for the records, one JSON object per line. - means standard output
     #[arg(long, env = "ETCD_WARDEN_AUDIT_LOG", value_name = "FILE", default_value = "-")]
     audit_log: PathBuf,
-    /// Size at which the file is rotated (Ki, Mi, Gi)
+    /// Size at which the file is rotated, such as 512Ki or 1G
     #[arg(
         long,
         env = "ETCD_WARDEN_AUDIT_MAX_SIZE",

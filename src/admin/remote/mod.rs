@@ -160,7 +160,7 @@ impl Named {
     }
 
     async fn credentials(&self, secret: &str) -> Result<Credentials, RemoteError> {
-        let text = |value: ByteString| FileText::decode(&value.0).lossy();
+        let text = |value: ByteString| FileText::decode(&value.0).without_inner_marks().lossy();
         let files =
             self.secret_data(secret).await?.into_iter().map(|(name, value)| (name, text(value)));
         let found = Credentials::of_files(&format!("the Secret {secret}"), files);

@@ -168,7 +168,8 @@ impl Credentials {
 
             // Kubernetes mounts a Secret with links, whose targets are in hidden directories.
             if !name.starts_with('.') && path.is_file() {
-                let text = FileText::read(&path).and_then(FileText::exact);
+                let text =
+                    FileText::read(&path).and_then(|text| text.without_inner_marks().exact());
                 files.push((name, text.map_err(|error| unreadable(&path, &error))?));
             }
         }

@@ -24,6 +24,13 @@ impl FileText {
         Self { text: Zeroizing::new(text.into_owned()), has_invalid_bytes }
     }
 
+    /// Removes the byte order marks within the text. `cat` leaves them if it joins certificates or
+    /// keys from several files.
+    pub(crate) fn without_inner_marks(mut self) -> Self {
+        self.text.retain(|character| character != '\u{feff}');
+        self
+    }
+
     /// Returns the text, or fails if a byte is invalid. A password with a replaced byte would be
     /// another password.
     pub(crate) fn exact(self) -> io::Result<String> {

@@ -334,7 +334,7 @@ fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, ShipError> {
     let Some(path) = path else { return Ok(Vec::new()) };
     let text = FileText::read(path)
         .map_err(|cause| ShipError::Certificate { path: path.clone(), cause })?;
-    Ok(text.lossy().into_bytes())
+    Ok(text.without_inner_marks().lossy().into_bytes())
 }
 
 /// Reads a password, without its line end.

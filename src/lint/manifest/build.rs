@@ -103,8 +103,9 @@ impl<'t> Builder<'t> {
         if let Some((at, character)) =
             part.char_indices().find(|(_, character)| is_forbidden(*character))
         {
-            let message =
-                format!("control character U+{:04X} can't stand in YAML", u32::from(character));
+            let code = u32::from(character);
+            let fix = if code == 0 { ": save the file as UTF-8" } else { "" };
+            let message = format!("control character U+{code:04X} can't stand in YAML{fix}");
             return Err(SyntaxError::at(text, chunk.start + at, message));
         }
 

@@ -98,6 +98,7 @@ fn errors_point_at_what_is_wrong() {
         ("a: {<<: x}", "\"<<\" takes a mapping, or a list of mappings", "x"),
         ("\ta: 1", "a tab can't indent a block", "\t"),
         ("a: \u{7}", "control character U+0007 can't stand in YAML", "\u{7}"),
+        ("a\0:", "control character U+0000 can't stand in YAML: save the file as UTF-8", "\0"),
         ("a: 1\n--- b: 2\n", "kubectl takes nothing but a comment behind \"---\"", "b: 2"),
         ("{\"a\": 1 \"b\": 2}", "expected `,` or `}`", "\""),
     ] {

@@ -241,7 +241,7 @@ fn no_certificate(tls: &Tls) -> TlsError {
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     let text = FileText::read(path)
         .map_err(|cause| TlsError::Unreadable { path: path.to_owned(), cause })?;
-    Ok(text.lossy().into_bytes())
+    Ok(text.without_inner_marks().lossy().into_bytes())
 }
 
 /// Resolves both paths to the same version of a Secret's volume, or returns `None` if they aren't
@@ -287,6 +287,18 @@ mod tests {
     fn certificates_that_powershell_saved_are_read() {
         for encoding in 0..2 {
             assert!(load(|pem| saved_by_powershell(pem)[encoding].clone()).validity.is_some());
+        }
+    }
+
+    #[test]
+    fn bundle_of_files_with_byte_order_marks_is_read_whole() {
+        let directory = tempfile::tempdir().unwrap();
+        let (files, _) = pki::ensure(directory.path(), SystemTime::now()).unwrap();
+        let pem = fs::read_to_string(&files.ca_certificate).unwrap();
+        for saved in saved_by_powershell(&pem) {
+            fs::write(&files.ca_certificate, saved.repeat(2)).unwrap();
+            let bundle = read(&files.ca_certificate).unwrap();
+            assert_eq!(CertificateDer::pem_slice_iter(&bundle).flatten().count(), 2);
         }
     }
 
