@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// Version of the JSON format, which changes when a field is removed or gets another meaning.
-const JSON_VERSION: u32 = 1;
+const JSON_VERSION: u32 = 2;
 
 /// The numbers of files, objects and findings.
 #[derive(Debug, PartialEq, Eq, Serialize)]
