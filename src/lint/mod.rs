@@ -17,7 +17,12 @@
 //! let finding = &linted.report.findings[0];
 //! assert_eq!(finding.rule, "replicas-range");
 //! assert_eq!(finding.field.as_deref(), Some("spec.replicas"));
+//! let region = finding.place.map(|place| linted.report.source.region(place.span));
+//! assert_eq!(region.map(|region| region.start.line), Some(5));
 //! ```
+//!
+//! [`Lint::stored`] reads the stored objects from a text. [`find`] looks up the rules for a
+//! [`Filter`].
 //!
 //! An `Etcd` is processed as in a cluster: the status is dropped, defaults are filled in, URLs are
 //! rewritten as the mutating webhook does, and then the result is validated. An AdmissionReview is

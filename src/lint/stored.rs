@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 /// wrapper may be for another cluster.
 pub(crate) type EtcdKey = (String, String);
 
-/// The stored objects that manifests replace.
+/// The stored objects that manifests replace. [`Lint::stored`] reads them.
 #[derive(Debug, Default)]
 pub struct Stored {
     pub(super) objects: HashMap<EtcdKey, Value>,

@@ -243,7 +243,7 @@ impl<'a> Etcd<'a> {
     }
 
     /// Calls `visit` for each value of the wrong type in metadata and spec.
-    pub fn wrong_types(&self, visit: &mut Visit<'_>) {
+    pub(crate) fn wrong_types(&self, visit: &mut Visit<'_>) {
         self.metadata.walk(&Path::Field(&Path::Root, "metadata"), visit);
         self.spec.walk(&Path::Field(&Path::Root, "spec"), visit);
     }
