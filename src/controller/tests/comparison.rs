@@ -207,7 +207,7 @@ fn wait_of_a_learner_that_differs_is_no_further_stall() {
     let report = report_mut(&mut world.pods[2]);
     report.role = Some(Role::Learner);
     report.waiting = waits(WaitReason::SourceMismatch);
-    "Different. In any words".clone_into(&mut report.waiting.as_mut().unwrap().message);
+    "In any words".clone_into(&mut report.waiting.as_mut().unwrap().message);
     world.settle();
 
     let stalled = world.condition("Stalled");

@@ -2,10 +2,11 @@
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 use super::{Assessment, finding, stopped};
+use crate::base::member::WaitReason;
 use crate::base::member::comparison::Verdict;
 use crate::controller::observe::deadline::PATIENCE;
 use crate::controller::observe::membership::new_members;
-use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
+use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed, Pod};
 use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
@@ -93,19 +94,26 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Assessment {
 
 /// Returns the message of the first stall that doesn't merely repeat the result of a comparison.
 fn find_unrelated_stall<'p>(observed: &Derived, plan: &'p Plan) -> Option<&'p str> {
-    let comparisons = observed.pods.iter().filter_map(|pod| pod.stamp().keys.comparison.as_ref());
-    let differences = comparisons.filter(|comparison| comparison.verdict == Verdict::Different);
+    let waits: Vec<&str> = observed.pods.iter().filter_map(wait_for_difference).collect();
 
     for (mechanism, progress) in plan.open() {
         let Progress::Stalled(why) = progress else { continue };
         let is_verdict = mechanism == Mechanism::Comparison && plan.stalling_verdict.is_some();
-        // A learner's wait quotes its comparison, and any mechanism may quote that wait.
-        let is_quoted = differences.clone().any(|difference| why.contains(&difference.message));
+        let is_quoted = waits.iter().any(|wait| why.contains(wait));
         if !is_verdict && !is_quoted {
             return Some(why);
         }
     }
     None
+}
+
+/// Returns the message of a learner that waits because its comparison has found a difference.
+fn wait_for_difference(pod: &Pod) -> Option<&str> {
+    let verdict = pod.stamp().keys.comparison.as_ref()?.verdict;
+    let waiting = pod.report()?.waiting.as_ref()?;
+    let is_for_difference =
+        verdict == Verdict::Different && waiting.why == WaitReason::SourceMismatch;
+    is_for_difference.then_some(&waiting.message)
 }
 
 fn stall_messages(plan: &Plan) -> impl Iterator<Item = &str> {
