@@ -182,13 +182,12 @@ impl LogReader {
         }
     }
 
-    /// Fails if one of the files is no audit log, or if a result is empty although unreadable
+    /// Fails if one of the files isn't text, or if a result is empty although unreadable
     /// records might belong to it.
     pub(super) fn check_result(&self, records: u64) -> Result<(), Failure> {
-        if let Some(file) = self.merged.logs().find_map(Log::foreign_file) {
+        if let Some(file) = self.merged.logs().find_map(Log::binary_file) {
             return Err(Failure::Unreadable(format!(
-                "no line of {} is a record: if it is compressed, unpack it first. Otherwise, \
-                 leave it out",
+                "{} isn't text: if it is compressed, unpack it first",
                 escaped(file)
             )));
         }

@@ -163,13 +163,18 @@ fn skipped_files_of_other_rotations_are_reported() {
 }
 
 #[test]
-fn rotated_file_without_any_record_fails() {
+fn rotated_file_fails_only_if_it_is_not_text() {
     let log = Logged::sample();
     fs::write(log.path("audit.log.1"), b"\x1f\x8b\x08\x00rest").unwrap();
-
     let run = log.audit(&["summary", "audit.log"]);
     assert_eq!((run.status, run.out.as_str()), (2, ""), "{}", run.err);
-    assert!(run.err.contains("no line of audit.log.1 is a record"), "{}", run.err);
+    assert!(run.err.contains("audit.log.1 isn't text"), "{}", run.err);
+
+    for left_by_a_crash in ["{\"tim", "\0\0\0\0"] {
+        fs::write(log.path("audit.log.1"), left_by_a_crash).unwrap();
+        let run = log.audit(&["summary", "audit.log"]);
+        assert_eq!(run.status, 0, "{}", run.err);
+    }
 }
 
 #[test]
@@ -179,7 +184,7 @@ fn compressed_log_is_rejected_with_a_remedy() {
         ("audit.log.1.gz", &b"\x1f\x8b\x08\x00rest"[..]),
         ("audit.log.zst", b"\x28\xb5\x2f\xfdrest"),
         ("audit.log.xz", b"\xfd7zXZ\x00rest"),
-        ("audit.log.bz2", b"BZh91AY&SYrest"),
+        ("audit.log.bz2", b"BZh91AY&SY\xc1\xc0\x80\xe2"),
     ] {
         fs::write(log.path(name), magic).unwrap();
         let run = log.audit(&["list", name]);
@@ -189,7 +194,7 @@ fn compressed_log_is_rejected_with_a_remedy() {
 
         let both = log.audit(&["summary", "audit.log", name]);
         assert_eq!((both.status, both.out.as_str()), (2, ""), "{name}: {}", both.err);
-        assert!(both.err.contains(&format!("no line of {name} is")), "{}", both.err);
+        assert!(both.err.contains(&format!("{name} isn't text")), "{}", both.err);
 
         let piped = log.audit_of(&["summary", "-"], magic);
         assert_eq!((piped.status, piped.out.as_str()), (2, ""), "{name}: {}", piped.err);

@@ -10,7 +10,7 @@ use encoding_rs_io::DecodeReaderBytes;
 
 use super::collected::RecordExtractor;
 use super::item::{Recorded, Skipped};
-use super::lines::{Lines, ReadStep};
+use super::lines::{Line, Lines, ReadStep};
 use super::reflow::{self, Reflow};
 use super::series::{self, FileId, OpenedFile};
 
@@ -63,16 +63,17 @@ pub(crate) struct Log {
     is_stream: bool,
     /// What the lines of `file` were.
     content: Content,
-    /// An earlier file that was [`Content::Foreign`].
-    foreign_file: Option<String>,
+    /// An earlier file that was [`Content::Binary`].
+    binary_file: Option<String>,
 }
 
 /// What the lines of a file are, as far as they were read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Content {
-    Nothing,
-    /// No line seems to be a record.
-    Foreign,
+    /// Text without a record, such as the remains of a crash.
+    Text,
+    /// Not text, and no record.
+    Binary,
     Records,
 }
 
@@ -167,8 +168,8 @@ impl Log {
             extractor: RecordExtractor::default(),
             file: path.display().to_string(),
             is_stream: true,
-            content: Content::Nothing,
-            foreign_file: None,
+            content: Content::Text,
+            binary_file: None,
         };
 
         if path.as_os_str() == STDIN {
@@ -241,8 +242,9 @@ impl Log {
     pub(crate) fn next_item(&mut self) -> Result<Option<Item>, LogError> {
         loop {
             if let Some(found) = self.extractor.take() {
-                let content = if found.is_ok() { Content::Records } else { Content::Foreign };
-                self.content = self.content.max(content);
+                if found.is_ok() {
+                    self.content = Content::Records;
+                }
                 return Ok(Some(found.map_err(|(line, why)| Skipped {
                     file: self.file.clone(),
                     line,
@@ -251,8 +253,8 @@ impl Log {
             }
             let Some(current) = self.current.take() else {
                 let Some(opened) = self.waiting.pop_front() else { return Ok(None) };
-                self.foreign_file = self.foreign_file().map(str::to_owned);
-                self.content = Content::Nothing;
+                self.binary_file = self.binary_file().map(str::to_owned);
+                self.content = Content::Text;
                 self.file = opened.path.display().to_string();
                 self.current = Some(CurrentFile::from_opened(opened));
                 continue;
@@ -260,7 +262,14 @@ impl Log {
 
             let lines = &mut self.current.insert(current.prepare()?).lines;
             match lines.next_step().map_err(|cause| LogError::unreadable(&self.path, cause))? {
-                ReadStep::Line(line) => self.extractor.add(lines.number(), line),
+                ReadStep::Line(line) => {
+                    if self.content == Content::Text
+                        && matches!(&line, Line::Whole(bytes) if str::from_utf8(bytes).is_err())
+                    {
+                        self.content = Content::Binary;
+                    }
+                    self.extractor.add(lines.number(), line);
+                }
                 ReadStep::Chunk(chunk) => self.extractor.add_chunk(lines.number() + 1, &chunk),
                 ReadStep::End => {
                     match self
@@ -281,11 +290,10 @@ impl Log {
         self.extractor.has_server_log
     }
 
-    /// Returns the name of a file that has lines, none of which seems to be from a server.
-    pub(crate) fn foreign_file(&self) -> Option<&str> {
-        let is_from_server = self.unreadable() > 0 || self.has_server_log();
-        let is_foreign = self.content == Content::Foreign && !is_from_server;
-        self.foreign_file.as_deref().or(is_foreign.then_some(&self.file))
+    /// Returns the name of a file that isn't text, and has no record.
+    pub(crate) fn binary_file(&self) -> Option<&str> {
+        let is_binary = self.content == Content::Binary && self.unreadable() == 0;
+        if is_binary { Some(&self.file) } else { self.binary_file.as_deref() }
     }
 
     /// Returns the number of skipped texts that seem to be records.
