@@ -97,7 +97,8 @@ pub(super) fn write(path: &Path, content: &str, mode: u32) -> Result<(), CertsEr
     let directory = path.parent().unwrap_or_else(|| Path::new("."));
     let new =
         tempfile::Builder::new().permissions(Permissions::from_mode(mode)).tempfile_in(directory);
-    let written = new.and_then(|new| {
+    // The error would name the temporary file.
+    let written = new.map_err(|error| error.kind().into()).and_then(|new| {
         new.as_file().write_all(content.as_bytes())?;
         new.as_file().sync_all()?;
         new.persist(path)?;

@@ -120,7 +120,9 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
     let html = fs::canonicalize(html).unwrap_or_else(|_| html.to_owned());
     let directory = html.parent().unwrap_or_else(|| Path::new("."));
     let permissions = Permissions::from_mode(FILE_MODE);
-    let temporary = tempfile::Builder::new().permissions(permissions).tempfile_in(directory)?;
+    let temporary = tempfile::Builder::new().permissions(permissions).tempfile_in(directory);
+    // The error would name the temporary file.
+    let temporary = temporary.map_err(|error| error.kind())?;
     write_to(temporary.as_file(), report)?;
     temporary.persist(&html)?;
     Ok(())
