@@ -229,9 +229,10 @@ proptest! {
         names.extend(gaps.iter().map(|(from, length)| unmarked(*from, from + length)));
         let periods = Catalog::of_names(names.concat()).histories[0].periods();
         for second in 0..160 {
-            let is_listed = periods.iter().any(|period| (period.from..=period.until).contains(&at_second(second)));
+            let time = at_second(second);
+            let is_listed = periods.iter().any(|it| it.from <= time && time <= it.until);
             prop_assert_eq!(
-                planned(&names, Target::Time(at_second(second)), None).is_ok(),
+                planned(&names, Target::Time(time), None).is_ok(),
                 is_listed,
                 "{}",
                 second

@@ -18,9 +18,13 @@ macro_rules! phrase {
     ($template:literal, $($part:expr),+ $(,)?) => {{
         const {
             let parts = [$(stringify!($part)),+].len();
-            assert!($crate::base::text::phrase::count_holes($template) == parts, "each part needs one hole");
+            let holes = $crate::base::text::phrase::count_holes($template);
+            assert!(holes == parts, "each part needs one hole");
         }
-        $crate::base::text::phrase::Phrase::fill($template, [$($crate::base::text::phrase::Phrase::from($part)),+])
+        $crate::base::text::phrase::Phrase::fill(
+            $template,
+            [$($crate::base::text::phrase::Phrase::from($part)),+],
+        )
     }};
 }
 pub(crate) use phrase;

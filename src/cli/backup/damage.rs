@@ -150,8 +150,8 @@ pub(super) fn describe_lost(file: &SnapshotFile) -> String {
     format!("{} has no key that can be read{pages}{suspects}", name(file))
 }
 
-pub(super) const USE_ANOTHER: &str = "Use the data directory of another member, or a backup. If you gave a packed file, unpack it \
-     first";
+pub(super) const USE_ANOTHER: &str = "Use the data directory of another member, or a backup. If \
+                                      you gave a packed file, unpack it first";
 
 /// Fails if the file that a command has read is damaged or in doubt.
 pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), Failure> {

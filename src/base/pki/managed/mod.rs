@@ -4,8 +4,8 @@
 //! # The CA
 //!
 //! An ECDSA P-256 key and a certificate (`ca.key`, `ca.crt`) in one Secret. Only the leader (see
-//! [`crate::base::lease`]) writes the Secret, always with a resource version. The leader never overwrites
-//! a Secret with other content: the error explains what is wrong and how to empty the Secret. An
+//! [`crate::base::lease`]) writes the Secret, always with a resource version. The leader never
+//! overwrites a Secret with other content: the error explains what is wrong and how to empty it. An
 //! empty Secret counts as missing. So the Secret can be installed beforehand, and the server
 //! doesn't need permission to create Secrets, which RBAC can't restrict by name.
 //!

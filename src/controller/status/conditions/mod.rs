@@ -147,8 +147,8 @@ fn stopped(observed: &Observed) -> Assessment {
 }
 
 fn supported(observed: &Observed, _: &Plan) -> Option<Assessment> {
-    // Security comes first, since `tls::stored_dormancy` and earlier releases read the message back, and a
-    // long message is cut at the end.
+    // Security comes first, since `tls::stored_dormancy` and earlier releases read the message
+    // back, and a long message is cut at the end.
     let mut unsupported = unsupported_security(&observed.security);
     unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));
     unsupported.extend(observed.installation.platform.refusals(&observed.etcd));
