@@ -56,7 +56,8 @@ fn unreadable_file_does_not_stop_the_others() {
         " --> a.yaml:2:7",
         "error[unreadable]: can't be read: No such file or directory",
         "--> absent.yaml",
-        "error[syntax]: control character U+0000 can't stand in YAML\n --> b.yaml:1:2",
+        "error[syntax]: control character U+0000 can't stand in YAML: save the file as \
+         UTF-8\n --> b.yaml:1:2",
         "error[replicas-range]: ",
         "3 of them not readable",
     ];

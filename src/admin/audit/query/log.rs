@@ -263,12 +263,8 @@ impl Log {
             let lines = &mut self.current.insert(current.prepare()?).lines;
             match lines.next_step().map_err(|cause| LogError::unreadable(&self.path, cause))? {
                 ReadStep::Line(line) => {
-                    if self.content == Content::Text
-                        && matches!(&line, Line::Whole(bytes) if str::from_utf8(bytes).is_err())
-                    {
-                        self.content = Content::Binary;
-                    }
-                    self.extractor.add(lines.number(), line);
+                    let number = lines.number();
+                    self.add_line(number, line);
                 }
                 ReadStep::Chunk(chunk) => self.extractor.add_chunk(lines.number() + 1, &chunk),
                 ReadStep::End => {
@@ -317,9 +313,18 @@ impl Log {
         if let Some(CurrentFile { mut lines, .. }) = self.current.take()
             && let Some(line) = lines.rest()
         {
-            self.extractor.add(lines.number(), line);
+            self.add_line(lines.number(), line);
         }
         self.extractor.end();
+    }
+
+    fn add_line(&mut self, number: u64, line: Line) {
+        if self.content == Content::Text
+            && matches!(&line, Line::Whole(bytes) if str::from_utf8(bytes).is_err())
+        {
+            self.content = Content::Binary;
+        }
+        self.extractor.add(number, line);
     }
 
     fn handle_end(&mut self) -> io::Result<EndOfInput> {
