@@ -27,7 +27,7 @@ pub struct Rule {
 #[derive(Clone, Copy, Debug)]
 pub enum Check {
     /// The value of one field: on CREATE and UPDATE. The resource's own validation runs the check,
-    /// see [`crate::etcd::checks`].
+    /// see `etcd::checks`.
     Field,
     /// The object: on CREATE and, with ratcheting, on UPDATE.
     Object(fn(&View<'_>, &Settings, &mut Report)),

@@ -43,7 +43,7 @@ pub struct Tls {
     pub clients: Option<Clients>,
     /// The oldest TLS version that the server accepts.
     pub minimum: TlsVersion,
-    /// How often the server reads the files again: every [`Tls::POLL`], or more often in tests.
+    /// How often the server reads the files again: every `Tls::POLL`, or more often in tests.
     pub poll: Duration,
 }
 

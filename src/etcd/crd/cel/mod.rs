@@ -26,7 +26,7 @@ use serde_json::{Map, Value, json};
 pub struct Validation {
     /// The rule of the catalogue that the expression enforces, completely or partly.
     pub rule: &'static str,
-    /// The path of the rule's node in the schema, see [`super::Bound::path`].
+    /// The path of the rule's node in the schema, see `Bound::path`.
     pub path: &'static str,
     /// The CRDs that contain the rule.
     pub stands: In,
