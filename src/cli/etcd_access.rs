@@ -131,8 +131,7 @@ fn with_default_scheme(url: &str, scheme: &str) -> String {
 /// Reads a certificate or a key. Returns no bytes if the flag isn't given.
 fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, Failure> {
     let Some(path) = path else { return Ok(Vec::new()) };
-    FileText::read(path)
-        .map(|text| text.without_inner_marks().lossy().into_bytes())
+    FileText::read_pem(path)
         .map_err(|error| Failure::Unreadable(format!("can't read {}: {error}", path.display())))
 }
 

@@ -13,7 +13,7 @@ use super::{Endpoint, Fault};
 use crate::base::member::MemberId;
 use crate::base::pb::etcdserverpb::{RangeRequest, ResponseHeader};
 
-/// A longer page of several keys fails with `Cause::ResponseTooLarge`.
+/// A longer page of several keys fails with `Kind::ResponseTooLarge`.
 const PAGE_BYTES_MAX: usize = 16 << 20;
 
 /// The first `limit` keys of a range.

@@ -5,8 +5,7 @@ use prost::Message;
 use super::endpoint::READ_TIMEOUT;
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
-use crate::base::pb::etcdserverpb::RangeRequest;
-use crate::base::pb::etcdserverpb::{DowngradeAction, StatusRequest};
+use crate::base::pb::etcdserverpb::{DowngradeAction, RangeRequest, StatusRequest};
 use crate::etcd::settings::TXN_OPS_MAX;
 
 /// The default of `--max-txn-ops`.

@@ -18,6 +18,11 @@ impl FileText {
         Ok(Self::decode(&Zeroizing::new(fs::read(path)?)))
     }
 
+    /// Reads a file with certificates or keys in PEM.
+    pub(crate) fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
+        Ok(Self::read(path)?.without_inner_marks().lossy().into_bytes())
+    }
+
     /// Decodes the content of a file.
     pub(crate) fn decode(bytes: &[u8]) -> Self {
         let (text, _, has_invalid_bytes) = encoding_rs::UTF_8.decode(bytes);

@@ -332,9 +332,7 @@ impl Args {
 /// Reads a certificate or a key. Returns no bytes if the flag isn't given.
 fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, ShipError> {
     let Some(path) = path else { return Ok(Vec::new()) };
-    let text = FileText::read(path)
-        .map_err(|cause| ShipError::Certificate { path: path.clone(), cause })?;
-    Ok(text.without_inner_marks().lossy().into_bytes())
+    FileText::read_pem(path).map_err(|cause| ShipError::Certificate { path: path.clone(), cause })
 }
 
 /// Reads a password, without its line end.

@@ -239,9 +239,7 @@ fn no_certificate(tls: &Tls) -> TlsError {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    let text = FileText::read(path)
-        .map_err(|cause| TlsError::Unreadable { path: path.to_owned(), cause })?;
-    Ok(text.without_inner_marks().lossy().into_bytes())
+    FileText::read_pem(path).map_err(|cause| TlsError::Unreadable { path: path.to_owned(), cause })
 }
 
 /// Resolves both paths to the same version of a Secret's volume, or returns `None` if they aren't
