@@ -31,7 +31,7 @@ webhooks:
     operations: [CREATE, UPDATE]
     resources: [etcds]
     scope: Namespaced
-  # The CRD's rules can reject these before /validate is asked. Only here do they get into the audit log.
+  # The CRD's rules can reject these before /validate is asked. Only here do they get our answer and a record.
   - apiGroups: [druid.gardener.cloud]
     apiVersions: [v1alpha1]
     operations: [UPDATE]
@@ -48,7 +48,7 @@ webhooks:
     expression: >-
       request.?subResource.orValue('') != 'status'
       || oldObject.?status.?bootstrapWithExistingCluster.hasValue()
-  # It only writes URLs and annotations; validation decides, and fails closed.
+  # It rejects nothing that /validate accepts, and /validate fails closed.
   failurePolicy: Ignore
   # Another webhook may have changed URLs after it, or repaired a mistake.
   reinvocationPolicy: IfNeeded
@@ -57,7 +57,7 @@ webhooks:
   timeoutSeconds: 5
   admissionReviewVersions: [v1]
 # For --audit-after-mutation. The webhook above marks an object with a mistake in metadata.selfLink, which is never stored. This
-# one changes the mark, so the API server calls the one above again after all others. Only then does it record the mistake.
+# one changes the mark, so the API server calls the one above again after all others. Only then does it reject the mistake.
 - name: reinvoke.etcd-warden.dev
   clientConfig:
     service:

@@ -202,7 +202,8 @@ struct TlsArgs {
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = AUDIT)]
 struct AuditArgs {
-    /// Which decisions to record
+    /// Which decisions to record. rejections includes tolerated violations, and requests that
+    /// override or lift a safeguard
     #[arg(long, env = "ETCD_WARDEN_AUDIT", value_name = "WHICH", default_value = "rejections")]
     audit: AuditScope,
     /// File for the records, one JSON object per line. - means standard output
@@ -227,8 +228,8 @@ struct AuditArgs {
         value_parser = BoolishValueParser::new()
     )]
     audit_required: bool,
-    /// Lets /mutate record a mistake only if no other mutating webhook repairs it. Needs the second
-    /// mutating webhook of the manifests
+    /// Lets /mutate reject and record a mistake that no other mutating webhook repairs, before the
+    /// CRD rejects it without a fix. Needs the second mutating webhook of the registration
     #[arg(
         long,
         env = "ETCD_WARDEN_AUDIT_AFTER_MUTATION",

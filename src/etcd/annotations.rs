@@ -79,6 +79,9 @@ pub struct Annotation {
     pub needs_controller: bool,
     /// Whether a value is valid.
     pub(crate) accepts: fn(&str) -> bool,
+    /// Whether a value lets something happen that a safeguard would prevent. The audit log records
+    /// each request that writes such a value, or needs it.
+    pub(crate) lifts_safeguard: fn(&str) -> bool,
     /// Which values the audit log records.
     pub(crate) content: Content,
 }
@@ -103,6 +106,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  `\"false\"` allows it, even with `--deletion-protection`.",
         needs_controller: false,
         accepts: is_switch,
+        lifts_safeguard: |value| value == "false",
         content: content::ENUM,
     },
     Annotation {
@@ -116,6 +120,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  members that can't leave.",
         needs_controller: false,
         accepts: is_switch,
+        lifts_safeguard: |value| value == "true",
         content: content::ENUM,
     },
     Annotation {
@@ -126,6 +131,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  cluster. etcd-warden's controller sees that by itself.",
         needs_controller: false,
         accepts: is_switch,
+        lifts_safeguard: |value| value == "true",
         content: content::ENUM,
     },
     Annotation {
@@ -137,6 +143,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         accepts: |value| {
             !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*")
         },
+        lifts_safeguard: |_| true,
         content: Content::IfValid(|value| member_names(value).all(is_key)),
     },
     Annotation {
@@ -147,6 +154,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  each member in turn stops serving.",
         needs_controller: true,
         accepts: |value| value == "keys" || value == ALLOW_PAUSE,
+        lifts_safeguard: |value| value == ALLOW_PAUSE,
         content: Content::IfValid(|value| value == ALLOW_PAUSE || content::is_word(value)),
     },
     Annotation {
@@ -156,6 +164,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  [can't wake](rules/replicas-no-shrink.md) with fewer members.",
         needs_controller: false,
         accepts: |value| value.parse::<u32>().is_ok(),
+        lifts_safeguard: |_| false,
         content: content::INTEGER,
     },
     Annotation {
@@ -165,6 +174,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         needs_controller: true,
         // The rule `restore` checks the value.
         accepts: |_| true,
+        lifts_safeguard: |_| false,
         content: Content::IfValid(|value| !value.contains('[') && value.parse::<Moment>().is_ok()),
     },
     Annotation {
@@ -174,6 +184,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  another Etcd.",
         needs_controller: true,
         accepts: |value| value.split('/').all(|part| part != ".."),
+        lifts_safeguard: |_| false,
         content: content::PATH,
     },
     Annotation {
@@ -182,6 +193,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "[Restarts](operations.md) the members that are older than this time, one at a time.",
         needs_controller: true,
         accepts: is_time,
+        lifts_safeguard: |_| false,
         content: content::TIME,
     },
     Annotation {
@@ -191,6 +203,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  hour ago.",
         needs_controller: true,
         accepts: is_time,
+        lifts_safeguard: |_| false,
         content: content::TIME,
     },
     Annotation {
@@ -199,6 +212,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "Makes this member the leader, unless this time is over an hour ago.",
         needs_controller: true,
         accepts: |value| value.split_once(' ').is_some_and(|(_, time)| is_time(time)),
+        lifts_safeguard: |_| false,
         content: Content::IfValid(|value| {
             value.split_once(' ').is_some_and(|(name, time)| is_key(name) && content::is_time(time))
         }),
@@ -210,6 +224,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  certificates](tls.md#change-the-source-of-client-certificates). Default: 1h.",
         needs_controller: true,
         accepts: |value| overlap_seconds(value).is_some(),
+        lifts_safeguard: |_| false,
         content: Content::IfValid(|value| overlap_seconds(value).is_some()),
     },
     Annotation {
@@ -219,6 +234,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  writes it, after checks that the controller can't do.",
         needs_controller: true,
         accepts: |value| u64::from_str_radix(value, 16).is_ok(),
+        lifts_safeguard: |_| false,
         content: Content::IfValid(|value| u64::from_str_radix(value, 16).is_ok()),
     },
     Annotation {
@@ -228,6 +244,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  `etcd-warden hand-back` writes it.",
         needs_controller: true,
         accepts: is_switch,
+        lifts_safeguard: |_| false,
         content: content::ENUM,
     },
     Annotation {
@@ -236,6 +253,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "`etcd-warden takeover` keeps the former `spec.etcd.image` here, for `hand-back`.",
         needs_controller: true,
         accepts: |_| true,
+        lifts_safeguard: |_| false,
         content: content::ANY,
     },
 ];

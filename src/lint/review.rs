@@ -10,10 +10,11 @@ use crate::lint::diagnostics::{Finding, Level};
 use crate::lint::manifest::Part;
 use crate::rules::{NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO};
 use crate::webhook::admission::{Policy, Unchecked, check_review};
+use crate::webhook::audit::Stage;
 
 /// Returns what the server would find in a review.
 pub(super) fn validate_review(policy: &Policy, part: Part<'_>) -> Validated {
-    let found = match check_review(request_body(part).as_bytes(), policy, None) {
+    let found = match check_review(Stage::Validate, request_body(part).as_bytes(), policy, None) {
         Ok(found) => found,
         Err(Unchecked::Rejected(rejection)) => return not_validated(part, &rejection.why),
         Err(Unchecked::NoReview(no_review)) => return not_validated(part, &no_review.explain()),

@@ -51,7 +51,7 @@ pub(crate) use catalogue::{
     overlapping_prefix,
 };
 pub(crate) use common::types::wrong_type;
-pub(crate) use engine::{Setting, find, list_enforcers, still_enforced};
-pub(crate) use finding::{Finding, Findings, RuleLevel, warning};
+pub(crate) use engine::{Setting, find, find_overrides, list_enforcers, still_enforced};
+pub(crate) use finding::{Finding, Findings, Override, RuleLevel, warning};
 pub(crate) use input::replicas::{REPLICAS, hibernated_size};
 pub(crate) use input::{BOOTSTRAP, NAMESPACE};

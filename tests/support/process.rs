@@ -77,8 +77,18 @@ pub fn spawn_program(program: &Path, directory: &Path, arguments: &[&str]) -> Pr
 /// that starts it, in any case: a server that other machines can reach must not outlive a test that
 /// was killed.
 pub fn spawn_on(host: &str, directory: &Path, arguments: &[&str]) -> Process {
+    spawn_program_on(Path::new(env!("CARGO_BIN_EXE_etcd-warden")), host, directory, arguments)
+}
+
+/// Starts another build of the program in the same way.
+pub fn spawn_program_on(
+    program: &Path,
+    host: &str,
+    directory: &Path,
+    arguments: &[&str],
+) -> Process {
     let mut command = isolated("setpriv", directory);
-    command.args(["--pdeathsig", "KILL", "--", env!("CARGO_BIN_EXE_etcd-warden")]);
+    command.args(["--pdeathsig", "KILL", "--"]).arg(program);
     listen(command, directory, host, arguments)
 }
 

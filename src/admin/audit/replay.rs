@@ -107,7 +107,7 @@ pub(crate) fn decide_again(
         Ok(body) => body,
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
-    let found = match check_review(body.to_string().as_bytes(), policy, None) {
+    let found = match check_review(entry.stage, body.to_string().as_bytes(), policy, None) {
         Ok(found) => found,
         Err(Unchecked::Rejected(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
         Err(Unchecked::NoReview(_)) => return Ok(Replayed::NotValidated(Missing::Manifest)),

@@ -234,15 +234,20 @@ fn short_row(entry: &Entry) -> AuditRow {
     let time = entry.time.to_the_second();
     let user = entry.user.name.clone();
     let decision = entry.decision.word().to_owned();
+    let mut operation = entry.operation();
+    if entry.dry_run {
+        operation += " (dry run)";
+    }
 
     let rules = broken_rules(entry);
-    vec![time, short_uid(entry), decision, entry.operation(), entry.object(), user, rules]
+    vec![time, short_uid(entry), decision, operation, entry.object(), user, rules]
 }
 
 fn wide_row(entry: &Entry) -> AuditRow {
     let violations =
         entry.violations.iter().map(|found| format!("{} ({})", found.rule, found.field));
-    let reasons: Vec<String> = violations.chain(entry.message.clone()).collect();
+    let reasons: Vec<String> =
+        violations.chain(entry.message.clone()).chain(entry.describe_overrides()).collect();
 
     vec![
         entry.time.text.clone(),
@@ -259,12 +264,18 @@ fn wide_row(entry: &Entry) -> AuditRow {
     ]
 }
 
-/// Returns the rules that were broken, or the status code of a rejection without a rule.
+/// Returns the rules that were broken or overridden, or the status code of a rejection without a
+/// rule.
 fn broken_rules(entry: &Entry) -> String {
-    match (entry.rules(), entry.code) {
-        (rules, Some(code)) if rules.is_empty() => format!("none (code {code})"),
-        (rules, _) => rules.join(", "),
+    let mut rules: Vec<String> = entry.rules().into_iter().map(str::to_owned).collect();
+    if let Some(code) = entry.code
+        && rules.is_empty()
+    {
+        return format!("none (code {code})");
     }
+
+    rules.extend(entry.describe_overrides());
+    rules.join(", ")
 }
 
 /// Returns the name of a stage in records.

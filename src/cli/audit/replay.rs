@@ -21,8 +21,7 @@ use super::reader::Logs;
 use super::select::RecordSelection;
 use super::table::{AuditRow, Column, Table};
 
-/// The final decisions, which `/validate` makes. The findings of `/mutate` precede these in the
-/// audit log.
+/// The final decisions. A record with the decision `found` precedes one of these.
 const VALIDATED: [Decision; 3] = [Decision::Rejected, Decision::Warned, Decision::Allowed];
 
 /// The flags of `audit replay`.

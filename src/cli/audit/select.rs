@@ -58,7 +58,7 @@ pub(super) struct RecordSelection {
     /// Group of the user who sent the request
     #[arg(long, value_name = "GROUP")]
     group: Vec<String>,
-    /// Rule that was broken, or warning that was given
+    /// Rule that was broken or overridden, or warning that was given
     #[arg(
         long,
         value_name = "RULE",
@@ -70,10 +70,13 @@ pub(super) struct RecordSelection {
     /// UID of the review, or the beginning of it
     #[arg(long, value_name = "UID", value_delimiter = ',')]
     uid: Vec<String>,
-    /// Decision. rejected includes what the CRD rejected. found means that /mutate found mistakes,
-    /// and left the rejection to the CRD or /validate
+    /// Decision. found means that /mutate found mistakes, and left the decision to the CRD or
+    /// /validate
     #[arg(long, value_name = "DECISION", value_delimiter = ',')]
     decision: Vec<Decided>,
+    /// Leaves out dry runs
+    #[arg(long)]
+    no_dry_runs: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -140,6 +143,7 @@ impl RecordSelection {
             warnings: rules.iter().flat_map(select_warnings).collect(),
             rules,
             uids: self.uid.clone(),
+            without_dry_runs: self.no_dry_runs,
         };
         Ok(Selector::new(filter, subjects(&self.group)))
     }
@@ -154,6 +158,9 @@ impl RecordSelection {
             if !values.is_empty() {
                 words.push(format!("{flag} {}", values.join(" or ")));
             }
+        }
+        if self.no_dry_runs {
+            words.push("no dry runs".to_owned());
         }
 
         words.join("; ")
@@ -171,6 +178,9 @@ impl RecordSelection {
             for value in values {
                 let _ = write!(flags, " --{flag} {}", in_shell(value));
             }
+        }
+        if self.no_dry_runs {
+            flags += " --no-dry-runs";
         }
         flags
     }

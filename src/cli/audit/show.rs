@@ -238,6 +238,7 @@ fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
         ("Decision", format!("{}{code}", entry.decision.word())),
         ("Rejected by", if is_by_crd { "the CRD".to_owned() } else { String::new() }),
         ("Levels", levels),
+        ("Overrides", entry.describe_overrides().join(", ")),
         ("Answer", entry.message.clone().unwrap_or_default()),
         ("Operation", entry.operation()),
         ("Dry run", if entry.dry_run { "yes".to_owned() } else { String::new() }),
@@ -245,7 +246,10 @@ fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
         ("Object uid", entry.object.uid.clone().unwrap_or_default()),
         ("Generation", generation),
         ("User", entry.user.name.clone()),
+        ("User uid", entry.user.uid.clone().unwrap_or_default()),
         ("Groups", entry.user.groups.join(", ")),
+        ("Pod", entry.user.pod.as_ref().map(|pod| pod.name.clone()).unwrap_or_default()),
+        ("Manager", entry.field_manager.clone().unwrap_or_default()),
         ("Duration", format!("{} µs", entry.duration_micros)),
     ];
     let given = facts.into_iter().filter(|(_, value)| !value.is_empty());

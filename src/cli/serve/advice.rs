@@ -13,6 +13,7 @@ use crate::base::text::phrase::{FixAction, Suggestion};
 use crate::cli::stored;
 use crate::rules::{Finding, Findings, Levels, RuleLevel, Setting, WARNINGS, WITHOUT_LEVEL};
 use crate::webhook::admission::{Policy, Stored, check_review};
+use crate::webhook::audit::Stage;
 use crate::webhook::stored_etcds::{Etcds, Metrics};
 
 /// A fixture whose retention is valid in no mode. The rules can say so only when the mode is valid.
@@ -43,7 +44,7 @@ impl Server {
     /// Returns `None` if no rule gets to see the review.
     fn find(&self, review: &Value) -> Option<Findings> {
         let stored = self.stored.as_ref().map(|etcds| etcds as &dyn Stored);
-        check_review(review.to_string().as_bytes(), &self.settings, stored).ok()
+        check_review(Stage::Validate, review.to_string().as_bytes(), &self.settings, stored).ok()
     }
 }
 

@@ -28,6 +28,8 @@ pub(crate) const CANONICAL_URL: &str = "canonical-url";
 /// Id of the warning about a key without a value, which only kubectl's copy of the manifest may
 /// show.
 pub(crate) const BARE_KEY: &str = "bare-key";
+/// The warning about an update that takes a safeguard away.
+pub(crate) const PROTECTION_LOWERED: &str = "protection-lowered";
 /// Id of the warning about the prefixes of two Etcds.
 pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
 /// Id of the warning that counts the omitted warnings.

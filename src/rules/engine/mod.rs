@@ -5,13 +5,16 @@ mod fields;
 mod fixes;
 mod ignored;
 mod levels;
+mod overrides;
 mod rules;
 mod warnings;
 
 pub use levels::{Levels, SettingError};
 pub(crate) use levels::{Setting, list_enforcers, still_enforced};
+pub(crate) use overrides::find_overrides;
 
-use super::finding::{EffectiveLevels, Finding, Findings, Report};
+use super::catalogue::PROTECTION_LOWERED;
+use super::finding::{EffectiveLevels, Finding, Findings, Override, Report};
 use super::input::{Change, Settings, View};
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use ignored::{explain_violations, is_ignored, list_ignored_fields, without_ignored_fields};
@@ -129,6 +132,11 @@ fn run_catalogue(
             found
         }
     };
+
+    // Before the levels, so that a warning that is off is still recorded.
+    if found.all.iter().any(|finding| finding.id == PROTECTION_LOWERED) {
+        found.overrides.push(Override { annotation: None, rule: Some(PROTECTION_LOWERED) });
+    }
 
     found.all.extend(more_warnings);
     if !levels.is_default() {

@@ -127,6 +127,7 @@ impl Findings {
         if !self.rejects() {
             return;
         }
+        self.overrides.clear();
 
         // Advice on a number of replicas that is rejected would contradict the rejection.
         let rejects_replicas = self.rejecting().any(|finding| finding.field == REPLICAS);

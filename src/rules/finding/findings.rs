@@ -10,6 +10,18 @@ pub(crate) struct Findings {
     pub(crate) all: Vec<Finding>,
     /// Number of further violations that reject, beyond the limit of a report.
     pub(crate) left_out: usize,
+    /// The safeguards that the request gets past or lifts.
+    pub(crate) overrides: Vec<Override>,
+}
+
+/// A safeguard that a request gets past or lifts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Override {
+    /// The annotation that lets the request pass `rule`, or that the request writes.
+    pub(crate) annotation: Option<&'static str>,
+    /// The rule that would reject the request without the annotation, or the warning that
+    /// announces the loss of a protection.
+    pub(crate) rule: Option<&'static str>,
 }
 
 /// What a finding means for its request. Findings are sorted in this order.

@@ -21,7 +21,7 @@ pub(super) use draft::{
     FindingDraft, duplicate, duplicate_number, field_warning, forbidden, invalid, invalid_number,
     required, too_many, unsupported,
 };
-pub(crate) use findings::Findings;
+pub(crate) use findings::{Findings, Override};
 pub(super) use identity::fingerprint;
 pub(crate) use level::{EffectiveLevels, RuleLevel};
 pub(crate) use report::{Report, WarningCollector};

@@ -6,12 +6,15 @@ use std::sync::Arc;
 
 use json_patch::PatchOperation;
 
+use super::call::Call;
 use super::complete::complete;
 use super::manifest::Manifests;
-use super::review::{Body, NoReview, Request};
+use super::policy::Policy;
+use super::review::{Body, NoReview, Request, UserExtra};
 use super::target::RequestTarget;
 use crate::etcd::{Field, Metadata, Text};
-use crate::webhook::audit::{Stage, User};
+use crate::rules::Finding;
+use crate::webhook::audit::{Pod, Stage, User};
 
 /// The object of a review, and the user who sent the request.
 pub(super) struct ReviewContext<'a> {
@@ -21,6 +24,7 @@ pub(super) struct ReviewContext<'a> {
     /// The whole objects, which most reviews don't need.
     pub(super) manifests: OnceCell<Manifests<'a>>,
     pub(super) stage: Stage,
+    pub(super) call: Call,
     pub(super) target: RequestTarget,
     pub(super) operation: String,
     pub(super) subresource: Option<String>,
@@ -29,23 +33,29 @@ pub(super) struct ReviewContext<'a> {
     pub(super) name: String,
     pub(super) user: User,
     pub(super) dry_run: bool,
-    /// Whether a patch can write into `metadata`. Without `metadata`, the API server fails a
-    /// patched request.
-    pub(super) has_metadata: bool,
+    pub(super) field_manager: Option<String>,
     pub(super) object_uid: Option<String>,
     pub(super) generation: Option<i64>,
     /// What `/mutate` changes in the object.
     pub(super) patch: Vec<PatchOperation>,
     /// What `/mutate` changes in `metadata.managedFields`, which no audit record has.
     pub(super) ownership: Vec<PatchOperation>,
+    /// The warnings that announce `patch`.
+    pub(super) patch_warnings: Vec<Finding>,
     /// The stored Etcd that a Scale belongs to, as JSON.
     pub(super) scaled: Option<Arc<str>>,
 }
 
 impl<'a> ReviewContext<'a> {
-    pub(super) fn read(stage: Stage, body: &'a Body<'_>) -> Result<(Request<'a>, Self), NoReview> {
+    pub(super) fn read(
+        stage: Stage,
+        body: &'a Body<'_>,
+        policy: &Policy,
+    ) -> Result<(Request<'a>, Self), NoReview> {
         let mut request = Request::read(body)?;
+        // Without `metadata`, the API server fails a request whose patch writes a mark.
         let has_metadata = request.object.get().is_some_and(|object| object.metadata.is_set());
+        let is_reinvoked = policy.audits_after_mutation && has_metadata;
         complete(&mut request);
 
         let object = request.object.get().or_else(|| request.old_object.get());
@@ -56,6 +66,7 @@ impl<'a> ReviewContext<'a> {
             parsed_text: &body.without_managed_fields,
             manifests: OnceCell::new(),
             stage,
+            call: Call::identify(stage, &body.without_managed_fields, is_reinvoked),
             target: RequestTarget::from_request(&request),
             operation: request.operation.text().unwrap_or_default().to_owned(),
             subresource: first_text(&[&request.subresource]),
@@ -64,11 +75,15 @@ impl<'a> ReviewContext<'a> {
             name: first_text(&[&request.name, &metadata.generate_name]).unwrap_or_default(),
             user: read_user(&request),
             dry_run: request.dry_run.is_true(),
-            has_metadata,
+            field_manager: request
+                .options
+                .get()
+                .and_then(|options| first_text(&[&options.field_manager])),
             object_uid: metadata.uid.text().map(str::to_owned),
             generation: metadata.generation.number(),
             patch: Vec::new(),
             ownership: Vec::new(),
+            patch_warnings: Vec::new(),
             scaled: None,
         };
         Ok((request, context))
@@ -81,14 +96,19 @@ impl<'a> ReviewContext<'a> {
 }
 
 fn read_user(request: &Request<'_>) -> User {
-    let Some(user) = request.user_info.get() else {
-        return User { name: String::new(), groups: Vec::new() };
-    };
+    let Some(user) = request.user_info.get() else { return User::default() };
     let groups = user.groups.get().into_iter().flatten();
     User {
         name: user.username.text().unwrap_or_default().to_owned(),
+        uid: first_text(&[&user.uid]),
         groups: groups.filter_map(Field::text).map(str::to_owned).collect(),
+        pod: user.extra.get().and_then(read_pod),
     }
+}
+
+fn read_pod(extra: &UserExtra<'_>) -> Option<Pod> {
+    let first = |values: &Field<Vec<Field<Text<'_>>>>| first_text(&[values.get()?.first()?]);
+    Some(Pod { name: first(&extra.pod_name)?, uid: first(&extra.pod_uid) })
 }
 
 /// Returns the first text that isn't empty.

@@ -28,12 +28,14 @@
 //! The functions here are pure. The server handles sockets, clocks and files.
 //!
 //! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. A
-//! request that the CRD rejects never reaches `/validate`, so `/mutate` runs the catalogue too, and
-//! records the violations.
+//! request that the CRD rejects never reaches `/validate`, so `/mutate` runs the catalogue too. Its
+//! last call for a request gives the answer of `/validate`, before the CRD can give its own.
 
 mod annotate;
 mod answer;
+mod audit_step;
 mod bare;
+mod call;
 mod case;
 mod complete;
 mod compose;
@@ -47,9 +49,9 @@ mod mutate;
 pub(crate) mod outcome;
 mod ownership;
 mod policy;
+mod prepare;
 mod protection;
 mod record;
-mod reinvocation;
 mod review;
 mod scan;
 mod shape;
@@ -60,7 +62,7 @@ mod typed;
 mod validate;
 
 pub use crate::webhook::audit::{
-    Before, Decision, Finding, Manifest, Object, Record, User, WarningDetails,
+    Before, Decision, Finding, Manifest, Object, Override, Pod, Record, User, WarningDetails,
 };
 pub use outcome::{Facts, Outcome, review};
 pub use policy::{Audited, Enforcement, Policy};

@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use super::answer::{Answer, PrintedViolation, Rejection, distinct, rejecting_rules};
+use super::audit_step::{AuditAction, AuditStep};
+use super::call::Call;
 use super::context::ReviewContext;
 use super::hint::hint;
 use super::policy::{Audited, Enforcement, Policy};
 use super::record::{DecidedReview, PrefixedFinding, record};
-use super::reinvocation::{AuditAction, AuditStep};
 use super::review::{Body, NoReview};
 use super::stored::Stored;
 use super::validate::validate;
 use crate::base::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, escaped, shortened};
-use crate::rules::{Finding, Findings, NOT_VALIDATED, TYPE, Warning, warning};
+use crate::rules::{Finding, Findings, NOT_VALIDATED, Warning, warning};
 use crate::webhook::audit::{Decision, Record, Stage};
 
 /// Maximum length of a text from the request in a log line, in characters.
@@ -77,7 +78,7 @@ pub fn review_with_stored(
     stored: Option<&dyn Stored>,
 ) -> Result<Outcome, NoReview> {
     let body = Body::read(body)?;
-    let (request, mut context) = ReviewContext::read(stage, &body)?;
+    let (request, mut context) = ReviewContext::read(stage, &body, policy)?;
     let result = validate(request, &mut context, policy, stored);
     Ok(build_outcome(result, context, policy))
 }
@@ -91,28 +92,36 @@ pub fn timed_out(
     policy: &Policy,
 ) -> Result<Outcome, NoReview> {
     let body = Body::read(body)?;
-    let (_, context) = ReviewContext::read(stage, &body)?;
+    let (_, context) = ReviewContext::read(stage, &body, policy)?;
     Ok(build_outcome(Err(Rejection::timed_out(limit)), context, policy))
 }
 
 fn build_outcome(
     result: Result<Findings, Rejection>,
-    context: ReviewContext<'_>,
+    mut context: ReviewContext<'_>,
     policy: &Policy,
 ) -> Outcome {
     let mut found = Findings::default();
     let mut rejection = None;
     match result {
         Ok(findings) => found = findings,
-        // `/mutate` allows what it can't validate, because only `/validate` decides.
+        // `/mutate` allows what it can't validate, and leaves that request to `/validate`.
         Err(_) if context.stage == Stage::Mutate => {}
         Err(error) => rejection = Some(error),
     }
 
     let is_invalid = rejection.is_some() || found.rejects();
-    let decision = decide(context.stage, is_invalid, &found, policy.enforcement);
+    let decision = decide(context.call, is_invalid, &found, policy.enforcement);
+    let audit = AuditStep::choose(&context, decision, &found, policy);
+    if let Call::First { .. } = context.call {
+        // A later webhook may repair the mistakes.
+        found.all.clear();
+    }
+
     let not_validated = rejection.as_ref().map(not_validated_warning);
-    let as_warnings = list_warnings(&found, not_validated.as_ref(), decision);
+    let patch_warnings = std::mem::take(&mut context.patch_warnings);
+    let mut as_warnings = list_warnings(&found, not_validated.as_ref(), decision, policy);
+    as_warnings.extend(patch_warnings.iter().map(unprefixed));
     let warnings: Vec<Warning> = as_warnings
         .iter()
         .map(|prefixed| Warning::from_finding(prefixed.finding, prefixed.prefix))
@@ -120,37 +129,39 @@ fn build_outcome(
     let violations: Vec<PrintedViolation<'_>> =
         found.violations().map(PrintedViolation::from_finding).collect();
 
-    let audit = if policy.audits_after_mutation && context.has_metadata {
-        AuditStep::with_reinvocation(context.stage, decision, context.body)
-    } else {
-        AuditStep::without_reinvocation(context.stage)
-    };
-    let is_deferred = audit.action == AuditAction::Defer;
     let patch: Vec<_> =
         context.patch.iter().chain(&context.ownership).cloned().chain(audit.patch).collect();
-
     let answer = match (decision, &rejection) {
         (Decision::Rejected, Some(rejection)) => Answer::rejected(&context.name, rejection),
         (Decision::Rejected, None) => Answer::invalid(&context.name, &found, &violations),
         _ => Answer::allowed(&patch),
     };
-    let reported = if is_deferred { Decision::Allowed } else { decision };
-    let facts = Facts::new(&context, reported, answer.code(), &found, &warnings);
+
+    let mut facts = Facts::new(&context, decision, answer.code(), &found, &warnings);
+    if context.stage == Stage::Mutate && decision != Decision::Rejected {
+        // The request goes on to `/validate`, which logs and counts it.
+        facts.decision = if facts.rules.is_empty() { Decision::Allowed } else { Decision::Found };
+        facts.warnings = distinct(patch_warnings.iter().map(|warning| warning.id));
+    }
     let hint = hint(decision, &rejecting_rules(&found), policy.docs_url.as_deref());
     let body = answer.into_body(&context.uid, &warnings, hint);
 
     let decided = DecidedReview {
-        decision,
-        is_provisional: decision == Decision::Found
-            && audit.action == AuditAction::RecordProvisionally,
+        decision: if audit.action == AuditAction::RecordAsFound {
+            Decision::Found
+        } else {
+            decision
+        },
+        is_provisional: decision == Decision::Found,
         is_invalid,
         rejection,
         violations,
         left_out: found.left_out,
+        overrides: &found.overrides,
         as_warnings,
         warnings: &warnings,
     };
-    let record = if !is_deferred && is_audited(decision, policy.audited) {
+    let record = if audit.action != AuditAction::Skip && is_audited(&decided, policy.audited) {
         Some(Box::new(record(context, decided, &policy.levels)))
     } else {
         None
@@ -158,27 +169,30 @@ fn build_outcome(
     Outcome {
         body,
         facts,
-        counts_violations: audit.action == AuditAction::RecordAndCount,
+        counts_violations: audit.action == AuditAction::Record,
         record,
         warnings,
     }
 }
 
-fn decide(stage: Stage, is_invalid: bool, found: &Findings, enforcement: Enforcement) -> Decision {
+fn decide(call: Call, is_invalid: bool, found: &Findings, enforcement: Enforcement) -> Decision {
     if !is_invalid && found.tolerated().next().is_none() {
-        return Decision::Allowed;
-    }
-    match stage {
-        Stage::Mutate => Decision::Found,
-        Stage::Validate if is_invalid && enforcement == Enforcement::Deny => Decision::Rejected,
-        Stage::Validate => Decision::Warned,
+        Decision::Allowed
+    } else if !call.decides() {
+        Decision::Found
+    } else if is_invalid && enforcement == Enforcement::Deny {
+        Decision::Rejected
+    } else {
+        Decision::Warned
     }
 }
 
-fn is_audited(decision: Decision, audited: Audited) -> bool {
+fn is_audited(decided: &DecidedReview<'_>, audited: Audited) -> bool {
     match audited {
         Audited::Nothing => false,
-        Audited::Rejections => decision != Decision::Allowed,
+        Audited::Rejections => {
+            decided.decision != Decision::Allowed || !decided.overrides.is_empty()
+        }
         Audited::All => true,
     }
 }
@@ -190,33 +204,33 @@ fn not_validated_warning(rejection: &Rejection) -> Finding {
 
 /// Lists what the user gets as warnings, each with its prefix. Warnings that replace a rejection
 /// come first, because the last warnings are omitted first.
+///
+/// Both webhooks word a violation alike, since the API server passes on each text only once.
 fn list_warnings<'f>(
     found: &'f Findings,
     not_validated: Option<&'f Finding>,
     decision: Decision,
+    policy: &Policy,
 ) -> Vec<PrefixedFinding<'f>> {
-    let unprefixed = |finding| PrefixedFinding { finding, prefix: "" };
     let mut list = Vec::new();
-    if decision == Decision::Warned {
+    if decision != Decision::Rejected {
+        let prefix = match policy.enforcement {
+            Enforcement::Warn => WOULD_BE_REJECTED,
+            Enforcement::Deny => "",
+        };
         list.extend(not_validated.map(unprefixed));
-        list.extend(
-            found.rejecting().map(|finding| PrefixedFinding { finding, prefix: WOULD_BE_REJECTED }),
-        );
+        list.extend(found.rejecting().map(|finding| PrefixedFinding { finding, prefix }));
     }
 
-    if decision != Decision::Found {
-        list.extend(
-            found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }),
-        );
-    }
-
+    list.extend(
+        found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }),
+    );
     list.extend(found.warnings().map(unprefixed));
-    if decision == Decision::Found {
-        // A value of the wrong type never gets to `/validate`, and the API server's own message has
-        // no fix.
-        list.extend(found.violations().filter(|finding| finding.id == TYPE).map(unprefixed));
-    }
     list
+}
+
+const fn unprefixed(finding: &Finding) -> PrefixedFinding<'_> {
+    PrefixedFinding { finding, prefix: "" }
 }
 
 impl Facts {

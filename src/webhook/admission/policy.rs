@@ -19,8 +19,8 @@ pub enum Audited {
     /// No review.
     #[default]
     Nothing,
-    /// Rejections, reviews that [`Enforcement::Deny`] would reject, and violations that `/mutate`
-    /// found.
+    /// Rejections, reviews that [`Enforcement::Deny`] would reject, violations that `/mutate`
+    /// found, and requests that get past a safeguard or lift one.
     Rejections,
     /// Every decision.
     All,
@@ -43,9 +43,9 @@ pub struct Policy {
     pub docs_url: Option<String>,
     /// What the controller allows, so that `not-allowed` doesn't report those settings.
     pub(crate) allowances: Allowances,
-    /// Whether `/mutate` is registered twice, so that the audit record can wait for the other
-    /// mutating webhooks.
-    pub(crate) audits_after_mutation: bool,
+    /// Whether `/mutate` is registered twice, so that its decision can wait for the other mutating
+    /// webhooks.
+    pub audits_after_mutation: bool,
 }
 
 impl Policy {

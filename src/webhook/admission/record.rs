@@ -10,9 +10,9 @@ use crate::base::text::shortened;
 use crate::base::util::credentials::REMOVED;
 use crate::base::util::tree::Tree;
 use crate::etcd::json::audit::content::OBJECT_NAME;
-use crate::rules::{Finding, Levels, RuleLevel, Warning};
+use crate::rules::{Finding, Levels, Override, RuleLevel, Warning};
 use crate::webhook::audit::{
-    self, Before, Decision, Manifest, Object, Record, RecordedLevels, Redacted, User,
+    self, Before, Decision, Manifest, Object, Pod, Record, RecordedLevels, Redacted, User,
     WarningDetails,
 };
 
@@ -50,6 +50,7 @@ pub(super) struct DecidedReview<'f> {
     pub(super) violations: Vec<PrintedViolation<'f>>,
     /// Number of further violations.
     pub(super) left_out: usize,
+    pub(super) overrides: &'f [Override],
     pub(super) as_warnings: Vec<PrefixedFinding<'f>>,
     /// The text of each of `as_warnings`.
     pub(super) warnings: &'f [Warning],
@@ -68,6 +69,7 @@ pub(super) fn record(
         rejection,
         violations,
         left_out,
+        overrides,
         as_warnings,
         warnings,
     } = decided;
@@ -95,7 +97,6 @@ pub(super) fn record(
 
     let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
     let code = rejection.as_ref().map_or(INVALID, |rejection| rejection.code);
-    let name = |text: String| shortened(&text, RECORDED_NAME_MAX);
     Record {
         time: String::new(),
         stage: context.stage,
@@ -114,16 +115,15 @@ pub(super) fn record(
             generation: context.generation,
             hash,
         },
-        user: User {
-            name: name(context.user.name),
-            groups: context.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
-        },
+        user: record_user(context.user),
+        field_manager: context.field_manager.map(name),
         dry_run: context.dry_run,
         enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
         code: is_or_would_be_rejected.then_some(code),
         message,
         violations_left_out: found - violations.len(),
         violations,
+        overrides: overrides.iter().map(record_override).collect(),
         warnings,
         warning_details: as_warnings
             .iter()
@@ -135,6 +135,23 @@ pub(super) fn record(
         before,
         duration_micros: 0,
     }
+}
+
+fn name(text: String) -> String {
+    if text.len() <= RECORDED_NAME_MAX { text } else { shortened(&text, RECORDED_NAME_MAX) }
+}
+
+fn record_user(user: User) -> User {
+    User {
+        name: name(user.name),
+        uid: user.uid.map(name),
+        groups: user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
+        pod: user.pod.map(|pod| Pod { name: name(pod.name), uid: pod.uid.map(name) }),
+    }
+}
+
+fn record_override(&Override { annotation, rule }: &Override) -> audit::Override {
+    audit::Override { annotation: annotation.map(str::to_owned), rule: rule.map(str::to_owned) }
 }
 
 /// Filters the objects of a review.

@@ -11,7 +11,7 @@ use super::shape::shape;
 use crate::base::text::phrase::{Mistake, phrase, plain};
 use crate::base::text::replace_ranges;
 use crate::etcd::fields::{Walk, read};
-use crate::etcd::{Decode, Etcd, Field, StringMap, Text};
+use crate::etcd::{Decode, Etcd, Field, Text};
 
 /// `apiVersion` of accepted reviews and of responses.
 pub(super) const API_VERSION: &str = "admission.k8s.io/v1";
@@ -142,6 +142,15 @@ read! {
         "object" => object: Boxed<'a>,
         "oldObject" => old_object: Boxed<'a>,
         "dryRun" => dry_run: bool,
+        "options" => options: Options<'a>,
+    }
+}
+
+read! {
+    impl 'a;
+    /// The options of a creation or an update.
+    pub(super) struct Options<'a> = "an object" {
+        "fieldManager" => field_manager: Text<'a>,
     }
 }
 
@@ -191,8 +200,19 @@ read! {
     /// The user who sent the request.
     pub(super) struct UserInfo<'a> = "an object" {
         "username" => username: Text<'a>,
+        "uid" => uid: Text<'a>,
         "groups" => groups: Vec<Field<Text<'a>>>,
-        "extra" => extra: StringMap<'a>,
+        "extra" => extra: UserExtra<'a>,
+    }
+}
+
+read! {
+    impl 'a;
+    /// The pod that a ServiceAccount's token is bound to. An authenticator's other keys may hold
+    /// credentials.
+    pub(super) struct UserExtra<'a> = "an object" {
+        "authentication.kubernetes.io/pod-name" => pod_name: Vec<Field<Text<'a>>>,
+        "authentication.kubernetes.io/pod-uid" => pod_uid: Vec<Field<Text<'a>>>,
     }
 }
 

@@ -2,11 +2,13 @@
 
 use super::answer::Rejection;
 use super::bare::bare_keys;
+use super::call::Call;
 use super::case::{Case, UpdatePair};
 use super::context::ReviewContext;
 use super::mutate::{Rewrite, rewrite};
 use super::ownership::move_ownership;
-use super::policy::{Enforcement, Policy};
+use super::policy::{Audited, Enforcement, Policy};
+use super::prepare::{is_conflict, prepare};
 use super::review::{Body, NoReview, Request};
 use super::stored::{Stored, look_up, validate_scale};
 use super::typed;
@@ -21,15 +23,16 @@ pub(crate) enum Unchecked {
     Rejected(Rejection),
 }
 
-/// Returns what `/validate` finds in a review.
+/// Returns what a webhook finds in a review.
 pub(crate) fn check_review(
+    stage: Stage,
     body: &[u8],
     policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Unchecked> {
     let body = Body::read(body).map_err(Unchecked::NoReview)?;
     let (request, mut context) =
-        ReviewContext::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
+        ReviewContext::read(stage, &body, policy).map_err(Unchecked::NoReview)?;
     validate(request, &mut context, policy, stored).map_err(Unchecked::Rejected)
 }
 
@@ -40,24 +43,34 @@ pub(super) fn validate(
     policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
-    let mut case = Case::from_request(request, context.target).map_err(Rejection::bad_request)?;
-    if let Case::UpdateScale(change) = &case {
-        context.scaled = look_up(change, &context.namespace, stored)?;
+    if context.call == Call::Second {
+        return Ok(Findings::default());
     }
 
+    let mut case = Case::from_request(request, context.target).map_err(Rejection::bad_request)?;
     if context.stage == Stage::Mutate {
         let Rewrite { patch, warnings, respelled_endpoints, .. } = mutate(&mut case);
         context.ownership = move_ownership(context.body, &respelled_endpoints);
         context.patch = patch;
-        let mut found = run_rules(&case, context, policy, stored)?;
-
-        // Only `/validate`, which decides, returns the other warnings, so that each is given once.
-        found.all.retain(Finding::is_violation);
-        found.all.extend(warnings);
-        return Ok(found);
+        context.patch_warnings = warnings;
+        if is_conflict(&case) {
+            return Ok(Findings::default());
+        }
+        prepare(&mut case);
+    }
+    if let Case::UpdateScale(change) = &case {
+        context.scaled = look_up(change, &context.namespace, stored)?;
     }
 
     let mut found = run_rules(&case, context, policy, stored)?;
+    let is_faulty = found.violations().next().is_some();
+    if context.stage == Stage::Mutate && !(context.call.decides() && is_faulty) {
+        // The call that decides returns the other warnings, so that each is given once.
+        found.all.retain(Finding::is_violation);
+        found.overrides.clear();
+        return Ok(found);
+    }
+
     if found.has_ratcheted() && context.keeps_spec() {
         found.remove_ratcheted();
     }
@@ -109,9 +122,24 @@ fn check_request(
     context: &ReviewContext<'_>,
     policy: &Policy,
 ) -> Findings {
-    let levels = policy.levels.in_namespace(&context.namespace);
     let warnings = Vec::from_iter(check_namespace(request, policy));
-    rules::find(request, &policy.rules, &context.user.name, levels, warnings)
+    find(request, &context.namespace, &context.user.name, policy, warnings)
+}
+
+/// Runs the catalogue, and looks for overrides if the audit log would record them.
+fn find(
+    request: &rules::Request<'_>,
+    namespace: &str,
+    user: &str,
+    policy: &Policy,
+    more_warnings: Vec<Finding>,
+) -> Findings {
+    let levels = policy.levels.in_namespace(namespace);
+    let mut found = rules::find(request, &policy.rules, user, levels, more_warnings);
+    if policy.audited != Audited::Nothing {
+        found.overrides.extend(rules::find_overrides(request, &policy.rules, user, levels));
+    }
+    found
 }
 
 /// Runs the rules on a created or updated Etcd, and adds the warnings that need the other Etcds or
@@ -144,7 +172,7 @@ pub(crate) fn validate_write(
     let mut warnings = rules::not_allowed(new, old, &policy.rules, &policy.allowances);
     warnings.extend(check_namespace(&request, policy));
     warnings.extend(more_warnings);
-    rules::find(&request, &policy.rules, user, policy.levels.in_namespace(new.namespace), warnings)
+    find(&request, new.namespace, user, policy, warnings)
 }
 
 /// Warns of a request that waits for a controller, in a namespace that has none.

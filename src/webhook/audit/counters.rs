@@ -39,11 +39,6 @@ impl Failure {
         Self::too_large,
         Self::closed,
     ];
-
-    /// Whether the record is lost, and not only late.
-    pub(crate) fn is_loss(self) -> bool {
-        matches!(self, Self::queue_full | Self::too_large | Self::closed)
-    }
 }
 
 /// The label of the failure counter.

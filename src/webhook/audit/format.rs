@@ -64,6 +64,9 @@ fn to_text(record: &Record, coloured: bool) -> String {
         }
         let _ = write!(text, "\n  {}: {}", escaped(field), escaped(message));
     }
+    for lifted in &record.overrides {
+        let _ = write!(text, "\n  override: {lifted}");
+    }
     for other in record.message.iter().chain(&record.warnings) {
         let _ = write!(text, "\n  {}", escaped(other));
     }

@@ -10,7 +10,6 @@ mod lock;
 mod queue;
 pub(crate) mod record;
 mod redaction;
-mod seen;
 mod sink;
 mod writer;
 
@@ -23,7 +22,8 @@ pub use format::Format;
 pub(crate) use format::UNKNOWN_USER;
 pub(crate) use lines::Medium;
 pub(crate) use record::RecordedLevels;
-pub use record::{Decision, Finding, Manifest, Object, Record, Stage, User, WarningDetails};
+pub use record::{
+    Decision, Finding, Manifest, Object, Override, Pod, Record, Stage, User, WarningDetails,
+};
 pub(crate) use redaction::{Redacted, earlier, evident, is_removed_within};
-pub(crate) use seen::{Key, Seen};
 pub(crate) use sink::{Bounds, RECORD_BYTES, Sink};

@@ -2,12 +2,14 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::before::Before;
+use crate::etcd::annotations::PREFIX;
 
 /// Everything that the audit log stores about one review. The field names are part of the log's
 /// format.
@@ -35,6 +37,9 @@ pub struct Record {
     pub object: Object,
     /// The user who made the request.
     pub user: User,
+    /// The field manager that the request names, which is usually the name of the tool.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub field_manager: Option<String>,
     /// Whether the request was a dry run, which stores nothing.
     pub dry_run: bool,
     /// `warn` if the request was allowed only because violations are warnings; otherwise `None`.
@@ -52,6 +57,9 @@ pub struct Record {
     /// Number of violations that the record omits.
     #[serde(skip_serializing_if = "is_zero")]
     pub violations_left_out: usize,
+    /// The safeguards that the request got past or lifted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<Override>,
     /// The warnings, at most a hundred.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -145,6 +153,31 @@ impl Finding {
     }
 }
 
+/// A safeguard that a request got past or lifted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, expecting = "an object with an annotation or a rule")]
+#[non_exhaustive]
+pub struct Override {
+    /// The annotation that let the request pass `rule`. Without `rule`, the request has written
+    /// this annotation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub annotation: Option<String>,
+    /// The rule that would have rejected the request, or the warning `protection-lowered`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
+}
+
+impl fmt::Display for Override {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let annotation = self.annotation.as_deref().map(|key| key.trim_start_matches(PREFIX));
+        match (self.rule.as_deref(), annotation) {
+            (Some(rule), Some(annotation)) => write!(formatter, "{rule} (passed by {annotation})"),
+            (None, Some(annotation)) => write!(formatter, "sets {annotation}"),
+            (rule, None) => formatter.write_str(rule.unwrap_or_default()),
+        }
+    }
+}
+
 /// What the text of a warning says, for programs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase", expecting = "an object with a rule")]
@@ -183,9 +216,26 @@ pub struct Object {
 pub struct User {
     /// The name, such as `system:serviceaccount:flux-system:kustomize-controller`.
     pub name: String,
+    /// The authenticator's id of the user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uid: Option<String>,
     /// The groups.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
+    /// The pod that a ServiceAccount's token names, in that ServiceAccount's namespace.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pod: Option<Pod>,
+}
+
+/// The pod from which a request came.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, expecting = "an object with a name")]
+pub struct Pod {
+    /// The name.
+    pub name: String,
+    /// `metadata.uid`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uid: Option<String>,
 }
 
 /// The webhook that the API server called.
@@ -194,8 +244,8 @@ pub struct User {
 pub enum Stage {
     /// `/validate`, whose decision is final.
     Validate,
-    /// `/mutate`, which allows every request. This stage records what `/validate` or the CRD's
-    /// schema will reject later.
+    /// `/mutate`, which the API server calls before it checks the CRD. Only its last call for a
+    /// request can reject.
     Mutate,
 }
 
@@ -247,13 +297,15 @@ pub(crate) mod tests {
             operation: "CREATE".into(),
             subresource: None,
             object: Object { namespace: "shop".into(), name: "main".into(), ..Object::default() },
-            user: User { name: "alice".into(), groups: vec![] },
+            user: User { name: "alice".into(), ..User::default() },
+            field_manager: None,
             dry_run: false,
             enforcement: None,
             code: Some(422),
             message: None,
             violations: vec![],
             violations_left_out: 0,
+            overrides: vec![],
             warnings: vec![],
             warning_details: vec![],
             manifest: None,

@@ -93,6 +93,7 @@ pub(super) fn all_decisions() -> Vec<DecisionLabels> {
         (Stage::Validate, Decision::Rejected),
         (Stage::Validate, Decision::Warned),
         (Stage::Mutate, Decision::Allowed),
+        (Stage::Mutate, Decision::Rejected),
         (Stage::Mutate, Decision::Found),
     ];
 

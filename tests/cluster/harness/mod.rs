@@ -22,6 +22,7 @@ mod kubectl;
 mod load;
 mod manual;
 mod namespace;
+pub mod registered;
 mod source;
 mod strict;
 mod traces;

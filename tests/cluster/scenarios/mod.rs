@@ -2,6 +2,7 @@
 
 mod accepted;
 mod admission;
+mod answers;
 mod api_server_restarts;
 mod applications;
 mod argo_cd;

@@ -203,7 +203,7 @@ mod tests {
         let mut examples = BTreeSet::new();
         for entry in fs::read_dir(path("examples")).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
-            if ["demo", "demo-cluster.sh", "rejected.jq", "verdict.jq"].contains(&name.as_str()) {
+            if ["demo", "demo-cluster.sh", "verdict.jq"].contains(&name.as_str()) {
                 continue;
             }
 

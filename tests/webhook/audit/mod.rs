@@ -8,6 +8,7 @@ mod logs;
 mod markers;
 mod memory;
 mod messages;
+mod overrides;
 mod pairs;
 mod printed;
 mod queries;

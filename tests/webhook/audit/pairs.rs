@@ -55,6 +55,16 @@ fn what_only_mutate_has_seen_counts_as_a_rejection() {
 }
 
 #[test]
+fn rejection_by_mutate_is_no_partner_of_an_older_server() {
+    let by_mutate = record("validate", 10, "ports").replace("\"validate\"", "\"mutate\"");
+    let log = record("mutate", 9, "ports") + &by_mutate;
+
+    let listed = Logged::sample().audit_of(&["list", "-ojson", "--decision=rejected", "-"], log);
+
+    assert_eq!(listed.out.lines().count(), 2);
+}
+
+#[test]
 fn show_names_the_crd_only_without_a_partner() {
     let show = |log: String| Logged::sample().audit_of(&["show", "mutate", "-"], log).out;
 

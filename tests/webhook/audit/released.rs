@@ -49,6 +49,17 @@ fn assert_printed_as_by(release: &str) {
             expected = expected
                 .replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");
         }
+        // The table has gained a mark for dry runs, which widens its column.
+        if file == "list.txt" && text.contains("\"dryRun\":true") {
+            let cells =
+                |table: &str| table.split(' ').filter(|cell| !cell.is_empty()).collect::<String>();
+            assert_eq!(cells(&run.out.replace("(dry run)", "")), cells(&expected));
+            assert_eq!(
+                run.out.matches("(dry run)").count(),
+                text.matches("\"dryRun\":true").count()
+            );
+            continue;
+        }
         assert_eq!(run.out, expected, "{file}");
     }
 }

@@ -85,23 +85,17 @@ async fn every_decision_is_written_if_all_are_audited() {
 }
 
 #[tokio::test]
-async fn mutate_writes_an_object_once() {
+async fn each_repeated_attempt_is_written() {
     let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
-    for _ in 0..3 {
-        assert!(client.post("/mutate", &rejected()).await.unwrap().allowed());
+    for path in ["/mutate", "/validate"].repeat(3) {
+        client.post(path, &rejected()).await.unwrap();
     }
 
-    server.until_audited(1).await;
+    server.until_audited(6).await;
     let log = records(&server.audit());
-    assert_eq!((log.len(), &log[0]["decision"]), (1, &"found".into()));
-
-    for _ in 0..3 {
-        client.post("/validate", &rejected()).await.unwrap();
-    }
-
-    server.until_audited(4).await;
-    assert_eq!(records(&server.audit()).len(), 4, "every rejection is written");
+    let decisions: Vec<_> = log.iter().map(|record| &record["decision"]).collect();
+    assert_eq!(decisions, ["found", "rejected"].repeat(3));
 }
 
 #[tokio::test]

@@ -25,9 +25,11 @@ async fn mutate(server: &Process, review: &mut Value) {
 #[tokio::test(flavor = "multi_thread")]
 async fn finding_counts_only_after_the_other_webhooks() {
     let waits = &["--audit-log=audit.log", "--audit-after-mutation"][..];
-    for (flags, calls, recorded, counted) in
-        [(&waits[..1], 3, 1, 0), (waits, 2, 0, 0), (waits, 3, 1, 1)]
-    {
+    for (flags, calls, decisions, counted) in [
+        (&waits[..1], 1, json!({"found": 1}), 0),
+        (waits, 2, json!({}), 0),
+        (waits, 3, json!({"rejected": 1}), 1),
+    ] {
         let directory = tempfile::tempdir().unwrap();
         let server = spawn(directory.path(), flags);
         let mut review: Value = serde_json::from_str(&rejected()).unwrap();
@@ -38,11 +40,7 @@ async fn finding_counts_only_after_the_other_webhooks() {
         let summary =
             command(directory.path()).args(["audit", "summary", "-o=json", "audit.log"]).output();
         let summary: Value = serde_json::from_slice(&summary.unwrap().stdout).unwrap();
-        assert_eq!(
-            summary["decisions"]["found"].as_u64().unwrap_or_default(),
-            recorded,
-            "{flags:?}"
-        );
+        assert_eq!(summary["decisions"], decisions, "{flags:?}");
         assert_eq!(summary["records"], counted, "{flags:?}");
 
         let metrics = plain(server.probes, "/metrics").await.body;

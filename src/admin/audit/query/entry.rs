@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::stored_messages::parse_warning;
 use crate::base::text::quoted;
-use crate::webhook::audit::{Before, Decision, Object, Stage, User, WarningDetails};
+use crate::webhook::audit::{Before, Decision, Object, Override, Stage, User, WarningDetails};
 
 /// A record without the manifest, which is the longest part and rarely needed: see [`Evidence`].
 /// Unknown fields are ignored, and fields that only some records have may be missing.
@@ -31,6 +31,9 @@ pub(crate) struct Entry {
     /// The user who made the request.
     #[serde(default)]
     pub user: User,
+    /// The field manager that the request names.
+    #[serde(default)]
+    pub field_manager: Option<String>,
     /// Whether the request was a dry run, which stores nothing.
     #[serde(default)]
     pub dry_run: bool,
@@ -49,6 +52,9 @@ pub(crate) struct Entry {
     /// Number of violations that the record omits.
     #[serde(default)]
     pub violations_left_out: usize,
+    /// The safeguards that the request got past or lifted.
+    #[serde(default)]
+    pub overrides: Vec<Override>,
     /// The warnings.
     #[serde(default)]
     pub warnings: Vec<String>,
@@ -152,6 +158,11 @@ impl Entry {
         rules
     }
 
+    /// Describes each safeguard that the request got past or lifted.
+    pub(crate) fn describe_overrides(&self) -> Vec<String> {
+        self.overrides.iter().map(ToString::to_string).collect()
+    }
+
     /// Returns the operation with its subresource, such as `UPDATE` or `UPDATE/scale`.
     pub(crate) fn operation(&self) -> String {
         match &self.subresource {
@@ -203,7 +214,7 @@ pub(crate) mod tests {
                 generation: Some(3),
                 hash: "00".into(),
             },
-            user: User { name: "alice".into(), groups: vec!["admins".into()] },
+            user: User { name: "alice".into(), groups: vec!["admins".into()], ..User::default() },
             dry_run: true,
             enforcement: Some("warn"),
             message: Some("text".into()),

@@ -21,12 +21,14 @@ pub(crate) struct Filter {
     pub names: Vec<Pattern>,
     /// Selects records of requests by one of these users.
     pub users: Vec<Pattern>,
-    /// Selects records with a violation of one of these rules, or with one of `warnings`.
+    /// Selects records that violate or override one of these rules, or with one of `warnings`.
     pub rules: Vec<Pattern>,
     /// Ids of warnings.
     pub warnings: Vec<&'static str>,
     /// Selects records whose review uid begins with one of these.
     pub uids: Vec<String>,
+    /// Leaves out the records of dry runs.
+    pub without_dry_runs: bool,
 }
 
 impl Filter {
@@ -38,6 +40,7 @@ impl Filter {
             && matches_any(&self.namespaces, &entry.object.namespace)
             && matches_any(&self.names, &entry.object.name)
             && matches_any(&self.users, &entry.user.name)
+            && !(self.without_dry_runs && entry.dry_run)
             && self.matches_findings(entry)
             && (self.uids.is_empty() || self.uids.iter().any(|uid| entry.uid.starts_with(uid)))
     }
@@ -47,7 +50,9 @@ impl Filter {
             return true;
         }
 
-        let mut violated_rules = entry.violations.iter().map(|violation| &violation.rule);
+        let overridden = entry.overrides.iter().filter_map(|lifted| lifted.rule.as_ref());
+        let mut violated_rules =
+            entry.violations.iter().map(|violation| &violation.rule).chain(overridden);
         let mut warning_ids = entry.warning_details.iter().map(|details| &*details.rule);
         violated_rules.any(|rule| self.rules.iter().any(|pattern| pattern.takes(rule)))
             || warning_ids.any(|id| self.warnings.contains(&id))

@@ -1,5 +1,8 @@
-//! Finds the requests that `/mutate` recorded and `/validate` never saw: the CRD has rejected those
-//! requests in between. A provisional record proves no rejection, and is never reported.
+//! Finds the requests that `/mutate` recorded as `found` and `/validate` never saw: the CRD has
+//! rejected those requests in between. A provisional record proves no rejection, and is never
+//! reported.
+//!
+//! Up to 0.7.0, each faulty request has such a record. Today only a tolerated Scale or status can.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -9,7 +12,7 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 
 use super::item::Recorded;
-use crate::webhook::audit::Decision;
+use crate::webhook::audit::{Decision, Stage};
 
 /// Longest time from `/mutate` to `/validate`, in milliseconds: a webhook has 30 s at most.
 const STAGE_GAP_MILLIS: i64 = 35_000;
@@ -157,7 +160,9 @@ impl Pairs {
         if recorded.entry.time.at < self.started {
             self.waited_at_backlog = self.waited;
         }
-        if recorded.entry.decision == Decision::Allowed {
+        let is_decided_by_mutate =
+            recorded.entry.stage == Stage::Mutate && recorded.entry.decision != Decision::Found;
+        if recorded.entry.decision == Decision::Allowed || is_decided_by_mutate {
             return Some(recorded);
         }
 

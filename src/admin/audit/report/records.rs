@@ -106,6 +106,7 @@ fn write_request(html: &mut Html, entry: &Entry, options: &PageOptions<'_>) {
 
 fn write_facts(html: &mut Html, entry: &Entry, levels: &str) {
     let groups = entry.user.groups.join(", ");
+    let overrides = entry.describe_overrides().join(", ");
     let code = entry.code.map(|code| code.to_string()).unwrap_or_default();
     let dry_run = if entry.dry_run { "yes: nothing would have been stored" } else { "" };
     html.markup("<h3>Request</h3><dl>");
@@ -115,7 +116,11 @@ fn write_facts(html: &mut Html, entry: &Entry, levels: &str) {
         ("Review", &entry.uid),
         ("Object's uid", entry.object.uid.as_deref().unwrap_or_default()),
         ("User", &entry.user.name),
+        ("User's uid", entry.user.uid.as_deref().unwrap_or_default()),
         ("Groups", &groups),
+        ("Pod", entry.user.pod.as_ref().map_or("", |pod| &pod.name)),
+        ("Field manager", entry.field_manager.as_deref().unwrap_or_default()),
+        ("Overrides", &overrides),
         ("Dry run", dry_run),
         ("Code", &code),
         ("Changed levels", levels),

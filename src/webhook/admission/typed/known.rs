@@ -15,10 +15,10 @@ pub(super) static REVIEW: LazyLock<KnownFields> = LazyLock::new(|| {
     let etcd =
         KnownFields::from_schema(&schema).with_field("metadata", KnownFields::from_names(METADATA));
 
-    let request = struct_fields(Request::FIELDS, &["options", "requestSubResource"])
+    let request = struct_fields(Request::FIELDS, &["requestSubResource"])
         .with_field("kind", struct_fields(GroupVersionKind::FIELDS, &[]))
         .with_field("resource", struct_fields(GroupVersionResource::FIELDS, &[]))
-        .with_field("userInfo", struct_fields(UserInfo::FIELDS, &["uid"]))
+        .with_field("userInfo", struct_fields(UserInfo::FIELDS, &[]))
         .with_field("object", etcd.clone())
         .with_field("oldObject", etcd);
     struct_fields(Review::FIELDS, &["response"]).with_field("request", request)

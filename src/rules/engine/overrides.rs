@@ -1,0 +1,81 @@
+//! Finds the safeguards that a request gets past or lifts, for the audit log. No rule has to report
+//! its own override: the catalogue runs again without the annotations.
+
+use super::{Request, find};
+use crate::etcd::annotations::{ANNOTATIONS, Annotation};
+use crate::etcd::{Etcd, Field};
+use crate::rules::finding::{EffectiveLevels, Override};
+use crate::rules::input::{Settings, View};
+
+/// Returns the annotations with which a request lifts a safeguard, and the rules that it passes only
+/// because of them.
+pub(crate) fn find_overrides(
+    request: &Request<'_>,
+    settings: &Settings,
+    user: &str,
+    levels: &EffectiveLevels,
+) -> Vec<Override> {
+    let (old, new) = match *request {
+        Request::Create(new) => (None, new),
+        Request::Update { old, new } => (Some(old), new),
+        Request::Delete(old) => (Some(old), old),
+        // No rule about these reads an annotation.
+        Request::UpdateStatus { .. } | Request::UpdateScale { .. } => return Vec::new(),
+    };
+    let lifts = |annotation: &&Annotation| {
+        new.annotation(annotation.name).is_some_and(annotation.lifts_safeguard)
+    };
+    let present: Vec<&'static str> =
+        ANNOTATIONS.iter().filter(lifts).map(|annotation| annotation.name).collect();
+    if present.is_empty() {
+        return Vec::new();
+    }
+
+    let rejecting_with = |kept: Option<&str>| {
+        let removed = |key: &str| present.contains(&key) && Some(key) != kept;
+        let old_etcd = old.map(|old| without_annotations(old.etcd, removed));
+        let new_etcd = without_annotations(new.etcd, removed);
+        let old = old_etcd.as_ref().map(|old| View::new(old, new.namespace));
+        let new = &View::new(&new_etcd, new.namespace);
+
+        let request = match (request, &old) {
+            (Request::Delete(_), _) => Request::Delete(new),
+            (_, Some(old)) => Request::Update { old, new },
+            (_, None) => Request::Create(new),
+        };
+        let found = find(&request, settings, user, levels, Vec::new());
+        let mut rules: Vec<&'static str> = found.rejecting().map(|finding| finding.id).collect();
+        rules.sort_unstable();
+        rules.dedup();
+        rules
+    };
+
+    let unaided = rejecting_with(None);
+    let mut overrides = Vec::new();
+    for &name in &present {
+        let mut passed = unaided.clone();
+        if !passed.is_empty() {
+            let remaining = rejecting_with(Some(name));
+            passed.retain(|rule| !remaining.contains(rule));
+        }
+
+        let is_written = old.and_then(|old| old.annotation(name)) != new.annotation(name);
+        if passed.is_empty() && is_written {
+            overrides.push(Override { annotation: Some(name), rule: None });
+        }
+        for rule in passed {
+            overrides.push(Override { annotation: Some(name), rule: Some(rule) });
+        }
+    }
+    overrides
+}
+
+fn without_annotations<'a>(etcd: &Etcd<'a>, is_removed: impl Fn(&str) -> bool) -> Etcd<'a> {
+    let mut etcd = etcd.clone();
+    if let Some(metadata) = etcd.metadata.get_mut()
+        && let Field::Set(annotations) = &mut metadata.annotations
+    {
+        annotations.0.retain(|(key, _)| !is_removed(key));
+    }
+    etcd
+}
