@@ -14,6 +14,7 @@ server:
   ca-settle-time: {"default":"1m","heading":"Self-managed certificates","kind":"DURATION","minimum":0}
   certificates: {"heading":"Certificates","kind":"SOURCE","values":["directory","files","self-managed"]}
   certs-dir: {"default":"certs","heading":"Certificates","kind":"DIRECTORY"}
+  certs-hosts: {"heading":"Certificates","kind":"HOSTS"}
   client-ca: {"heading":"Certificates","kind":"FILE"}
   client-names: {"heading":"Certificates","kind":"NAMES"}
   client-reconnect-time: {"default":"30s","heading":"Controller","kind":"DURATION","maximum":120,"minimum":0}

@@ -263,7 +263,7 @@ fn root_user(api: ApiServer, place: PasswordRef) -> EtcdUser {
     EtcdUser { name: ROOT.to_owned(), password: Box::new(password) }
 }
 
-pub(super) fn in_url(address: IpAddr) -> String {
+fn in_url(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => address.to_string(),
         IpAddr::V6(address) => format!("[{address}]"),

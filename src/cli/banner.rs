@@ -4,7 +4,6 @@ use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
-use super::agent::in_url;
 use crate::base::pki::{Done, Files};
 use crate::etcd::Operator;
 use crate::webhook::server::Addresses;
@@ -31,7 +30,7 @@ fn format_banner(
     };
     let new_ca = match done {
         Done::RenewedCa => "The CA had expired. Clients must trust the new one.\n",
-        Done::Reused | Done::Made | Done::RenewedCertificate => "",
+        Done::Reused | Done::Made | Done::AddedHosts | Done::RenewedCertificate => "",
     };
 
     format!(
@@ -45,28 +44,17 @@ fn format_banner(
 fn curl_command(https: SocketAddr, ca: &Path) -> String {
     let ca = quote(&ca.to_string_lossy());
     let review = quote(FAULTY_REVIEW);
-    let (target, resolve) = curl_target(https);
+    let target = curl_target(https);
     format!(
-        "curl --cacert {ca}{resolve} -H 'Content-Type: application/json' -d {review} \
+        "curl --cacert {ca} -H 'Content-Type: application/json' -d {review} \
          https://{target}/validate"
     )
 }
 
-/// Returns the host and port for the URL, with a host that the certificate contains. If that host
-/// doesn't resolve to the server, also returns curl's `--resolve` flag.
-fn curl_target(https: SocketAddr) -> (String, String) {
-    let port = https.port();
-    match https.ip() {
-        ip if ip.is_unspecified() => {
-            (SocketAddr::new(loopback(ip), port).to_string(), String::new())
-        }
-        IpAddr::V4(Ipv4Addr::LOCALHOST) | IpAddr::V6(Ipv6Addr::LOCALHOST) => {
-            (https.to_string(), String::new())
-        }
-        ip => {
-            (format!("localhost:{port}"), format!(" --resolve 'localhost:{port}:{}'", in_url(ip)))
-        }
-    }
+/// Returns an address of the server that its certificate contains.
+fn curl_target(https: SocketAddr) -> SocketAddr {
+    let ip = if https.ip().is_unspecified() { loopback(https.ip()) } else { https.ip() };
+    SocketAddr::new(ip, https.port())
 }
 
 fn loopback(like: IpAddr) -> IpAddr {
@@ -89,9 +77,9 @@ mod tests {
             ("0.0.0.0:1234", " https://127.0.0.1:1234/validate"),
             ("[::]:1234", " https://[::1]:1234/validate"),
             ("[::1]:1234", " https://[::1]:1234/validate"),
-            ("10.0.0.5:99", " --resolve 'localhost:99:10.0.0.5' "),
-            ("127.0.0.2:99", " --resolve 'localhost:99:127.0.0.2' "),
-            ("[fd00::5]:99", " --resolve 'localhost:99:[fd00::5]' "),
+            ("10.0.0.5:99", " https://10.0.0.5:99/validate"),
+            ("127.0.0.2:99", " https://127.0.0.2:99/validate"),
+            ("[fd00::5]:99", " https://[fd00::5]:99/validate"),
         ] {
             let line = curl_command(listen.parse().unwrap(), Path::new("certs/ca.crt"));
             assert!(line.contains(part), "{line}");

@@ -25,7 +25,7 @@ use super::cluster::{
 };
 use super::logs::LogArgs;
 use super::rules::{NamesNothing, RULES, RulesArgs, given, names_nothing};
-use super::values::{address, at_least_one, bytes, duration, website};
+use super::values::{address, at_least_one, bytes, duration, host, website};
 use super::{Failure, NAME, banner, environment, failed, run_until_done, stored, usage};
 use crate::base::telemetry;
 use crate::base::util::signals::Signals;
@@ -181,6 +181,16 @@ struct TlsArgs {
     /// directory
     #[arg(long, env = "ETCD_WARDEN_CERTS_DIR", value_name = "DIRECTORY", default_value = "certs")]
     certs_dir: PathBuf,
+    /// Further names and addresses for that certificate, comma-separated. It always has this
+    /// machine's name, loopback, and the address of --listen
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_CERTS_HOSTS",
+        value_name = "HOSTS",
+        value_delimiter = ',',
+        value_parser = host
+    )]
+    certs_hosts: Vec<String>,
     /// Oldest accepted version of TLS
     #[arg(
         long,
@@ -290,6 +300,8 @@ enum FlagConflict {
          --certificates files"
     )]
     FilesNotUsed,
+    #[error("--certs-hosts is for the certificate that the server makes in --certs-dir: remove it")]
+    HostsNotUsed,
     #[error(transparent)]
     Cluster(#[from] cluster::Contradiction),
     #[error(
@@ -447,6 +459,10 @@ fn check_flags(args: &Args) -> Result<(), FlagConflict> {
         (tls.tls_cert.is_some() != tls.tls_key.is_some(), FlagConflict::HalfAPair),
         (source == CertificateMode::Files && !files, FlagConflict::FilesWithoutFiles),
         (source != CertificateMode::Files && files, FlagConflict::FilesNotUsed),
+        (
+            source != CertificateMode::Directory && !tls.certs_hosts.is_empty(),
+            FlagConflict::HostsNotUsed,
+        ),
         (!tls.client_names.is_empty() && tls.client_ca.is_none(), FlagConflict::NamesWithoutCa),
         (
             auditing.audit_required && (to_stdout || auditing.audit == AuditScope::Off),
@@ -499,7 +515,7 @@ fn build_config(
             (Source::CertificateHandle(background.held.clone()), None)
         }
         (_, Some(certificate), Some(key)) => (Source::Files { certificate, key }, None),
-        _ => own_certificate(&tls.certs_dir)?,
+        _ => own_certificate(&tls.certs_dir, tls.certs_hosts, listening.listen)?,
     };
     let minimum = match tls.tls_min_version {
         MinimumVersion::V1_2 => TlsVersion::V1_2,
@@ -543,10 +559,22 @@ fn build_config(
 /// files.
 type OwnFiles = Option<(Files, Done)>;
 
-fn own_certificate(directory: &std::path::Path) -> Result<(Source, OwnFiles), pki::CertsError> {
-    let (files, done) = pki::ensure(directory, SystemTime::now())?;
+fn own_certificate(
+    directory: &std::path::Path,
+    mut hosts: Vec<String>,
+    listen: SocketAddr,
+) -> Result<(Source, OwnFiles), pki::CertsError> {
+    // No client connects to 0.0.0.0 or [::].
+    if !listen.ip().is_unspecified() {
+        hosts.push(listen.ip().to_string());
+    }
+
+    let (files, done) = pki::ensure_for_hosts(directory, &hosts, SystemTime::now())?;
     match done {
         Done::Reused | Done::Made => {}
+        Done::AddedHosts => {
+            tracing::info!(hosts = %hosts.join(","), "serving certificate extended");
+        }
         Done::RenewedCertificate => {
             tracing::warn!(certificate = %files.certificate.display(), "serving certificate had expired: made again from the same CA");
         }

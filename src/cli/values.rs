@@ -1,8 +1,9 @@
 //! Parses flag values that need more than `FromStr`.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use rustls_pki_types::DnsName;
 use url::Url;
 
 use crate::etcd::checks::{Quantity, go_duration};
@@ -17,6 +18,19 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, &'static str> {
         "write an IP address and a port, such as 127.0.0.1:9443, or [::]:9443 for every address of \
          this machine; names aren't looked up"
     })
+}
+
+/// Parses a DNS name or an IP address, and returns it as a certificate has it.
+pub(super) fn host(text: &str) -> Result<String, &'static str> {
+    if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        return Ok(address.to_string());
+    }
+
+    let name = text.strip_suffix('.').unwrap_or(text);
+    match DnsName::try_from(name) {
+        Ok(_) => Ok(name.to_ascii_lowercase()),
+        Err(_) => Err("write a DNS name or an IP address, without a scheme or a port"),
+    }
 }
 
 /// Parses the address of a website, and removes the slash at its end.
@@ -76,6 +90,20 @@ mod tests {
             (long.as_str(), None),
         ] {
             assert_eq!(website(text).ok().as_deref(), expected, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn hosts_have_one_spelling() {
+        for (text, expected) in [
+            ("Host.Docker.Internal.", Some("host.docker.internal")),
+            ("192.0.2.10", Some("192.0.2.10")),
+            ("[FD00:0::5]", Some("fd00::5")),
+            ("192.0.2.10:9443", None),
+            ("https://host.example", None),
+            ("", None),
+        ] {
+            assert_eq!(host(text).ok().as_deref(), expected, "{text:?}");
         }
     }
 

@@ -36,8 +36,8 @@
 {{- $settings := .server.settings -}}
 {{- $bundle := (.root.Values.webhooks).caBundle -}}
 {{- $files := pick $settings "tls-cert" "tls-key" -}}
-{{- with get $settings "certs-dir" -}}
-  {{- fail (printf "%s is only for certificates that no API server trusts: remove it" .source) -}}
+{{- with or (get $settings "certs-dir") (get $settings "certs-hosts") -}}
+  {{- fail (printf "%s is only for a server on your own machine: remove it" .source) -}}
 {{- end -}}
 {{- if eq (toString .root.Values.certManager) "true" -}}
   {{- range $flag, $value := dict "certificates" "files" "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" -}}

@@ -29,6 +29,8 @@ pub enum Done {
     Made,
     /// The serving certificate had expired, and was renewed by the same CA.
     RenewedCertificate,
+    /// The serving certificate lacked a host, and was issued again by the same CA.
+    AddedHosts,
     /// The CA had expired. The CA certificate and the serving certificate were renewed with the
     /// same keys.
     RenewedCa,

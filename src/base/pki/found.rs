@@ -23,6 +23,8 @@ pub(super) struct ExistingFiles {
     ca_validity: Validity,
     key: KeyPair,
     validity: Validity,
+    /// The hosts of the serving certificate.
+    hosts: Vec<String>,
 }
 
 impl ExistingFiles {
@@ -34,26 +36,40 @@ impl ExistingFiles {
         let validity = check_chain(files, &ca, &leaf)?;
         let key = read_key(&files.key, &leaf, "does not belong to tls.crt")?;
         let ca_validity = validity_of(&files.ca_certificate, &ca)?;
-        Ok(Self { ca_pem, ca_key, ca_validity, key, validity })
+        let hosts = inspect::parse(&leaf).as_ref().map(inspect::alternative_names);
+        Ok(Self { ca_pem, ca_key, ca_validity, key, validity, hosts: hosts.unwrap_or_default() })
     }
 
-    /// Renews expired certificates. Keeps the keys, so that each renewal changes one file: a crash
-    /// in between leaves a valid set.
-    pub(super) fn renew(self, files: &Files, now: SystemTime) -> Result<Done, CertsError> {
+    /// Renews expired certificates, and adds missing hosts. Keeps the keys, so that each renewal
+    /// changes one file: a crash in between leaves a valid set. Keeps the former hosts too, since
+    /// another server may use the same directory.
+    pub(super) fn renew(
+        self,
+        files: &Files,
+        hosts: &[String],
+        now: SystemTime,
+    ) -> Result<Done, CertsError> {
         let renew_ca = self.ca_validity.has_expired(now);
-        if !renew_ca && !self.validity.has_expired(now) {
+        let done = if renew_ca {
+            Done::RenewedCa
+        } else if self.validity.has_expired(now) {
+            Done::RenewedCertificate
+        } else if hosts.iter().any(|host| !self.hosts.contains(host)) {
+            Done::AddedHosts
+        } else {
             return Ok(Done::Reused);
-        }
+        };
 
         let ca_pem = if renew_ca { issue::local_ca(&self.ca_key, now)? } else { self.ca_pem };
         let issuer = Issuer::from_ca_cert_pem(&ca_pem, self.ca_key)?;
-        let certificate = issue::local_server_certificate(&self.key, &issuer, now)?;
+        let hosts = [&self.hosts, hosts].concat();
+        let certificate = issue::local_server_certificate(&hosts, &self.key, &issuer, now)?;
         if renew_ca {
             write(&files.ca_certificate, &ca_pem, 0o644)?;
         }
 
         write(&files.certificate, &certificate, 0o644)?;
-        Ok(if renew_ca { Done::RenewedCa } else { Done::RenewedCertificate })
+        Ok(done)
     }
 }
 

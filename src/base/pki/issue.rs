@@ -52,13 +52,18 @@ pub(super) fn ca_certificate(
     Ok(params.self_signed(key)?.pem())
 }
 
-/// Creates a serving certificate for this machine's names, signed by the local CA, as PEM.
+/// Creates a serving certificate for this machine's names and for `hosts`, signed by the local CA,
+/// as PEM.
 pub(super) fn local_server_certificate(
+    hosts: &[String],
     key: &KeyPair,
     ca: &Issuer<'_, KeyPair>,
     now: SystemTime,
 ) -> Result<String, rcgen::Error> {
-    serving_certificate(SERVER_NAME, local_names(), key, ca, now, SERVER_LIFE)
+    let mut names = [&local_names(), hosts].concat();
+    names.sort_unstable();
+    names.dedup();
+    serving_certificate(SERVER_NAME, names, key, ca, now, SERVER_LIFE)
 }
 
 /// Creates a serving certificate, as PEM.

@@ -10,5 +10,9 @@ pub(crate) mod managed;
 mod store;
 
 pub(crate) use files::{CertsError, Done, Files};
-pub(crate) use inspect::{Validity, fingerprints, is_automatic, issuer, names, parse, validity};
+pub(crate) use inspect::{
+    Validity, fingerprints, is_automatic, is_valid_for, issuer, names, only_certificates, parse,
+    validity,
+};
 pub use store::ensure;
+pub(crate) use store::ensure_for_hosts;

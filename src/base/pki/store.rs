@@ -1,5 +1,5 @@
-//! Makes sure that a directory has four valid files. Overwrites only expired certificates made by
-//! etcd-warden.
+//! Makes sure that a directory has four valid files. Overwrites only certificates made by
+//! etcd-warden, if they have expired or lack a host.
 
 use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
@@ -15,6 +15,16 @@ use super::issue;
 /// Makes sure that `directory` contains a CA and a serving certificate that are valid at `now`.
 /// Uses existing files again, and replaces only expired certificates made by etcd-warden.
 pub fn ensure(directory: &Path, now: SystemTime) -> Result<(Files, Done), CertsError> {
+    ensure_for_hosts(directory, &[], now)
+}
+
+/// Does what [`ensure`] does, and makes sure that the certificate is also valid for `hosts`. These
+/// are DNS names in lower case, or IP addresses as Rust prints them.
+pub(crate) fn ensure_for_hosts(
+    directory: &Path,
+    hosts: &[String],
+    now: SystemTime,
+) -> Result<(Files, Done), CertsError> {
     make_directory(directory)?;
     // Two servers that start at the same time must not create two CAs.
     let _lock = lock(directory)?;
@@ -22,8 +32,8 @@ pub fn ensure(directory: &Path, now: SystemTime) -> Result<(Files, Done), CertsE
     let files = Files::of(directory);
     let missing = files.all().into_iter().filter(|path| !exists(path)).collect::<Vec<_>>();
     let done = match missing.first() {
-        None => ExistingFiles::read(&files)?.renew(&files, now)?,
-        Some(_) if missing.len() == files.all().len() => create_files(&files, now)?,
+        None => ExistingFiles::read(&files)?.renew(&files, hosts, now)?,
+        Some(_) if missing.len() == files.all().len() => create_files(&files, hosts, now)?,
         Some(path) => return Err(CertsError::Missing { path: (*path).to_owned() }),
     };
     Ok((files, done))
@@ -47,15 +57,15 @@ fn lock(directory: &Path) -> Result<File, CertsError> {
     lock.map_err(|cause| unusable("read", directory, cause))
 }
 
-fn create_files(files: &Files, now: SystemTime) -> Result<Done, CertsError> {
+fn create_files(files: &Files, hosts: &[String], now: SystemTime) -> Result<Done, CertsError> {
     let ca_key = issue::generate_key()?;
     let key = issue::generate_key()?;
     let ca = issue::local_ca(&ca_key, now)?;
     let ca_key_pem = ca_key.serialize_pem();
     let key_pem = key.serialize_pem();
 
-    let certificate =
-        issue::local_server_certificate(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?, now)?;
+    let issuer = Issuer::from_ca_cert_pem(&ca, ca_key)?;
+    let certificate = issue::local_server_certificate(hosts, &key, &issuer, now)?;
 
     write(&files.ca_key, &ca_key_pem, 0o600)?;
     write(&files.ca_certificate, &ca, 0o644)?;
@@ -73,7 +83,7 @@ mod tests {
     use rustls_pki_types::pem::PemObject;
 
     use super::*;
-    use crate::base::pki::validity;
+    use crate::base::pki::{is_valid_for, validity};
 
     const YEAR: Duration = Duration::from_hours(366 * 24);
 
@@ -147,6 +157,28 @@ mod tests {
         assert_eq!((&before[0], &before[1], &before[3]), (&after[0], &after[1], &after[3]));
         assert_ne!(before[2], after[2]);
         assert_eq!(ensure(directory.path(), later).unwrap().1, Done::Reused);
+    }
+
+    #[test]
+    fn hosts_are_added_by_same_ca_and_survive_renewal() {
+        let (directory, files) = made();
+        let before = contents(&files);
+        let now = SystemTime::now();
+        let hosts = ["192.0.2.10", "fd00::5", "host.example"];
+        for host in hosts {
+            assert!(!is_valid_for(contents(&files)[2].as_bytes(), host), "{host}");
+            for done in [Done::AddedHosts, Done::Reused] {
+                let ensured = ensure_for_hosts(directory.path(), &[host.to_owned()], now);
+                assert_eq!(ensured.unwrap().1, done, "{host}");
+            }
+        }
+
+        assert_eq!(ensure(directory.path(), now + YEAR).unwrap().1, Done::RenewedCertificate);
+        let after = contents(&files);
+        assert_eq!((&before[0], &before[1], &before[3]), (&after[0], &after[1], &after[3]));
+        for host in hosts.into_iter().chain(["localhost", "127.0.0.1", "::1"]) {
+            assert!(is_valid_for(after[2].as_bytes(), host), "{host}");
+        }
     }
 
     #[test]

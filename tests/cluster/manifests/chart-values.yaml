@@ -106,6 +106,7 @@ rejected:
 - ['server: {flags: {certificates: directory}}', [server.flags.certificates, self-managed or files]]
 - ['server: {flags: {certificates: files}}', [server.flags.certificates, webhooks.caBundle]]
 - ['server: {flags: {certs-dir: /a}}', [server.flags.certs-dir, remove it]]
+- ['server: {flags: {certs-hosts: a}}', [server.flags.certs-hosts, remove it]]
 - ['webhooks: {caBundle: a}', [webhooks.caBundle, certificates to files]]
 - ['{certManager: true, server: {flags: {leaf-lifetime: 1h}}}', [server.flags.leaf-lifetime, self-managed]]
 - ['server: {flags: {ca-lifetime: 12h}}', [server.flags.leaf-lifetime is 24h, "ca-lifetime, which is 12h"]]
