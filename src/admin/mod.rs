@@ -8,11 +8,13 @@
 //! | `audit` | audit logs of any release → lists, summaries, a page, or a replay |
 //! | `import` | a running etcd cluster → the Etcd that joins it |
 //! | `overview` | an Etcd, its pods and its events → its state, for a person |
+//! | `registration` | an address → the webhook configurations; a cluster → what they lack |
 //! | `remote` | an Etcd's name → its objects, members, store and operations, and a bug report |
 //! | `ui` | the results of the others → the live page |
 
 pub(crate) mod audit;
 pub(crate) mod import;
 pub(crate) mod overview;
+pub(crate) mod registration;
 pub(crate) mod remote;
 pub(crate) mod ui;

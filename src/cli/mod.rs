@@ -26,6 +26,7 @@ mod output;
 mod progress;
 mod readiness;
 mod recommendations;
+mod registration;
 mod render;
 mod report;
 mod review;
@@ -118,6 +119,8 @@ enum Command {
     Backup(Box<backup::Args>),
     #[command(flatten)]
     Operation(operation::Command),
+    /// Print the webhook configurations, or check them
+    Registration(Box<registration::Args>),
     /// Print the CRD
     Crd(crd::Args),
     /// Explain a rule or a reason, or print a page of the manual
@@ -226,6 +229,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),
         Command::Operation(command) => operation::run(command),
+        Command::Registration(args) => registration::run(&args),
         Command::Crd(args) => crd::run(&args),
         Command::Explain(args) => explain::run(&args),
         Command::Completions(args) => completions::run(&args),

@@ -11,6 +11,7 @@ mod joins;
 mod lint;
 mod overlaps;
 mod properties;
+mod registration;
 mod reinvocation;
 mod render;
 mod review;

@@ -37,7 +37,7 @@ pub(crate) struct CallError {
 
 #[derive(Debug)]
 enum CallFailure {
-    Timeout,
+    Timeout(Duration),
     UnexpectedAnswer(Cow<'static, str>),
     Client(Box<kube::Error>),
 }
@@ -73,10 +73,19 @@ impl Target {
         self,
         request: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, CallError> {
-        match timeout(REQUEST_TIMEOUT, request).await {
+        self.call_within(REQUEST_TIMEOUT, request).await
+    }
+
+    /// Waits for the response to a request, for this long.
+    pub(crate) async fn call_within<T>(
+        self,
+        limit: Duration,
+        request: impl Future<Output = kube::Result<T>>,
+    ) -> Result<T, CallError> {
+        match timeout(limit, request).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(self.failed(error)),
-            Err(_) => Err(CallError { target: self, cause: CallFailure::Timeout }),
+            Err(_) => Err(CallError { target: self, cause: CallFailure::Timeout(limit) }),
         }
     }
 
@@ -163,7 +172,7 @@ impl CallError {
                 kube::Error::Api(status) => Some(status),
                 _ => None,
             },
-            CallFailure::Timeout | CallFailure::UnexpectedAnswer(_) => None,
+            CallFailure::Timeout(_) | CallFailure::UnexpectedAnswer(_) => None,
         }
     }
 }
@@ -194,12 +203,8 @@ impl fmt::Display for CallError {
         let Self { target, cause } = self;
         write!(formatter, "can't {target}: ")?;
         match cause {
-            CallFailure::Timeout => {
-                write!(
-                    formatter,
-                    "the API server did not answer within {} s",
-                    REQUEST_TIMEOUT.as_secs()
-                )
+            CallFailure::Timeout(limit) => {
+                write!(formatter, "the API server did not answer within {} s", limit.as_secs())
             }
             CallFailure::UnexpectedAnswer(fault) => formatter.write_str(fault),
             CallFailure::Client(error) => match &**error {

@@ -47,6 +47,7 @@ mod leaving;
 mod levels;
 mod limited;
 mod linted;
+mod local_server;
 mod lost_node;
 mod lost_status;
 mod manifests;

@@ -41,7 +41,7 @@ fn mask_id_or_time(word: &str) -> &str {
 
 /// Runs the commands of a page with these programs, and compares what they print with what it
 /// shows. Returns the output of each block.
-fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
+pub(super) fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
     let program = Path::new(env!("CARGO_BIN_EXE_etcd-warden")).parent().unwrap();
     let path = format!("{FOLDER}/{}:{}:{programs}", bed.number, program.display());
     let blocks = page.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap());

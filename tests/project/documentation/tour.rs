@@ -153,29 +153,6 @@ async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
     }
 }
 
-#[test]
-fn registration_of_the_readme_is_part_of_the_installed_one() {
-    let parse = |text: &str, separator: &str| -> Value {
-        let part =
-            text.split(separator).find(|it| it.contains("kind: ValidatingWebhookConfiguration"));
-        serde_saphyr::from_str::<Value>(part.unwrap().trim_start_matches("yaml")).unwrap()["webhooks"][0]
-            .take()
-    };
-    let mut hooks = [
-        parse(&read("README.md"), "```"),
-        parse(&read("manifests/base/registration.yaml"), "---\n"),
-    ];
-    for hook in &mut hooks {
-        hook["rules"] = hook["rules"][0].take();
-    }
-    let [shown, installed] = hooks;
-
-    let mut merged = installed.clone();
-    json_patch::merge(&mut merged, &shown);
-
-    assert_eq!(merged, installed);
-}
-
 /// Returns the Etcds of the guides and the examples, except the broken ones.
 fn good_manifests() -> Vec<String> {
     let files =

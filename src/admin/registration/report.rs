@@ -1,0 +1,271 @@
+//! Decides from the dry runs and the webhook configurations what works, and what is missing.
+
+use std::fmt;
+
+use super::probe::{Answer, FAULTY};
+use super::webhooks::{Installed, MUTATE, REINVOKE, VALIDATE, Webhooks};
+use crate::base::text::escaped;
+use crate::etcd::Operator;
+
+const CRD: &str = "CRD";
+const DRY_RUN: &str = "dry run";
+const MISTAKES: &str = "mistakes";
+
+const REGISTER: &str = "reapply your manifests, or the output of `etcd-warden registration`";
+const REACH: &str =
+    "check that the server runs, that the API server reaches it, and that caBundle has its CA";
+const TROUBLESHOOT: &str = "see `etcd-warden explain docs/server-failures.md`";
+
+/// What the dry runs show about a stage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reply {
+    Answers,
+    Silent,
+    /// The dry run couldn't have shown an answer.
+    Unknown,
+}
+
+impl Reply {
+    pub(super) fn new(has_answered: bool, is_inconclusive: bool) -> Self {
+        if has_answered {
+            Self::Answers
+        } else if is_inconclusive {
+            Self::Unknown
+        } else {
+            Self::Silent
+        }
+    }
+}
+
+/// What the accepted Etcds have shown.
+#[derive(Clone, Debug)]
+pub(super) struct DryRuns {
+    pub(super) mutate: Reply,
+    pub(super) validate: Reply,
+    /// The API server's message, if the request failed.
+    pub(super) error: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mark {
+    Works,
+    /// Worth knowing, and perhaps intended.
+    Notice,
+    Fails,
+}
+
+#[derive(Debug)]
+struct Line {
+    mark: Mark,
+    part: &'static str,
+    text: String,
+}
+
+/// The state of a registration, in the form of `/readyz?verbose`.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    lines: Vec<Line>,
+    /// Whether another attempt is of no use.
+    pub(crate) is_final: bool,
+}
+
+impl Report {
+    /// Whether nothing is missing.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.lines.iter().all(|line| line.mark != Mark::Fails)
+    }
+
+    fn add(&mut self, mark: Mark, part: &'static str, text: impl Into<String>) {
+        self.lines.push(Line { mark, part, text: text.into() });
+    }
+
+    pub(super) fn without_crd() -> Self {
+        let mut report = Self::default();
+        let text = "the cluster serves no Etcds: install etcd-druid, or else `manifests/crd`";
+        report.add(Mark::Fails, CRD, text);
+        report
+    }
+
+    pub(super) fn without_answer(error: &str) -> Self {
+        let mut report = Self::default();
+        report.add(Mark::Fails, "API server", error);
+        report
+    }
+
+    /// Returns the report for a server whose rules reject every Etcd that should pass.
+    pub(super) fn without_probe(namespace: &str) -> Self {
+        let mut report = Self { is_final: true, ..Self::default() };
+        let text = format!(
+            "the server answers, but its rule levels for the namespace {namespace} reject every \
+             Etcd of this check: name another namespace with -n"
+        );
+        report.add(Mark::Fails, DRY_RUN, text);
+        report
+    }
+
+    /// Returns the report on the CRD and the webhooks. `webhooks` is `None` if the user may not
+    /// list the configurations.
+    pub(super) fn new(operator: Operator, runs: &DryRuns, webhooks: Option<&Webhooks>) -> Self {
+        let mut report = Self::default();
+        let owner = match operator {
+            Operator::Druid => "etcd-druid's",
+            Operator::Warden => "etcd-warden's",
+        };
+        report.add(Mark::Works, CRD, owner);
+
+        if let Some(webhooks) = webhooks {
+            report.add_webhooks(runs, webhooks);
+        } else {
+            report.add_reply(MUTATE, runs.mutate, None);
+            report.add_reply(VALIDATE, runs.validate, None);
+            let text = "not compared: you may not list webhook configurations";
+            report.add(Mark::Notice, "configurations", text);
+        }
+
+        if let Some(error) = &runs.error {
+            report.add(Mark::Fails, DRY_RUN, format!("{error}; {TROUBLESHOOT}"));
+        }
+        report
+    }
+
+    fn add_webhooks(&mut self, runs: &DryRuns, webhooks: &Webhooks) {
+        let Webhooks { mutate, reinvoke, validate } = webhooks;
+        self.add_stage(MUTATE, runs.mutate, mutate.as_ref(), validate.as_ref());
+
+        match reinvoke {
+            Some(installed) if installed.differences.is_empty() => {
+                self.add(Mark::Works, REINVOKE, "is registered");
+            }
+            Some(installed) => self.add_differences(REINVOKE, installed),
+            // The first webhook has another name, and so may the second.
+            None if mutate.is_none() && runs.mutate == Reply::Answers => {}
+            None => self.add(Mark::Fails, REINVOKE, format!("isn't registered: {REGISTER}")),
+        }
+
+        self.add_stage(VALIDATE, runs.validate, validate.as_ref(), mutate.as_ref());
+        if validate.as_ref().is_some_and(|installed| installed.fails_open) {
+            let text = "has failurePolicy Ignore, so changes pass unchecked while it is down";
+            self.add(Mark::Notice, VALIDATE, text);
+        }
+    }
+
+    fn add_stage(
+        &mut self,
+        name: &'static str,
+        reply: Reply,
+        installed: Option<&Installed>,
+        other: Option<&Installed>,
+    ) {
+        match installed {
+            Some(installed) => {
+                self.add_reply(name, reply, explain_silence(installed, other));
+                self.add_differences(name, installed);
+            }
+            None if reply == Reply::Answers => {
+                let text = "isn't registered under this name, but another webhook answers for it";
+                self.add(Mark::Notice, name, text);
+            }
+            None => self.add(Mark::Fails, name, format!("isn't registered: {REGISTER}")),
+        }
+    }
+
+    fn add_reply(&mut self, name: &'static str, reply: Reply, cause: Option<&str>) {
+        match (reply, cause) {
+            (Reply::Answers, _) => self.add(Mark::Works, name, "answers"),
+            (Reply::Silent, _) => {
+                self.add(Mark::Fails, name, format!("doesn't answer: {}", cause.unwrap_or(REACH)));
+            }
+            (Reply::Unknown, Some(cause)) => {
+                self.add(Mark::Notice, name, format!("the dry run shows no answer: {cause}"));
+            }
+            (Reply::Unknown, None) => self.add(Mark::Notice, name, "the dry run shows no answer"),
+        }
+    }
+
+    fn add_differences(&mut self, name: &'static str, installed: &Installed) {
+        for difference in &installed.differences {
+            self.add(Mark::Fails, name, format!("{difference}: {REGISTER}"));
+        }
+    }
+
+    /// Adds what became of the faulty Etcd.
+    pub(super) fn add_enforcement(&mut self, answer: &Answer) {
+        let id = FAULTY.id;
+        if answer.is_rejected_by(id) {
+            self.add(Mark::Works, MISTAKES, "are rejected");
+        } else if answer.warns_of(id) {
+            let text = format!("only cause warnings: warn-only mode is on, or `{id}` is lowered");
+            self.add(Mark::Notice, MISTAKES, text);
+        } else if let Some(status) = &answer.error {
+            // Another attempt would leave another record.
+            self.is_final = answer.breaks_a_rule();
+            self.add(Mark::Fails, DRY_RUN, format!("{}; {TROUBLESHOOT}", status.message));
+        } else {
+            let text = format!("an invalid label passes without a warning: `{id}` may be off");
+            self.add(Mark::Notice, MISTAKES, text);
+        }
+    }
+}
+
+/// Returns the likely reason why a registered webhook doesn't answer. The API server reports no
+/// error of a webhook that fails open.
+fn explain_silence(installed: &Installed, other: Option<&Installed>) -> Option<&'static str> {
+    let other_ca = other.map(|other| &other.ca_bundle).filter(|ca| !ca.is_empty());
+    if installed.ca_bundle.is_empty() {
+        Some("it has no caBundle. A server with self-managed certificates writes it once it runs")
+    } else if other_ca.is_some_and(|ca| *ca != installed.ca_bundle) {
+        Some("the two configurations differ in caBundle")
+    } else if installed.has_selector {
+        Some("its selectors may exclude the Etcd of this check. Name another namespace with -n")
+    } else {
+        None
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for Line { mark, part, text } in &self.lines {
+            let sign = match mark {
+                Mark::Works => '+',
+                Mark::Notice => '!',
+                Mark::Fails => '-',
+            };
+            writeln!(formatter, "[{sign}] {part}: {}", escaped(text))?;
+        }
+
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ANSWERED: DryRuns =
+        DryRuns { mutate: Reply::Answers, validate: Reply::Answers, error: None };
+
+    #[test]
+    fn webhooks_with_other_names_pass_if_they_answer() {
+        let report = Report::new(Operator::Druid, &ANSWERED, Some(&Webhooks::default()));
+        assert!(report.is_complete(), "{report}");
+        assert!(report.to_string().contains("[!] validate.etcd-warden.dev: "), "{report}");
+    }
+
+    #[test]
+    fn dry_runs_decide_without_the_configurations() {
+        assert!(Report::new(Operator::Druid, &ANSWERED, None).is_complete());
+        for runs in [
+            DryRuns { mutate: Reply::Silent, ..ANSWERED },
+            DryRuns { validate: Reply::Silent, ..ANSWERED },
+            DryRuns { validate: Reply::Unknown, error: Some("denied".to_owned()), ..ANSWERED },
+        ] {
+            assert!(!Report::new(Operator::Druid, &runs, None).is_complete(), "{runs:?}");
+        }
+    }
+
+    #[test]
+    fn text_of_the_api_server_is_escaped() {
+        let runs = DryRuns { error: Some("\u{1b}[2J".to_owned()), ..ANSWERED };
+        assert!(!Report::new(Operator::Druid, &runs, None).to_string().contains('\u{1b}'));
+    }
+}
