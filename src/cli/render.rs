@@ -96,14 +96,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let objects = Objects::read(&sources, args.name.as_deref(), lint)
         .map_err(|error| Failure::Unreadable(error.to_string()))?;
     print_findings(&objects.report, args.color)?;
-    if objects.removes_unattributed_fields {
-        note(
-            "the stored Etcd has no last-applied annotation, so the fields that the manifest lacks \
-             count as removed",
-        );
-    }
-    if let Some(other) = &objects.other_manifest {
-        note(&format!("the manifest of {other} names another Etcd, so this one stays as stored"));
+    for assumption in &objects.notes {
+        note(&assumption.to_string());
     }
 
     let installation = args.controller.installation();
@@ -130,6 +124,9 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     run_until_done(async {
         let preview = preview(objects.all, &objects.etcd, installation, now).await;
         let preview = preview.map_err(|error| failed(escaped(&error.to_string())))?;
+        for ignored in &preview.ignored_reports {
+            note(&escaped(&ignored.to_string()));
+        }
         if !preview.missing_secrets.is_empty() {
             let names = escaped(&preview.missing_secrets.join(", "));
             note(&format!("these Secrets are in no file, and count as missing: {names}"));

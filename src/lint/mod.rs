@@ -48,6 +48,7 @@ mod removed;
 pub(crate) mod request;
 mod review;
 mod select;
+mod status;
 mod stored;
 #[cfg(test)]
 mod tests;

@@ -12,28 +12,50 @@ use serde_json::{Value, json};
 use super::apply::{as_sent, with_unattributed_fields};
 use super::request::{NoEtcd, unreadable};
 use super::select::{self, Subject};
+use super::status::{MistypedField, find_mistyped_field};
 use super::stored::{EtcdKey, format_key, own_key};
 use super::{Lint, Stored, own};
 use crate::base::text::{escaped, shortened};
+use crate::etcd::json::own::without_nulls;
 use crate::etcd::raw::at;
-use crate::etcd::{Etcd, GROUP, KIND, VERSION, crd};
+use crate::etcd::{BOOTSTRAPPED, Etcd, GROUP, KIND, VERSION, crd};
 use crate::lint::diagnostics::{Level, Report, Source};
 use crate::lint::manifest::{self, Part, Span};
-use crate::webhook::admission::{VALUES_MAX, find_mistyped_status, rewrite};
+use crate::webhook::admission::{VALUES_MAX, rewrite};
 
 /// The objects of some files, one of which is the chosen Etcd.
 pub(crate) struct Objects {
     pub(crate) all: Vec<Value>,
     pub(crate) etcd: EtcdKey,
-    /// The findings about the Etcd's manifest. An Etcd that is only stored gets no errors, since the
-    /// controller sees it anyway.
+    /// The findings about the Etcd's manifest. An Etcd that is only stored gets no errors, since
+    /// the controller sees it anyway.
     pub(crate) report: Report,
-    /// Whether the manifest removes stored fields that another tool than kubectl may have kept.
-    pub(crate) removes_unattributed_fields: bool,
-    /// A manifest of another Etcd, if the chosen Etcd has none. Its name may be misspelt.
-    pub(crate) other_manifest: Option<String>,
+    /// What was assumed about the files, or ignored in them.
+    pub(crate) notes: Vec<InputNote>,
     /// The latest `recordedAt` of the lists.
     pub(crate) recorded_at: Option<Timestamp>,
+}
+
+/// An assumption about the files that their author may not expect.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InputNote {
+    #[error(
+        "the stored Etcd has no last-applied annotation, so the fields that the manifest lacks \
+         count as removed"
+    )]
+    UnattributedFields,
+    /// The chosen Etcd has no manifest, so the name in this one may be misspelt.
+    #[error("the manifest of {0} names another Etcd, so this one stays as stored")]
+    OtherManifest(String),
+    #[error("the manifest's status is ignored, as in kubectl apply: edit the stored Etcd's status")]
+    StatusIgnored,
+    #[error(
+        "the condition {BOOTSTRAPPED} is True, but the controller counts a join as complete only \
+         with status.bootstrapWithExistingCluster: add it, with joinedAt and members"
+    )]
+    UnrecordedJoin,
+    #[error("render has hidden the values of these Secrets, so they are left out: {0}")]
+    HiddenSecrets(String),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -55,6 +77,8 @@ struct FileObject<'s> {
     key: EtcdKey,
     source: &'s Source,
     span: Span,
+    /// Whether the object counts as the API server's, and not as a manifest.
+    is_stored: bool,
     /// The place and the message of a value of the wrong type in an Etcd's status.
     mistyped_status: Option<(Span, String)>,
 }
@@ -65,8 +89,10 @@ impl FileObject<'_> {
             && *at(&self.value, "apiVersion") == format!("{GROUP}/{VERSION}")
     }
 
-    fn is_stored(&self) -> bool {
-        at(&self.value, "metadata.uid").as_str().is_some_and(|uid| !uid.is_empty())
+    /// Whether the object has a status with content. Generated manifests often have an empty one.
+    fn has_status(&self) -> bool {
+        let status = at(&self.value, "status");
+        !status.is_null() && *status != json!({})
     }
 
     /// Rejects an object that the controller can't parse, and would treat as missing. No message
@@ -130,27 +156,36 @@ impl Objects {
         let (namespace, _) = &etcd;
         lint.namespace = Some(namespace.clone());
 
-        let mut objects = deduplicate(files.objects, namespace)?;
+        fill_in_namespace(&mut files.objects, namespace);
+        mark_stored_by_status(&mut files.objects);
+        let mut objects = deduplicate(files.objects)?;
         let manifest = objects
             .iter()
-            .position(|object| object.is_etcd() && object.key == etcd && !object.is_stored());
+            .position(|object| object.is_etcd() && object.key == etcd && !object.is_stored);
         let manifest = manifest.map(|index| objects.remove(index));
         for object in &objects {
             object.check_types()?;
         }
 
-        let other = objects.iter().find(|object| object.is_etcd() && !object.is_stored());
-        let other_manifest =
-            other.filter(|_| manifest.is_none()).map(|other| escaped(&format_key(&other.key)));
+        let mut notes = Vec::new();
+        let other = objects.iter().find(|object| object.is_etcd() && !object.is_stored);
+        if manifest.is_none()
+            && let Some(other) = other
+        {
+            notes.push(InputNote::OtherManifest(escaped(&format_key(&other.key))));
+        }
+        if !files.hidden_secrets.is_empty() {
+            notes.push(InputNote::HiddenSecrets(escaped(&files.hidden_secrets.join(", "))));
+        }
 
         let stored = objects.iter().position(|object| object.is_etcd() && object.key == etcd);
         let stored = stored.map(|index| objects.remove(index));
-        let mut removes_unattributed_fields = false;
+        if let Some(stored) = &stored {
+            notes.extend(note_assumptions(manifest.as_ref(), &stored.value));
+        }
         let (report, chosen) = match (manifest, stored) {
             (Some(manifest), stored) => {
                 let stored = stored.as_ref().map(|stored| &stored.value);
-                removes_unattributed_fields = stored
-                    .is_some_and(|old| with_unattributed_fields(&manifest.value, old).is_some());
                 (validate(&lint, &manifest, stored), admit(manifest.value, stored))
             }
             (None, Some(stored)) => (validate_stored(&lint, &stored), stored.value),
@@ -159,20 +194,38 @@ impl Objects {
 
         let values = objects.into_iter().map(|object| object.value).chain([chosen]);
         let all = values.map(with_encoded_data).collect();
-        Ok(Self {
-            all,
-            etcd,
-            report,
-            removes_unattributed_fields,
-            other_manifest,
-            recorded_at: files.recorded_at,
-        })
+        Ok(Self { all, etcd, report, notes, recorded_at: files.recorded_at })
     }
+}
+
+/// Returns the notes about a stored Etcd, and about the manifest that edits it.
+fn note_assumptions(manifest: Option<&FileObject<'_>>, stored: &Value) -> Vec<InputNote> {
+    let mut notes = Vec::new();
+    if let Some(manifest) = manifest {
+        if with_unattributed_fields(&manifest.value, stored).is_some() {
+            notes.push(InputNote::UnattributedFields);
+        }
+        if manifest.has_status() && at(&manifest.value, "status") != at(stored, "status") {
+            notes.push(InputNote::StatusIgnored);
+        }
+    }
+
+    let text = stored.to_string();
+    if let Some(etcd) = Etcd::parse(&text)
+        && let Some(status) = etcd.status.get()
+        && status.bootstrapped()
+        && status.bootstrap_with_existing_cluster.is_absent()
+    {
+        notes.push(InputNote::UnrecordedJoin);
+    }
+    notes
 }
 
 #[derive(Default)]
 struct ObjectCollector<'s> {
     objects: Vec<FileObject<'s>>,
+    /// The names of the Secrets in an output of `render`.
+    hidden_secrets: Vec<String>,
     recorded_at: Option<Timestamp>,
 }
 
@@ -211,7 +264,21 @@ impl<'s> ObjectCollector<'s> {
                     return Err(unreadable(source, own::foreign_etcd(part, &why)));
                 }
             }
-            self.add_part(source, root)?;
+            self.add_document(source, root)?;
+        }
+        Ok(())
+    }
+
+    fn add_document(&mut self, source: &'s Source, root: Part<'_>) -> Result<(), NoEtcd> {
+        let Some(rendered) = select::rendered_objects(root) else {
+            return self.add_part(source, root);
+        };
+        for object in rendered {
+            if object.text_of("kind") == Some("Secret") {
+                self.hidden_secrets.push(own_key(object, None).1);
+            } else {
+                self.add_part(source, object)?;
+            }
         }
         Ok(())
     }
@@ -248,8 +315,10 @@ impl<'s> ObjectCollector<'s> {
                 "this is no whole object: write apiVersion, kind and metadata.name",
             ));
         }
+        let uid = part.field("metadata").and_then(|metadata| metadata.text_of("uid"));
         self.objects.push(FileObject {
             value: part.value(),
+            is_stored: uid.is_some_and(|uid| !uid.is_empty()),
             key: own_key(part, None),
             source,
             span: part.span(),
@@ -263,10 +332,9 @@ fn locate_mistyped_status(part: Part<'_>) -> Option<(Span, String)> {
     if part.text_of("kind") != Some(KIND) {
         return None;
     }
-    let text = part.value().to_string();
-    let finding = find_mistyped_status(&Etcd::parse(&text)?, "status")?;
-    let message = format!("{} has a wrong type: {}", finding.field, finding.fix);
-    Some((part.at_field(&finding.field).span, message))
+    let MistypedField { field, fix } = find_mistyped_field(&part.field("status")?.value())?;
+    let message = format!("{} has a wrong type: {fix}", escaped(&field));
+    Some((part.at_field(&field).span, message))
 }
 
 fn choose_etcd(
@@ -309,15 +377,8 @@ fn choose_etcd(
     }
 }
 
-/// Fills in the namespace, and drops repeated objects. Only an Etcd may occur twice: as a manifest
-/// and as a stored object.
-fn deduplicate<'s>(
-    objects: Vec<FileObject<'s>>,
-    namespace: &str,
-) -> Result<Vec<FileObject<'s>>, NoEtcd> {
-    let mut unique: BTreeMap<_, FileObject<'s>> = BTreeMap::new();
-    for mut object in objects {
-        let kind = ["apiVersion", "kind"].map(|field| at(&object.value, field).to_string());
+fn fill_in_namespace(objects: &mut [FileObject<'_>], namespace: &str) {
+    for object in objects {
         let is_of_cluster = matches!(
             at(&object.value, "kind").as_str(),
             Some("Namespace" | "CustomResourceDefinition")
@@ -326,11 +387,29 @@ fn deduplicate<'s>(
             namespace.clone_into(&mut object.key.0);
             json_patch::merge(&mut object.value, &json!({"metadata": {"namespace": namespace}}));
         }
+    }
+}
 
-        let identity = (kind, object.key.clone(), object.is_etcd() && object.is_stored());
+/// Counts an Etcd with a status as stored, since a new one has none. Next to a version with a UID,
+/// it is an edited copy instead.
+fn mark_stored_by_status(objects: &mut [FileObject<'_>]) {
+    let with_uid = objects.iter().filter(|object| object.is_etcd() && object.is_stored);
+    let with_uid: BTreeSet<EtcdKey> = with_uid.map(|etcd| etcd.key.clone()).collect();
+    for etcd in objects.iter_mut().filter(|object| object.is_etcd()) {
+        etcd.is_stored |= etcd.has_status() && !with_uid.contains(&etcd.key);
+    }
+}
+
+/// Drops repeated objects. Only an Etcd may occur twice: as a manifest and as a stored object.
+fn deduplicate(objects: Vec<FileObject<'_>>) -> Result<Vec<FileObject<'_>>, NoEtcd> {
+    let mut unique: BTreeMap<_, FileObject<'_>> = BTreeMap::new();
+    for object in objects {
+        let kind = ["apiVersion", "kind"].map(|field| at(&object.value, field).to_string());
+        let identity = (kind, object.key.clone(), object.is_etcd() && object.is_stored);
         if unique.get(&identity).is_some_and(|earlier| earlier.value != object.value) {
-            let message = if object.is_etcd() && object.is_stored() {
-                "the files have two versions of this Etcd: remove metadata.uid from the edited one"
+            let message = if object.is_etcd() && object.is_stored {
+                "the files have two versions of this Etcd: remove metadata.uid and status from the \
+                 edited one"
             } else {
                 "the files have two versions of this object: give only one"
             };
@@ -369,7 +448,9 @@ fn validate_stored(lint: &Lint, stored: &FileObject<'_>) -> Report {
     report.findings.retain(|finding| finding.level == Level::Error);
     for finding in &mut report.findings {
         finding.level = Level::Warning;
-        finding.add_help("the Etcd has a UID, so it counts as stored, and is rendered as it is");
+        finding.add_help(
+            "the Etcd has a UID or a status, so it counts as stored, and is rendered as it is",
+        );
     }
     report
 }
@@ -392,7 +473,7 @@ fn blank_outside(source: &Source, span: Span) -> Source {
 /// Returns a manifest in the form that the API server stores, after the mutating webhook.
 fn admit(mut manifest: Value, stored: Option<&Value>) -> Value {
     json_patch::merge(&mut manifest, &json!({"metadata": {"uid": null}}));
-    let mut new = as_sent(manifest, stored);
+    let mut new = without_nulls(as_sent(manifest, stored));
     let text = new.to_string();
     let stored_text = stored.map(Value::to_string);
     if let Some(mut etcd) = Etcd::parse(&text) {

@@ -68,10 +68,19 @@ pub(super) enum Foreign<'d> {
 /// Returns the objects of a document, and the items of lists one by one.
 pub(super) fn subjects(root: Part<'_>) -> Vec<Subject<'_>> {
     let mut found = Vec::new();
-    if !root.is_null() {
+    if let Some(rendered) = rendered_objects(root) {
+        rendered.for_each(|object| collect_subjects(object, None, &mut found));
+    } else if !root.is_null() {
         collect_subjects(root, None, &mut found);
     }
     found
+}
+
+/// Lists the Etcd and its objects, if a document is the output of `render`.
+pub(super) fn rendered_objects(root: Part<'_>) -> Option<impl Iterator<Item = Part<'_>>> {
+    let etcd = root.field("etcd").filter(|etcd| etcd.text_of("kind") == Some(KIND))?;
+    let objects = root.field("objects").filter(Part::is_list)?;
+    root.field("kind").is_none().then(|| std::iter::once(etcd).chain(objects.items()))
 }
 
 /// Kind and `apiVersion` of list items that have none themselves.

@@ -289,3 +289,117 @@ fn fields_of_an_unknown_writer_count_as_removed_with_a_note() {
     assert!(linted.contains("backups-stop") && linted.contains("your tool"), "{linted}");
     assert!(stderr("render", &[&manifest, &stored]).contains("count as removed"));
 }
+
+const JOINED: &str = "BootstrappedWithExistingCluster";
+
+/// Returns the Etcd and the pod that the manual shows.
+fn files_of_the_manual() -> [String; 2] {
+    let page = read("docs/render.md");
+    let blocks = page.split("```yaml\n").skip(1);
+    let files: Vec<String> =
+        blocks.map(|rest| rest.split("```").next().unwrap().to_owned()).collect();
+    files.try_into().unwrap()
+}
+
+#[test]
+fn files_of_the_manual_complete_a_join() {
+    let [etcd, pod] = files_of_the_manual();
+
+    let rendered = render(&[&etcd, &pod]);
+
+    assert!(rendered["etcd"]["status"]["bootstrapWithExistingCluster"]["joinedAt"].is_string());
+    assert_eq!(stderr("render", &[&etcd, &pod]), "");
+    assert_eq!(condition(&render(&[&etcd]), JOINED), "False");
+}
+
+#[test]
+fn ignored_report_is_explained() {
+    let [etcd, pod] = files_of_the_manual();
+    let restarted = "  containerStatuses: [{name: etcd, state: {running: {startedAt: \
+                     \"2026-11-28T13:00:00Z\"}}}]\n";
+    for (pod, note) in [
+        (pod.replace("part-of: main", "part-of: other"), "main-0 counts as no member"),
+        (pod.replace("\"True\"", "\"False\""), "report of main-0 is ignored"),
+        (pod + restarted, "report of main-0 is ignored"),
+    ] {
+        assert!(stderr("render", &[&etcd, &pod]).contains(note), "{pod}");
+        assert_eq!(condition(&render(&[&etcd, &pod]), JOINED), "False");
+    }
+}
+
+#[test]
+fn own_output_is_read_in_both_formats() {
+    let [etcd, pod] = files_of_the_manual();
+    let joined = render(&[&etcd, &pod]);
+    for format in ["yaml", "json"] {
+        let output = run(&format!("render -o {format}"), &[&etcd, &pod]);
+        let output = String::from_utf8(output.stdout).unwrap();
+
+        let again = render(&[&output]);
+
+        assert_eq!(condition(&again, JOINED), "True", "{format}");
+        assert_eq!(again["etcd"]["spec"], joined["etcd"]["spec"]);
+        let warnings = stderr("render", &[&output.replace("old-1", "Old_1")]);
+        assert!(warnings.contains("warning[bootstrap-member-name]"), "{warnings}");
+    }
+}
+
+#[test]
+fn hidden_secrets_of_an_output_are_left_out_with_a_note() {
+    let output = render(&[&manifest("{replicas: 1, security: {tls: {}}}")]).to_string();
+
+    let again = run("render", &[&output]);
+
+    assert!(again.status.success(), "{again:?}");
+    assert!(String::from_utf8_lossy(&again.stderr).contains("has hidden"), "{again:?}");
+}
+
+#[test]
+fn status_is_used_or_said_to_be_ignored() {
+    let [etcd, _] = files_of_the_manual();
+    let condition_only =
+        format!("{etcd}status:\n  conditions: [{{type: {JOINED}, status: \"True\"}}]\n");
+    let joined = format!(
+        "{condition_only}  bootstrapWithExistingCluster:\n    joinedAt: \"2026-01-01T00:00:00Z\"\n"
+    );
+    let with_uid = etcd.replace("{name: main}", "{name: main, uid: u}");
+
+    assert_eq!(condition(&render(&[&joined]), JOINED), "True");
+    assert_eq!(condition(&render(&[&etcd, &joined]), JOINED), "True");
+    assert!(stderr("render", &[&condition_only]).contains("add it, with joinedAt"));
+    assert!(stderr("render", &[&joined, &with_uid]).contains("status is ignored"));
+
+    let generated = manifest("{replicas: -1}") + "status: {}\n";
+    assert_eq!(run("render", &[&generated]).status.code(), Some(1));
+}
+
+#[test]
+fn wrong_type_in_the_status_names_its_field() {
+    for (status, field, fix) in [
+        ("3", "status", "write an object"),
+        ("{ready: \"yes\"}", "status.ready", "write true or false"),
+        ("{phase: Ready, replicas: \"3\"}", "status.replicas", "write a whole number"),
+        ("{replicas: 99999999999}", "status.replicas", "invalid value"),
+        ("{members: {name: a}}", "status.members", "write a list"),
+        ("{lastErrors: [{code: a}, {code: 1}]}", "status.lastErrors[1].code", "write a string"),
+        ("{autoscaling: {quota: []}}", "status.autoscaling.quota", "write a string"),
+    ] {
+        let etcd = format!("{}status: {status}\n", manifest("{replicas: 1}"));
+
+        let error = stderr("render", &[&etcd]);
+
+        assert!(error.contains(&format!("0.yaml:5: {field} has a wrong type: {fix}")), "{error}");
+    }
+}
+
+#[test]
+fn key_without_a_value_is_no_edit_when_applied_again() {
+    let (manifest, stored) = patched(true);
+    let manifest = manifest.replace("backup: {}", "backup: {store: null}");
+    let stored = stored.replace(r#"\"backup\":{}"#, r#"\"backup\":{\"store\":null}"#);
+
+    let linted = run("lint --with-controller --deny warnings --old", &[&stored, &manifest]);
+
+    assert!(linted.status.success(), "{linted:?}");
+    assert_eq!(render(&[&manifest, &stored])["etcd"]["metadata"]["generation"], 1);
+}

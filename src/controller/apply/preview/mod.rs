@@ -1,5 +1,6 @@
 //! Runs the controller's reconciliation on objects from files, and records the writes.
 
+mod pods;
 mod store;
 
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use crate::controller::reconcile::{Environment, Memory, WriteError, reconcile};
 use crate::controller::render::{Installation, MANAGER};
 use crate::controller::status::EtcdEvent;
 use crate::etcd::OwnedStatus;
+use pods::{IgnoredReport, complete_pod, explain_ignored_report, list_reporting_pods};
 use store::{MemoryApiServer, SentWrite};
 
 /// A new Etcd with TLS needs half as many.
@@ -42,6 +44,8 @@ pub(crate) struct Preview {
     /// The Secrets that the controller has looked for in vain.
     #[serde(skip)]
     pub(crate) missing_secrets: Vec<String>,
+    #[serde(skip)]
+    pub(crate) ignored_reports: Vec<IgnoredReport>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -61,11 +65,13 @@ enum PreviewFailure {
 
 /// Reconciles one Etcd among these objects, each of which has readable metadata.
 pub(crate) async fn preview(
-    objects: Vec<Value>,
+    mut objects: Vec<Value>,
     etcd: &Name,
     installation: Installation,
     now: Timestamp,
 ) -> Result<Preview, PreviewError> {
+    objects.iter_mut().for_each(complete_pod);
+
     // Keys and passwords come only from the system's generator. A second run shows which values
     // depend on that randomness.
     let mut first = reconcile_until_rest(objects.clone(), etcd, installation.clone(), now).await?;
@@ -122,6 +128,8 @@ async fn reconcile_until_rest(
     installation: Installation,
     now: Timestamp,
 ) -> Result<Preview, PreviewError> {
+    let mut unread_pods = list_reporting_pods(&objects, etcd);
+    let mut ignored_reports = Vec::new();
     let store = MemoryApiServer::new(objects);
     let reconciler = start_reconciler(&store, installation).await;
     let mut memory = Memory::default();
@@ -129,7 +137,12 @@ async fn reconcile_until_rest(
     for _ in 0..RECONCILIATIONS_MAX {
         let writes_before = store.lock().writes.len();
         let memory_before = memory.clone();
-        let mut session = OfflineSession { session: EtcdReconciler::new(&reconciler, etcd), now };
+        let mut session = OfflineSession {
+            session: EtcdReconciler::new(&reconciler, etcd),
+            now,
+            unread_pods: &mut unread_pods,
+            ignored_reports: &mut ignored_reports,
+        };
         let done = Box::pin(reconcile(&mut session, &mut memory)).await;
         done.map_err(|error| PreviewError(PreviewFailure::Reconcile(error)))?;
 
@@ -142,6 +155,7 @@ async fn reconcile_until_rest(
                 objects: state.written_objects(),
                 writes: state.writes.clone(),
                 missing_secrets: state.missing_secrets(),
+                ignored_reports,
             });
         }
     }
@@ -167,6 +181,9 @@ async fn start_reconciler(store: &MemoryApiServer, installation: Installation) -
 struct OfflineSession<'a> {
     session: EtcdReconciler<'a>,
     now: Timestamp,
+    /// The pods with a report in the files, until the controller has read its inputs once.
+    unread_pods: &'a mut Vec<String>,
+    ignored_reports: &'a mut Vec<IgnoredReport>,
 }
 
 impl Environment for OfflineSession<'_> {
@@ -176,7 +193,11 @@ impl Environment for OfflineSession<'_> {
     async fn read(&mut self, _: bool) -> Result<Option<Inputs>, ReconcileError> {
         // No watch brings the writes.
         let is_fresh = true;
-        Ok(self.session.read(is_fresh).await?.map(|inputs| Inputs { now: self.now, ..inputs }))
+        let Some(inputs) = self.session.read(is_fresh).await? else { return Ok(None) };
+
+        let pods = self.unread_pods.drain(..);
+        self.ignored_reports.extend(pods.filter_map(|pod| explain_ignored_report(pod, &inputs)));
+        Ok(Some(Inputs { now: self.now, ..inputs }))
     }
 
     fn decide(&mut self, inputs: Inputs) -> Reconciled {
