@@ -154,6 +154,8 @@ ids:
 - nothing-joins-yet
 - backup-not-restored
 - url-peer-and-client
+- swapped-port
+- druid-member-name
 - host-underscore
 - endpoint-without-port
 - edit-after-join

@@ -41,10 +41,12 @@ pub(crate) const NOT_VALIDATED: &str = "not-judged";
 pub(crate) const REVIEW_INCOMPLETE: &str = "review-incomplete";
 /// Id of the warning about a misspelt or misplaced field in a review.
 pub(crate) const REVIEW_TYPO: &str = "review-typo";
+/// Id of the warning about a Scale that was validated without its Etcd.
+pub(crate) const SCALE_UNCHECKED: &str = "scale-unchecked";
 
 /// Ids of the warnings that only say what the server has done.
-pub(crate) const WITHOUT_LEVEL: [&str; 5] =
-    [CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO];
+pub(crate) const WITHOUT_LEVEL: [&str; 6] =
+    [CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO, SCALE_UNCHECKED];
 
 /// Ids of the warnings that only announce what an ordinary change is meant to do.
 pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];

@@ -2,8 +2,9 @@
 
 use std::fmt::Display;
 
-use crate::base::text::phrase::{bare, phrase, quote, value};
-use crate::etcd::{Field, Text, is_rfc1123_subdomain};
+use crate::base::text::counted;
+use crate::base::text::phrase::{Mistake, bare, phrase, plain, quote, value};
+use crate::etcd::{Field, MemberNames, Text, is_rfc1123_subdomain};
 use crate::rules::finding::{Finding, invalid, required};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, View};
@@ -25,38 +26,56 @@ pub(crate) fn check_member_name(
 ) -> Option<Finding> {
     let own = view.member_names();
     if name.is_absent() {
-        let first = own.map_or_else(|| "main-0".to_owned(), |own| format!("{own}-0"));
-        let fix =
-            phrase!("write which member the URLs belong to, such as {}", value(quote(&first)));
+        let fix = match own {
+            Some(own) if !view.has_external_members() => phrase!(
+                "write which member the URLs belong to, such as {}",
+                value(quote(&format!("{own}-0")))
+            ),
+            _ => "write which member the URLs belong to".into(),
+        };
         return Some(required(field).fix(fix).reads(&[NAME]));
     }
 
     let own = own?;
     let name = name.text()?;
-    let Some(ordinal) = own.ordinal(name) else {
-        let problem = phrase!(
-            "is no member of this Etcd: they are called {}-0, {}-1, …",
-            bare(own),
-            bare(own)
-        );
-        let finding = invalid(field, name)
-            .because(problem)
-            .fix("write one of these names, or remove the entry");
-        return Some(finding.depends_on(own).related_to(MEMBER_NAME_PREFIX).reads(&[NAME]));
+    let replicas = view.replicas().unwrap_or(0);
+    let explain = |mistake: Mistake| {
+        if view.has_external_members() {
+            return Mistake::new("can't name an externally managed member", "remove the entry");
+        }
+        mistake
     };
 
-    let replicas = view.replicas().unwrap_or(0);
+    let Some(ordinal) = own.ordinal(name) else {
+        let finding = invalid(field, name).explain(explain(explain_unknown_member(own, replicas)));
+        return Some(finding.depends_on(own).related_to(MEMBER_NAME_PREFIX).reads(&[NAME]));
+    };
     if replicas <= 0 || ordinal < replicas.unsigned_abs() {
         return None;
     }
 
     let problem = phrase!(
-        "is beyond the last member: with {} replicas that is {}-{}",
-        replicas,
+        "is beyond the last member: with {} that is {}-{}",
+        plain(counted(replicas, "replica")),
         bare(own),
         replicas - 1
     );
-    let finding =
-        invalid(field, name).because(problem).fix("remove the entry, or raise spec.replicas");
+    let mistake = Mistake::new(problem, "remove the entry, or raise spec.replicas");
+    let finding = invalid(field, name).explain(explain(mistake));
     Some(finding.depends_on(replicas).related_to(REPLICAS).reads(&[NAME]))
+}
+
+fn explain_unknown_member(own: MemberNames<'_>, replicas: i64) -> Mistake {
+    let member = |ordinal: i64| phrase!("{}-{}", bare(own), ordinal);
+    let members = match replicas {
+        ..=0 => phrase!("they will be called {} and so on", member(0)),
+        1 => phrase!("its only member is {}", member(0)),
+        2 => phrase!("they are called {} and {}", member(0), member(1)),
+        _ => phrase!("they are called {} to {}", member(0), member(replicas - 1)),
+    };
+    let names = if replicas == 1 { "that name" } else { "one of these names" };
+    Mistake::new(
+        phrase!("is no member of this Etcd: {}", members),
+        phrase!("write {}, or remove the entry", names),
+    )
 }

@@ -12,7 +12,8 @@ pub(crate) struct OwnNames<'a> {
 impl OwnNames<'_> {
     /// Whether a host name is one of the Etcd's own: `<name>-client`, `<name>-members`,
     /// `<name>-peer` or a pod below such a Service, alone or followed by the Etcd's namespace and
-    /// optionally `svc…`. The host name must be in lower case and without a trailing dot.
+    /// optionally `svc` or `svc.cluster.local`. Any other domain may belong to another Kubernetes
+    /// cluster. The host name must be in lower case and without a trailing dot.
     pub(crate) fn contains(&self, host: &str) -> bool {
         if self.name.is_empty() || !host.contains(self.name) {
             return false;
@@ -30,8 +31,10 @@ impl OwnNames<'_> {
     fn is_in_namespace(&self, rest: &[&str]) -> bool {
         match rest {
             [] => true,
-            [namespace] => *namespace == self.namespace,
-            [namespace, svc, ..] => *namespace == self.namespace && *svc == "svc",
+            [namespace] | [namespace, "svc"] | [namespace, "svc", "cluster", "local"] => {
+                *namespace == self.namespace
+            }
+            _ => false,
         }
     }
 }
@@ -64,6 +67,10 @@ mod tests {
             "c2-peer.other.svc",
             "c2-0.c2-peer.other.svc.cluster.local",
             "c2-peer.ns.example",
+            "c2-0.cluster-a.c2-peer.ns.svc.clusterset.local",
+            "c2-client.ns.svc.clusterset.local",
+            "c2-0.c2-peer.ns.svc.cluster-b.local",
+            "c2-0.c2-peer.ns.svc.cluster.local.example",
             "x.c2-client.ns.svc",
             "xc2-peer.ns",
         ] {

@@ -24,8 +24,8 @@ pub(crate) struct SharedCluster {
 pub(crate) enum OtherVoters {
     /// The members of the source cluster that this Etcd has joined.
     Joined,
-    /// Source members that the spec no longer names. Only the record of the join lists these
-    /// members, and nothing updates that record.
+    /// Source members that no controller reports. Only the record of the join lists these members,
+    /// and nothing updates that record, so the annotation `sources-removed` overrides it.
     PerhapsRemoved,
     /// The members of other Etcds that have joined this Etcd's cluster.
     Joiners,
@@ -60,7 +60,7 @@ impl SharedCluster {
             Some(voters) if !voters.iter().all(|voter| is_recorded_source(record, voter)) => {
                 OtherVoters::Joiners
             }
-            _ if status.other_voters.is_absent() && view.bootstrap().is_none() => {
+            _ if status.other_voters.is_absent() && Self::while_joining(view).is_none() => {
                 OtherVoters::PerhapsRemoved
             }
             _ => OtherVoters::Joined,
@@ -100,6 +100,13 @@ fn is_recorded_source(record: Option<&Snapshot<'_>>, voter: &Field<Text<'_>>) ->
 /// Whether the user says that the members of the source were removed by hand.
 pub(crate) fn are_sources_removed(view: &View<'_>) -> bool {
     view.annotation(SOURCES_REMOVED) == Some("true")
+}
+
+/// Whether the members of the source have left after the join, whatever the spec still lists.
+/// etcd-warden's controller sees that by itself, and ignores the annotation.
+pub(crate) fn are_sources_gone(view: &View<'_>, operator: Operator) -> bool {
+    let is_said = operator == Operator::Druid && view.is_complete() && are_sources_removed(view);
+    is_said || view.status().is_some_and(Status::sources_left)
 }
 
 pub(crate) fn allows_quorum_loss(view: &View<'_>) -> bool {

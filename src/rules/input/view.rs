@@ -215,6 +215,18 @@ impl<'a> View<'a> {
         (!self.name().is_empty()).then(|| MemberNames { prefix, name: self.name() })
     }
 
+    /// Lists the addresses of members that run outside of pods. etcd-druid names such members after
+    /// their addresses, not by ordinals.
+    pub(crate) fn external_addresses(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        let list = self.spec().map(|spec| &spec.externally_managed_member_addresses);
+        list.into_iter().flat_map(items).map(|(_, address)| &**address)
+    }
+
+    /// Whether the members run outside of pods.
+    pub(crate) fn has_external_members(&self) -> bool {
+        self.external_addresses().next().is_some()
+    }
+
     /// Returns `spec.replicas`.
     pub(crate) fn replicas(&self) -> Option<i64> {
         self.spec().and_then(|spec| spec.replicas.number())

@@ -8,7 +8,7 @@ use super::case::UpdatePair;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
-use crate::rules::{Findings, REPLICAS, Request, RuleLevel, View};
+use crate::rules::{Findings, REPLICAS, Request, RuleLevel, SCALE_UNCHECKED, View, warning};
 
 /// Provides the stored Etcds that this process knows.
 pub trait Stored: Debug + Send + Sync {
@@ -59,9 +59,7 @@ pub(super) fn validate_scale(
     let (Some(stored), Some(old), Some(new)) =
         (stored, replicas(&change.old), replicas(&change.new))
     else {
-        let old = View::new(&change.old, namespace);
-        let new = View::new(&change.new, namespace);
-        return Ok(validate(&Request::UpdateScale { old: &old, new: &new }));
+        return Ok(validate_scale_alone(change, namespace, validate));
     };
     let Some(etcd) = parse_stored(stored) else {
         let why =
@@ -80,6 +78,28 @@ pub(super) fn validate_scale(
         finding.move_to(REPLICAS);
     }
     Ok(found)
+}
+
+/// Runs the few rules that need only the numbers, and warns that the others haven't run.
+fn validate_scale_alone(
+    change: &UpdatePair<'_>,
+    namespace: &str,
+    validate: impl Fn(&Request<'_>) -> Findings,
+) -> Findings {
+    let old = View::new(&change.old, namespace);
+    let new = View::new(&change.new, namespace);
+    let mut found = validate(&Request::UpdateScale { old: &old, new: &new });
+
+    if let (Some(before), Some(after)) = (old.replicas(), new.replicas())
+        && before != after
+    {
+        let problem = "the server can't read the Etcd of this Scale, so it hasn't checked a join, \
+                       a shared cluster or a hibernation";
+        let fix = "change spec.replicas of the Etcd itself, or start the server with access to \
+                   Kubernetes or with --stored-etcds";
+        found.all.push(warning(REPLICAS, problem).fix(fix).with_id(SCALE_UNCHECKED));
+    }
+    found
 }
 
 fn replicas<'a>(scale: &Etcd<'a>) -> Option<Field<Int32>> {

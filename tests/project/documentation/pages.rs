@@ -15,8 +15,9 @@ use super::generated::{blesses, check_part, path};
 /// Pages that belong to no rule or warning.
 const OTHER_PAGES: [&str; 1] = ["crd"];
 /// Rules and warnings that a small manifest can't show.
-const WITHOUT_EXAMPLE: [&str; 8] = [
+const WITHOUT_EXAMPLE: [&str; 9] = [
     "review-incomplete",
+    "scale-unchecked",
     "review-typo",
     "etcd-removed",
     "not-judged",

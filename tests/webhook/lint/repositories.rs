@@ -128,7 +128,7 @@ fn every_member_that_leaves_is_named() {
 
     let renamed = [members[0].clone(), member("old2", "old-2")];
     for (new, said) in [
-        (joining(&members[..1], &ENDPOINTS[..1]), "one by one: old-2"),
+        (joining(&members[..1], &ENDPOINTS[..1]), "leaves the cluster: old-2"),
         (joining(&renamed, &ENDPOINTS), "has the peer URL of \"old-2\", which would be removed"),
     ] {
         let run = lint(folder.path(), &["--old", "stored.yaml", "--with-controller", "-"], &new);

@@ -10,6 +10,7 @@ use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, CLIENT_PORT, PEER_PORT};
 
 const REPLICAS: &str = "spec.replicas";
+const RECREATE_FIX: &str = "If the join needs the new value, delete the Etcd and create it again";
 
 pub(super) fn validations() -> Vec<Validation> {
     let mut all =
@@ -129,7 +130,7 @@ fn bootstrap_replicas_frozen() -> Validation {
         ]),
         literal(&format!(
             "can't change {BEFORE_JOINED}: each new member changes the quorum of the existing \
-             cluster. Write the stored number, and scale after the join"
+             cluster. Write the stored number, and scale after the join. {RECREATE_FIX}"
         )),
     )
     .with_field_path(".spec.replicas")
@@ -153,7 +154,7 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
     .map(|(field, what, same)| {
         let message = format!(
             "{what} {BEFORE_JOINED}: the existing cluster may already know members by these \
-             addresses. Restore the stored value, and change it after the join"
+             addresses. Restore the stored value, and change it after the join. {RECREATE_FIX}"
         );
         let expression = format!("{} || !{} || ({same})", not_joining(), has("self", "spec.etcd"));
         Validation::change("bootstrap-settings-frozen", "", expression, literal(&message))

@@ -3,6 +3,7 @@
 use crate::base::text::phrase::{Phrase, bare, phrase, quote, value};
 use crate::rules::finding::{Report, WarningCollector, invalid, warning};
 use crate::rules::input::hash::{HashMap, HashSet};
+use crate::rules::input::shared::are_sources_gone;
 use crate::rules::input::source_edits::{describe_endpoints_edit, describe_members_edit};
 use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address};
 
@@ -75,25 +76,44 @@ pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollect
 
 pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector) {
     let leaving = &change.effects().leaving_sources;
-    if leaving.is_empty() {
+    if leaving.is_empty() || are_sources_gone(change.new, warnings.operator) {
         return;
     }
 
     let names = Phrase::list(leaving.iter().map(bare));
+    let is_one = leaving.len() == 1;
     if change.takes_members_out() {
-        let effect = phrase!("members of the source leave the cluster one by one: {}", names);
-        let advice = "give their clients this Etcd's endpoints now. Clients outside Kubernetes must \
-                      not update their endpoints from the member list";
-        warnings.announce_with_advice(warning(BOOTSTRAP, effect).fix(advice));
+        let (effect, their) = if is_one {
+            ("a member of the source leaves the cluster", "its")
+        } else {
+            ("members of the source leave the cluster one by one", "their")
+        };
+        let advice = phrase!(
+            "give {} clients this Etcd's endpoints now. Clients outside Kubernetes must not update \
+             their endpoints from the member list",
+            their
+        );
+        let draft = warning(BOOTSTRAP, phrase!("{}: {}", effect, names));
+        warnings.announce_with_advice(draft.fix(advice));
     } else if change.is_run_by_druid() {
+        let (members, otherwise) = if is_one {
+            ("this member", "it stays a voter")
+        } else {
+            ("these members", "they stay voters")
+        };
         let effect = phrase!(
-            "etcd-druid 0.39 and later remove these members from the cluster: {}. Under earlier \
-             releases they stay voters",
-            names
+            "etcd-druid 0.39 and later remove {} from the cluster: {}. Under earlier releases {}",
+            members,
+            names,
+            otherwise
         );
         warnings.announce(warning(BOOTSTRAP, effect));
     } else if change.new.bootstrap().is_none() {
-        let effect = "the source's members stay in the cluster: no controller here removes them";
+        let effect = if is_one {
+            "the source's member stays in the cluster: no controller here removes it"
+        } else {
+            "the source's members stay in the cluster: no controller here removes them"
+        };
         warnings.announce(warning(BOOTSTRAP, effect));
     }
 }

@@ -5,6 +5,7 @@ use crate::etcd::Operator;
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty, longer_than};
 use crate::rules::finding::{Report, WarningCollector, field_warning, required, too_many, warning};
 use crate::rules::input::replicas::REPLICAS;
+use crate::rules::input::shared::are_sources_gone;
 use crate::rules::input::{BOOTSTRAP, Settings, View};
 
 /// The most voters that etcd's documentation advises.
@@ -86,8 +87,12 @@ struct VoterCounts {
 }
 
 impl VoterCounts {
-    /// Returns `None` if the Etcd names no existing cluster, or if either number is 0.
-    fn from_view(view: &View<'_>) -> Option<Self> {
+    /// Returns `None` if the Etcd shares no existing cluster, or if either number is 0.
+    fn from_view(view: &View<'_>, operator: Operator) -> Option<Self> {
+        if are_sources_gone(view, operator) {
+            return None;
+        }
+
         let sources = view.bootstrap()?.members.get()?.len();
         let own = usize::try_from(view.replicas()?).ok()?;
         (sources > 0 && own > 0).then_some(Self { sources, own })
@@ -95,7 +100,9 @@ impl VoterCounts {
 }
 
 pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
-    let Some(VoterCounts { sources, own }) = VoterCounts::from_view(view) else { return };
+    let Some(VoterCounts { sources, own }) = VoterCounts::from_view(view, warnings.operator) else {
+        return;
+    };
     let voters = sources + own;
     if !voters.is_multiple_of(2) {
         return;
@@ -121,7 +128,9 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
-    let Some(VoterCounts { sources, own }) = VoterCounts::from_view(view) else { return };
+    let Some(VoterCounts { sources, own }) = VoterCounts::from_view(view, warnings.operator) else {
+        return;
+    };
     let voters = sources + own;
     if voters <= VOTERS_MAX {
         return;

@@ -10,7 +10,7 @@ use crate::rules::common::lists::is_empty;
 use crate::rules::finding::{Finding, Report, forbidden};
 use crate::rules::input::ports::{ChangedPort, changed_ports};
 use crate::rules::input::replicas::{REPLICAS, replicas_changed};
-use crate::rules::input::security::{TLS_FIELDS, TlsUse};
+use crate::rules::input::security::TLS_FIELDS;
 use crate::rules::input::shared::{SharedCluster, left_behind};
 use crate::rules::input::source_edits::{
     describe_advertised_edit, describe_endpoints_edit, describe_members_edit, is_reordered,
@@ -116,7 +116,7 @@ pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report
         new,
         BEFORE_JOINED
     );
-    let fix = phrase!("write {}, and scale after the join", value(old));
+    let fix = or_recreate(change, phrase!("write {}, and scale after the join", value(old)));
     report.add(forbidden(REPLICAS).because(problem).fix(fix));
 }
 
@@ -129,21 +129,22 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     }
 
     for ChangedPort { field, old, new } in changed_ports(change) {
-        report.add(forbid_setting_edit(field, phrase!("can't change from {} to {}", old, new)));
+        let edit = phrase!("can't change from {} to {}", old, new);
+        report.add(forbid_setting_edit(change, field, edit));
     }
     for port in Port::ALL {
-        report.add(check_tls_switch(change.old.tls(port), change.new.tls(port)));
+        report.add(check_tls_switch(change, port));
     }
 
     if !new.additional_advertise_peer_urls.is_wrong()
         && new.additional_advertise_peer_urls != old.additional_advertise_peer_urls
         && let Some(edit) = describe_advertised_edit(change)
     {
-        report.add(forbid_setting_edit(ADVERTISED, phrase!("can't change ({})", edit)));
+        report.add(forbid_setting_edit(change, ADVERTISED, phrase!("can't change ({})", edit)));
     }
 
     if additional_peer_urls(old) != additional_peer_urls(new) {
-        report.add(forbid_setting_edit(ADDITIONAL_PEER_URLS, "can't change".into()));
+        report.add(forbid_setting_edit(change, ADDITIONAL_PEER_URLS, "can't change".into()));
     }
 }
 
@@ -151,20 +152,32 @@ fn additional_peer_urls<'c, 'a>(config: &'c EtcdConfig<'a>) -> Option<&'c UrlsOf
     config.additional_advertised_urls.get()?.peer_urls.get()
 }
 
-fn check_tls_switch(old: TlsUse, new: TlsUse) -> Option<Finding> {
-    let finding = match (old.is_on?, new.is_on?) {
-        (false, true) => forbid_setting_edit(new.field(), "TLS can't be switched on".into()),
-        (true, false) => forbid_setting_edit(old.field(), "TLS can't be switched off".into()),
+fn check_tls_switch(change: &Change<'_>, port: Port) -> Option<Finding> {
+    let old = change.old.tls(port);
+    let new = change.new.tls(port);
+    let (field, edit) = match (old.is_on?, new.is_on?) {
+        (false, true) => (new.field(), "TLS can't be switched on"),
+        (true, false) => (old.field(), "TLS can't be switched off"),
         _ => return None,
     };
-    Some(finding.reads(TLS_FIELDS))
+    Some(forbid_setting_edit(change, field, edit.into()).reads(TLS_FIELDS))
 }
 
-fn forbid_setting_edit(field: impl Display, edit: Phrase) -> Finding {
+fn forbid_setting_edit(change: &Change<'_>, field: impl Display, edit: Phrase) -> Finding {
     let problem = phrase!(
         "{} {}: the existing cluster may already know members by these addresses",
         edit,
         BEFORE_JOINED
     );
-    forbidden(field).because(problem).fix("restore the stored value, and change it after the join")
+    let fix = or_recreate(change, "restore the stored value, and change it after the join".into());
+    forbidden(field).because(problem).fix(fix)
+}
+
+/// Adds the way out of a join that can't complete with the stored value, unless that would cost the
+/// existing cluster its quorum.
+fn or_recreate(change: &Change<'_>, fix: Phrase) -> Phrase {
+    if are_votes_needed(change) {
+        return fix;
+    }
+    phrase!("{}. If the join needs the new value, delete the Etcd and create it again", fix)
 }

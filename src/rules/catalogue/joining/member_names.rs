@@ -1,14 +1,20 @@
 //! The names of source members: RFC 1123 labels that no other member has.
 
-use crate::base::text::phrase::{bare, phrase};
+use crate::base::text::phrase::{bare, phrase, quote, removal};
 use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::common::url_syntax::explain_template;
-use crate::rules::finding::{Report, duplicate, fingerprint, invalid, required};
+use crate::rules::finding::{
+    Report, WarningCollector, duplicate, fingerprint, invalid, required, warning,
+};
 use crate::rules::input::hash::HashMap;
-use crate::rules::input::{BOOTSTRAP, MEMBER_NAME_PREFIX, Settings, View};
+use crate::rules::input::replicas::REPLICAS;
+use crate::rules::input::{ADVERTISED, BOOTSTRAP, MEMBER_NAME_PREFIX, NAME, Settings, View};
 
 /// The fix for a stored name. After the join, `bootstrap-member-renamed` rejects another name.
 const KEEP_NAME_FIX: &str = "leave it until that member leaves the cluster";
+
+const OTHER_NAME_FIX: &str =
+    "create the Etcd with another name, or with another spec.memberNamePrefix";
 
 fn name_field(member: usize) -> String {
     format!("{BOOTSTRAP}.members[{member}].name")
@@ -93,18 +99,47 @@ pub(super) fn bootstrap_member_name_unique(
 pub(super) fn bootstrap_member_name_collision(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(own) = view.member_names() else { return };
     for (index, name) in source_names(view).filter(|(_, name)| own.ordinal(name).is_some()) {
-        let problem = phrase!(
-            "is a name that this Etcd gives to its own members ({}-0, {}-1, …)",
-            bare(own),
-            bare(own)
-        );
-        let fix = "create the Etcd with another name, or with another spec.memberNamePrefix";
+        let problem = if view.has_external_members() {
+            "begins like the names of this Etcd's own members".into()
+        } else {
+            phrase!(
+                "is a name that this Etcd gives to its own members ({}-0, {}-1, …)",
+                bare(own),
+                bare(own)
+            )
+        };
         report.add(
             invalid(name_field(index), name)
                 .because(problem)
-                .fix(fix)
+                .fix(OTHER_NAME_FIX)
                 .depends_on(own)
                 .related_to(MEMBER_NAME_PREFIX),
         );
+    }
+}
+
+/// Warns of the members' names that only etcd-druid's CRD rejects.
+pub(super) fn druid_member_name(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(own) = view.member_names() else { return };
+    let stem = format!("{own}-");
+    for (index, name) in source_names(view) {
+        if name.starts_with(&stem) && own.ordinal(name).is_none() {
+            let problem = phrase!(
+                "etcd-druid's CRD rejects the source member {}, since it begins with {}",
+                quote(name),
+                quote(&stem)
+            );
+            let finding = warning(name_field(index), problem).fix(OTHER_NAME_FIX);
+            warnings.add(finding.reads(&[NAME, MEMBER_NAME_PREFIX]));
+        }
+    }
+
+    // Its rule that each ordinal is below `replicas` has no exception for a hibernated Etcd.
+    let advertised = view.config().and_then(|config| config.additional_advertise_peer_urls.get());
+    if view.replicas() == Some(0) && advertised.is_some_and(|entries| !entries.is_empty()) {
+        let problem =
+            "etcd-druid's CRD rejects each memberName in additionalAdvertisePeerURLs at 0 replicas";
+        let fix = phrase!("keep spec.replicas above 0, or {}", removal("remove the field"));
+        warnings.add(warning(ADVERTISED, problem).fix(fix).reads(&[REPLICAS]));
     }
 }

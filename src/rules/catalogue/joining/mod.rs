@@ -5,10 +5,11 @@ mod counts;
 mod create_only;
 mod frozen;
 mod member_names;
+mod ports;
 mod urls;
 
 use super::row::Check::{Changed, Frozen, Object};
-use super::row::{Group, Rule, WarningCheck as On, WarningRule, rule, warning};
+use super::row::{Group, Rule, WarningCheck as On, WarningRule, only_under, rule, warning};
 
 const GROUP: Group = Group::Joining;
 
@@ -169,6 +170,16 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "url-peer-and-client",
         On::Object(urls::url_peer_and_client),
         "A URL is both a peer URL and a client endpoint.",
+    ),
+    warning!(
+        "swapped-port",
+        On::Object(ports::swapped_port),
+        "A peer URL has the client port, or a client URL has the peer port.",
+    ),
+    warning!(
+        "druid-member-name",
+        On::Object(only_under!(Druid, member_names::druid_member_name)),
+        "etcd-druid's CRD rejects the name of a member that the spec lists.",
     ),
     warning!(
         "host-underscore",

@@ -74,19 +74,25 @@ pub(super) fn dead_members_remain(
     }
 
     let members = view.status().into_iter().flat_map(|status| items(&status.members));
-    let names = Phrase::list(members.filter_map(|(_, member)| member.name.text()).map(bare));
+    let names: Vec<Phrase> =
+        members.filter_map(|(_, member)| member.name.text()).map(bare).collect();
+    let (effect, them) = match names.len() {
+        1 => ("a dead member remains in the shared cluster's list", "it"),
+        _ => ("dead members remain in the shared cluster's list", "them"),
+    };
     let fix = if names.is_empty() {
         "find them with etcdctl member list, and remove them with etcdctl member remove".into()
     } else {
-        phrase!("remove them with etcdctl member remove: {}", names)
+        phrase!("remove {} with etcdctl member remove: {}", them, Phrase::list(names))
     };
-    let draft = warning(NAME, "dead members remain in the shared cluster's list");
-    warnings.announce_with_advice(draft.fix(fix));
+    warnings.announce_with_advice(warning(NAME, effect).fix(fix));
 }
 
 pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {
     let has_reported = view.status().is_some_and(|status| status.member_count() > 0);
-    if view.is_joining() && !has_reported && !view.is_terminating() {
+    // `replicas` can't return to 0 during a join, so no member has ever started.
+    let has_started = view.replicas() != Some(0);
+    if view.is_joining() && has_started && !has_reported && !view.is_terminating() {
         let draft = warning(NAME, "deleted before the join is complete");
         let fix = "run etcdctl member list at the source, and etcdctl member remove for each \
                    learner of this Etcd";

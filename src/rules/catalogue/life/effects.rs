@@ -21,8 +21,8 @@ fn list_fields(fields: &[String]) -> Phrase {
 
 pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
     let effects = change.effects();
+    let is_alone = change.new.replicas() == Some(1) && change.old.replicas() == Some(1);
     if let Some(first) = effects.restart.first() {
-        let is_alone = change.new.replicas() == Some(1) && change.old.replicas() == Some(1);
         let what = if is_alone {
             "the only member restarts, and doesn't answer meanwhile"
         } else {
@@ -33,8 +33,13 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
             phrase!("{} ({} changed)", what, list_fields(&effects.restart)),
         ));
     } else if let Some(first) = effects.resize.first() {
-        let what = "the members get other CPU or memory one at a time, and restart if Kubernetes \
-                    can't resize their pods";
+        let what = if is_alone {
+            "the only member gets other CPU or memory, and restarts if Kubernetes can't resize its \
+             pod"
+        } else {
+            "the members get other CPU or memory one at a time, and restart if Kubernetes can't \
+             resize their pods"
+        };
         warnings.announce(warning(
             first,
             phrase!("{} ({} changed)", what, list_fields(&effects.resize)),

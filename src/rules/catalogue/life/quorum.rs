@@ -1,6 +1,7 @@
 //! Hibernation, deletion and the `leave` finalizer of an Etcd whose votes a shared cluster needs.
 
-use crate::base::text::phrase::{Phrase, phrase, string};
+use crate::base::text::counted;
+use crate::base::text::phrase::{Phrase, phrase, plain, string};
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
 use crate::rules::finding::{Report, forbidden};
@@ -129,13 +130,16 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => "source",
         OtherVoters::Joiners => "joined",
     };
+    let remaining = match shared.sources {
+        1 => phrase!("the {} member alone is less", others),
+        _ => phrase!("the {} members alone are fewer", others),
+    };
     phrase!(
-        "the cluster of this Etcd has {} {} and {} own members, and the {} members alone are fewer \
-         than its quorum of {}",
+        "the cluster of this Etcd has {} {} and {}, and {} than its quorum of {}",
         shared.sources,
         others,
-        shared.targets,
-        others,
+        plain(counted(shared.targets, "own member")),
+        remaining,
         shared.quorum()
     )
 }

@@ -1,15 +1,18 @@
 //! The number of members.
 
-use crate::base::text::phrase::{bare, phrase, value};
+use std::ops::Range;
+
+use crate::base::text::phrase::{Phrase, bare, phrase, value};
 use crate::etcd::{Field, Operator, REPLICAS_MAX, Status};
 use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
 };
+use crate::rules::input::hash::HashSet;
 use crate::rules::input::replicas::{
     KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed,
 };
 use crate::rules::input::shared::SharedCluster;
-use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
+use crate::rules::input::{BOOTSTRAP, Change, Settings, View, items};
 
 /// Checks that `replicas` is present, and neither negative nor far too large.
 pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -97,8 +100,49 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
     }
 
     let ordinals = &change.effects().leaving_members;
-    let Some(own) = change.new.member_names() else { return };
     if ordinals.is_empty() || !(change.takes_members_out() || change.is_run_by_druid()) {
+        return;
+    }
+
+    if change.old.has_external_members() {
+        announce_dropped_addresses(change, warnings);
+    } else {
+        announce_leaving_members(change, ordinals.clone(), warnings);
+    }
+}
+
+fn announce_dropped_addresses(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let kept: HashSet<&str> = change.new.external_addresses().collect();
+    let dropped = change.old.external_addresses().filter(|address| !kept.contains(address));
+    let dropped: Vec<Phrase> = dropped.map(bare).collect();
+    let (members, them) = match dropped.len() {
+        0 => return,
+        1 => ("member", "it"),
+        _ => ("members", "them"),
+    };
+
+    let effect = phrase!(
+        "etcd-druid doesn't remove the externally managed {} at {} from the cluster",
+        members,
+        Phrase::list(dropped)
+    );
+    let fix = phrase!("remove {} with etcdctl member remove", them);
+    warnings.announce_with_advice(warning(REPLICAS, effect).fix(fix));
+}
+
+fn announce_leaving_members(
+    change: &Change<'_>,
+    mut ordinals: Range<u64>,
+    warnings: &mut WarningCollector,
+) {
+    let Some(own) = change.new.member_names() else { return };
+
+    // During a scale-out, the last members don't exist yet.
+    let listed = change.old.status().into_iter().flat_map(|status| items(&status.members));
+    if let Some(last) = listed.filter_map(|(_, member)| own.ordinal(member.name.text()?)).max() {
+        ordinals.end = ordinals.end.min(last.saturating_add(1));
+    }
+    if ordinals.is_empty() {
         return;
     }
 
@@ -118,8 +162,11 @@ fn announce_hibernation(change: &Change<'_>, warnings: &mut WarningCollector) {
                       of deleted PVCs";
         warnings.announce_with_advice(warning(REPLICAS, effect).fix("see etcd-warden status"));
     } else {
-        let effect =
-            "all members stop and keep their data: the cluster doesn't answer until it wakes";
+        let members = match change.old.replicas() {
+            Some(1) => "the only member stops and keeps its data",
+            _ => "all members stop and keep their data",
+        };
+        let effect = phrase!("{}: the cluster doesn't answer until it wakes", members);
         warnings.announce(warning(REPLICAS, effect));
     }
 }

@@ -389,6 +389,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "A field in a review that you wrote is misspelt, or in the wrong place."
     ),
     warning!(
+        "scale-unchecked",
+        On::Elsewhere,
+        "The server can't read the Etcd of a Scale, so most rules didn't run.",
+    ),
+    warning!(
         "not-judged",
         On::Elsewhere,
         "With `--enforcement warn`: the review couldn't be validated. Without it, the request \

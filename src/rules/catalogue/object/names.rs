@@ -132,10 +132,12 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
         return;
     }
 
+    let when = if replicas < ORDINALS_MIN { " after a scale-out" } else { "" };
     let problem = phrase!(
-        "makes the member name {} of {} characters; a member's name has {} at most",
+        "makes the member name {} of {} characters{}; a member's name has {} at most",
         quote(&longest),
         longest.len(),
+        when,
         LABEL_MAX
     );
 
