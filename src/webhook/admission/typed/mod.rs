@@ -115,7 +115,7 @@ pub(crate) fn find_mistyped_status(old: &Etcd<'_>, name: &'static str) -> Option
             return;
         }
 
-        let is_condition = matches!(path, Path::Field(_, "status"));
+        let is_condition = matches!(path, Path::Field(Path::Index(..), "status"));
         let expected =
             if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
         let problem = phrase!("{} is {}, and is ignored", plain(path), wrong.found);
