@@ -155,6 +155,7 @@ ids:
 - backup-not-restored
 - url-peer-and-client
 - swapped-port
+- own-name-in-other-domain
 - druid-member-name
 - host-underscore
 - endpoint-without-port

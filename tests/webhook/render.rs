@@ -320,6 +320,7 @@ fn ignored_report_is_explained() {
     for (pod, note) in [
         (pod.replace("part-of: main", "part-of: other"), "main-0 counts as no member"),
         (pod.replace("\"True\"", "\"False\""), "report of main-0 is ignored"),
+        (pod.replacen("\"id\":", "\"id\"", 1), "expected `:`"),
         (pod + restarted, "report of main-0 is ignored"),
     ] {
         assert!(stderr("render", &[&etcd, &pod]).contains(note), "{pod}");

@@ -10,7 +10,9 @@ use crate::base::util::tree::Tree;
 use crate::etcd::raw::at;
 use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, RuleLevel};
 use crate::webhook::admission::{EtcdRequest, Policy, Unchecked, check_review, rejecting_rules};
-use crate::webhook::audit::{Decision, RecordedLevels, Redacted, is_removed_within, restored};
+use crate::webhook::audit::{
+    Decision, RecordedLevels, Redacted, Stage, is_removed_within, restored,
+};
 
 /// Where a review has its objects.
 const OBJECTS: [&str; 2] = ["request.object", "request.oldObject"];
@@ -107,7 +109,9 @@ pub(crate) fn decide_again(
         Ok(body) => body,
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
-    let found = match check_review(entry.stage, body.to_string().as_bytes(), policy, None) {
+    // Only a call that decides is known to have prepared the object as the API server does.
+    let stage = if entry.decision == Decision::Found { Stage::Validate } else { entry.stage };
+    let found = match check_review(stage, body.to_string().as_bytes(), policy, None) {
         Ok(found) => found,
         Err(Unchecked::Rejected(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
         Err(Unchecked::NoReview(_)) => return Ok(Replayed::NotValidated(Missing::Manifest)),

@@ -141,6 +141,11 @@ impl Answer {
         self.error.as_ref().is_some_and(|status| status.code == 422 && has_id(&status.message, id))
     }
 
+    /// Whether this webhook has rejected the Etcd. The API server names it only in the message.
+    pub(super) fn is_rejected_at(&self, webhook: &str) -> bool {
+        self.error.as_ref().is_some_and(|status| status.message.contains(&format!("{webhook:?}")))
+    }
+
     /// Whether the API server serves no Etcds. If the namespace is missing, the error names it.
     pub(super) fn lacks_crd(&self) -> bool {
         self.error.as_ref().is_some_and(|status| {

@@ -11,7 +11,7 @@ const CRD: &str = "CRD";
 const DRY_RUN: &str = "dry run";
 const MISTAKES: &str = "mistakes";
 
-const REGISTER: &str = "reapply your manifests, or the output of `etcd-warden registration`";
+const REGISTER: &str = "reapply your manifests, or the output of `etcd-warden registration` with your --url or --service";
 const REACH: &str =
     "check that the server runs, that the API server reaches it, and that caBundle has its CA";
 const TROUBLESHOOT: &str = "see `etcd-warden explain docs/server-failures.md`";
@@ -191,7 +191,13 @@ impl Report {
     /// Adds what became of the faulty Etcd.
     pub(super) fn add_enforcement(&mut self, answer: &Answer) {
         let id = FAULTY.id;
-        if answer.is_rejected_by(id) {
+        if answer.is_rejected_by(id) && answer.is_rejected_at(VALIDATE) {
+            let text = format!(
+                "are rejected, but the CRD answers first, without a fix: run the server with \
+                 --audit-after-mutation, and let {REINVOKE} select the same Etcds as {MUTATE}"
+            );
+            self.add(Mark::Notice, MISTAKES, text);
+        } else if answer.is_rejected_by(id) {
             self.add(Mark::Works, MISTAKES, "are rejected");
         } else if answer.warns_of(id) {
             let text = format!("only cause warnings: warn-only mode is on, or `{id}` is lowered");

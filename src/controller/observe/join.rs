@@ -44,7 +44,7 @@ pub(crate) enum Join {
 enum IncompleteJoin {
     #[error("the members don't report one cluster")]
     NoCommonCluster,
-    #[error("the cluster's list of members, as it was last seen, has not: {}", .missing.join(", "))]
+    #[error("the last known member list lacks {}", .missing.join(", "))]
     UnlistedMembers { missing: Vec<String> },
 }
 

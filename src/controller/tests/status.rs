@@ -62,8 +62,8 @@ fn join_completes_only_with_proof() {
         ("the members don't report one cluster", |world| {
             report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8));
         }),
-        ("has not: the source's src-0", |world| world.set_members(&["main-0", "main-1", "main-2"])),
-        ("has not: main-2 as a voter", |world| world.set_members(&["main-0", "main-1", "src-0"])),
+        ("lacks the source's src-0", |world| world.set_members(&["main-0", "main-1", "main-2"])),
+        ("lacks main-2 as a voter", |world| world.set_members(&["main-0", "main-1", "src-0"])),
     ];
 
     for (expected, hinder) in breaks {

@@ -22,17 +22,22 @@ pub(crate) fn find_overrides(
         // No rule about these reads an annotation.
         Request::UpdateStatus { .. } | Request::UpdateScale { .. } => return Vec::new(),
     };
-    let lifts = |annotation: &&Annotation| {
-        new.annotation(annotation.name).is_some_and(annotation.lifts_safeguard)
+    let lifts = |view: &View<'_>, annotation: &Annotation| {
+        view.annotation(annotation.name).is_some_and(annotation.lifts_safeguard)
     };
-    let present: Vec<&'static str> =
-        ANNOTATIONS.iter().filter(lifts).map(|annotation| annotation.name).collect();
+    // Some rules read the stored object's annotation, which the same request may remove.
+    let present: Vec<&Annotation> = ANNOTATIONS
+        .iter()
+        .filter(|annotation| {
+            lifts(new, annotation) || old.is_some_and(|old| lifts(old, annotation))
+        })
+        .collect();
     if present.is_empty() {
         return Vec::new();
     }
 
     let rejecting_with = |kept: Option<&str>| {
-        let removed = |key: &str| present.contains(&key) && Some(key) != kept;
+        let removed = |key: &str| Some(key) != kept && present.iter().any(|it| it.name == key);
         let old_etcd = old.map(|old| without_annotations(old.etcd, removed));
         let new_etcd = without_annotations(new.etcd, removed);
         let old = old_etcd.as_ref().map(|old| View::new(old, new.namespace));
@@ -52,14 +57,16 @@ pub(crate) fn find_overrides(
 
     let unaided = rejecting_with(None);
     let mut overrides = Vec::new();
-    for &name in &present {
+    for annotation in &present {
+        let name = annotation.name;
         let mut passed = unaided.clone();
         if !passed.is_empty() {
             let remaining = rejecting_with(Some(name));
             passed.retain(|rule| !remaining.contains(rule));
         }
 
-        let is_written = old.and_then(|old| old.annotation(name)) != new.annotation(name);
+        let is_written = lifts(new, annotation)
+            && old.and_then(|old| old.annotation(name)) != new.annotation(name);
         if passed.is_empty() && is_written {
             overrides.push(Override { annotation: Some(name), rule: None });
         }

@@ -87,7 +87,12 @@ impl<'a> Shop<'a> {
 
         let violation = &record["violations"][0];
         assert_eq!(violation["rule"], rule, "{record}");
-        assert_eq!(shown.matches(&format!("[{rule}]")).count(), 1, "{shown}");
+        // An error can repeat a warning, since etcd-warden's CRD names the rule too.
+        let lines = shown.lines().filter(|line| line.ends_with(&format!("[{rule}]")));
+        let (warnings, errors): (Vec<_>, Vec<_>) =
+            lines.partition(|line| line.starts_with("Warning: "));
+        let answers = if decision == "warned" { warnings } else { errors };
+        assert_eq!(answers.len(), 1, "{shown}");
         // The record lacks values that aren't known to be harmless.
         for part in violation["fix"].as_str().unwrap().split("(removed)") {
             assert!(shown.contains(part), "{part}: {shown}");

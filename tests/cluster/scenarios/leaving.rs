@@ -159,7 +159,8 @@ fn without_a_webhook_a_hibernation_waits_for_the_votes_that_the_source_needs() {
     let writer = Writer::start(&shop, "http://src:2379", None);
     let pods = || [0, 1].map(|ordinal| target.pod(ordinal)["metadata"]["uid"].clone());
     let before = pods();
-    installed.bed.kubectl(&["delete", "validatingwebhookconfiguration", "etcd-warden"]).ok();
+    let both = "validatingwebhookconfiguration,mutatingwebhookconfiguration";
+    installed.bed.kubectl(&["delete", both, "etcd-warden"]).ok();
 
     let waits_at_zero = || {
         eventually(SOON, "no webhook is asked", || {

@@ -103,9 +103,12 @@ fn check_stages(bed: &Bed, owner: &str) {
     // No former server may answer for the next one.
     drop(server);
     for (flag, part) in [
-        ("--with-controller", "[+] mistakes: are rejected"),
+        ("--with-controller", "[!] mistakes: are rejected, but the CRD answers first"),
         ("--enforcement=warn", "[!] mistakes: only cause warnings"),
-        ("--rule-levels=large-quota=reject,compaction-off=off,require-tls=reject", "[+] mistakes"),
+        (
+            "--rule-levels=large-quota=reject,compaction-off=off,require-tls=reject",
+            "mistakes: are rejected",
+        ),
     ] {
         let server = Local::start(bed, &[flag]);
         server.register(|_, _| {});
@@ -167,6 +170,7 @@ fn servers_page_leads_to_a_rejection_by_kubectl() {
 
     let bed = Bed::start();
     let directory = tempfile::tempdir().unwrap();
+    let flags = flags.replace("~/.kube/config", bed.kubeconfig().to_str().unwrap());
     let flags: Vec<&str> = flags.split(' ').collect();
     let server = process::spawn_on(&bed.host(), directory.path(), &flags);
     let certs = directory.path().join("certs");

@@ -29,6 +29,10 @@ async fn request_that_needs_or_writes_an_override_is_recorded() {
     let lowered = json!([{"rule": "protection-lowered"}]);
     let unprotects = update(&annotated(PROTECTION, "true"), &etcd());
 
+    let removed = "etcd-warden.dev/sources-removed";
+    let mut uses_up = fixture("joined-hibernate/rejected-one-of-two");
+    uses_up["request"]["oldObject"]["metadata"]["annotations"] = json!({removed: "true"});
+
     for (flags, review, expected) in [
         (
             &[][..],
@@ -51,6 +55,7 @@ async fn request_that_needs_or_writes_an_override_is_recorded() {
             update(&annotated(removal, "old-0"), &annotated(removal, "old-0,old-1")),
             json!([{"annotation": removal}]),
         ),
+        (&[], uses_up, json!([{"annotation": removed, "rule": "joined-hibernate"}])),
         (&[], unprotects.clone(), lowered.clone()),
         (&["--rule-levels=protection-lowered=off"], unprotects, lowered.clone()),
         (&["--with-controller"], fixture("protection-lowered/accepted-tls-removed"), lowered),

@@ -24,6 +24,8 @@ pub(crate) enum IgnoredReport {
          {CONTAINER} has been running since the report's time \"started\""
     )]
     Stale { pod: String },
+    #[error("the report of {pod} is ignored: {why}")]
+    Invalid { pod: String, why: String },
 }
 
 fn find_report(object: &Value) -> Option<&str> {
@@ -37,7 +39,9 @@ fn find_report(object: &Value) -> Option<&str> {
 /// person has written this pod, and means that its report is current.
 pub(super) fn complete_pod(object: &mut Value) {
     let Some(report) = find_report(object) else { return };
-    let Ok(Report { started, .. }) = Report::read(report) else { return };
+    // The controller reads only a running container's report, and only then finds a mistake in it.
+    let any_time = |_| jiff::Timestamp::UNIX_EPOCH.to_string();
+    let started = Report::read(report).map_or_else(any_time, |report| report.started);
     let is_ready = items_of(at(object, "status.conditions"))
         .iter()
         .any(|condition| *at(condition, "type") == "Ready" && *at(condition, "status") == "True");
@@ -61,11 +65,14 @@ pub(super) fn list_reporting_pods(objects: &[Value], (namespace, etcd): &Name) -
         .collect()
 }
 
-/// Says why the controller has no report of a pod, unless the Etcd's conditions say so.
+/// Says why the controller has no report of a pod, unless the pod doesn't run.
 pub(super) fn explain_ignored_report(pod: String, inputs: &Inputs) -> Option<IgnoredReport> {
     let Some(read) = inputs.pods.iter().find(|read| read.name == pod) else {
         return Some(IgnoredReport::NoMember { pod, etcd: inputs.etcd.name.clone() });
     };
-    let is_unexplained = matches!(read.report_state, ReportState::Stale) && read.trouble.is_none();
-    is_unexplained.then_some(IgnoredReport::Stale { pod })
+    match &read.report_state {
+        ReportState::Invalid(why) => Some(IgnoredReport::Invalid { pod, why: why.clone() }),
+        ReportState::Stale if read.trouble.is_none() => Some(IgnoredReport::Stale { pod }),
+        _ => None,
+    }
 }

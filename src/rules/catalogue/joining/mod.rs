@@ -177,6 +177,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "A peer URL has the client port, or a client URL has the peer port.",
     ),
     warning!(
+        "own-name-in-other-domain",
+        On::Object(urls::own_name_in_other_domain),
+        "A URL of the source has this Etcd's own name, in another domain than `cluster.local`.",
+    ),
+    warning!(
         "druid-member-name",
         On::Object(only_under!(Druid, member_names::druid_member_name)),
         "etcd-druid's CRD rejects the name of a member that the spec lists.",

@@ -151,6 +151,17 @@ fn check_own_names(view: &View<'_>, urls: &[UrlAt<'_>], report: &mut Report) {
     }
 }
 
+pub(super) fn own_name_in_other_domain(view: &View<'_>, warnings: &mut WarningCollector) {
+    let own = OwnNames { name: view.name(), namespace: view.namespace };
+    for url in view.peer_urls.iter().chain(&view.client_endpoints) {
+        if url.address().and_then(Address::name).is_some_and(|host| own.may_contain(host)) {
+            let problem = "leads to this Etcd itself if that is this Kubernetes cluster's domain";
+            let fix = "if so, write an address of the existing cluster";
+            warnings.add(field_warning(url.place, problem).fix(fix));
+        }
+    }
+}
+
 pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollector) {
     let peers = by_address(&view.peer_urls);
     for endpoint in &view.client_endpoints {

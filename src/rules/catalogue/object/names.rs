@@ -1,6 +1,6 @@
 //! The name of an Etcd, and the prefix of its members' names.
 
-use crate::base::text::phrase::{phrase, quote, string, value};
+use crate::base::text::phrase::{Phrase, phrase, quote, string, value};
 use crate::etcd::{Field, LABEL_MAX, Operator, hyphenated, is_dns1035_label, is_rfc1123_label};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
@@ -58,12 +58,15 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
     let characters = written.chars().count() + appended;
     if characters > NAME_MAX {
         let problem = phrase!(
-            "has {} characters; Services, pods and their labels are named after it, so it can have \
-             at most {}",
+            "has {} characters{}; Services, pods and their labels are named after it, so it can \
+             have at most {}",
             characters,
+            if appended == 0 { "" } else { " with the generated suffix" },
             NAME_MAX
         );
-        return Some(invalid(field, written).because(problem).fix("shorten it"));
+        return Some(
+            invalid(field, written).because(problem).fix(advise_length(NAME_MAX, appended)),
+        );
     }
     if is_dns1035_label(&format!("{written}{}", "x".repeat(appended))) {
         return None;
@@ -77,6 +80,17 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
         phrase!("write {}", rule)
     };
     Some(invalid(field, written).because(problem).fix(fix))
+}
+
+fn advise_length(max: usize, appended: usize) -> Phrase {
+    match appended {
+        0 => "shorten it".into(),
+        _ => phrase!(
+            "shorten it to {} characters, since Kubernetes adds {}",
+            max - appended,
+            appended
+        ),
+    }
 }
 
 /// Returns the most similar DNS-1035 label, if the text has one.
@@ -107,7 +121,8 @@ pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Repor
             characters,
             DRUID_NAME_MAX
         );
-        report.add(invalid(field, written).because(problem).fix("shorten it"));
+        let fix = advise_length(DRUID_NAME_MAX, appended);
+        report.add(invalid(field, written).because(problem).fix(fix));
     }
 }
 
